@@ -13,6 +13,7 @@ endif()
 
 option(RINGSIDE_WERROR "Warnings are errors (CI sets it; at home they only warn)" OFF)
 set(RINGSIDE_SANITIZE "" CACHE STRING "Sanitizers to build with: address,undefined or thread")
+set(RINGSIDE_PGO "" CACHE STRING "Step of profile-guided optimisation: generate or use (scripts/lib/pgo.py sets it)")
 option(RINGSIDE_UNITY "Compile the files of a folder together: quicker from nothing, slower after a small change" ON)
 option(RINGSIDE_UNITY_ACROSS_FOLDERS "Compile the files of many folders together: the same again" OFF)
 option(RINGSIDE_TESTS "Build the tests" ON)

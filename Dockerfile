@@ -15,8 +15,8 @@ WORKDIR /src
 COPY scripts/bootstrap scripts/bootstrap
 RUN scripts/bootstrap image $([ -n "$BINARY" ] || echo build)
 COPY . .
-RUN if [ -z "$BINARY" ]; then cmake --preset release -DRINGSIDE_TESTS=OFF && cmake --build build/release --target ringside; fi
-RUN scripts/lib/image_files "${BINARY:-build/release/ringside}" /image
+RUN if [ -z "$BINARY" ]; then scripts/dev build pgo; fi
+RUN scripts/lib/image_files "${BINARY:-build/pgo/ringside}" /image
 
 FROM scratch AS runtime
 COPY --from=build /image /

@@ -52,6 +52,10 @@ listen:
   # [ADDRESS, ...]. Default []: it is for Prometheus and load balancers on other hosts, which have
   # no token.
   telemetry: []
+  # Addresses for apps written for Dapr: its HTTP and gRPC API for actors and calls of apps. Both
+  # are served on the same port. Needs state.store. Empty: none.
+  # [ADDRESS, ...]. Default []: only apps that use an SDK of Dapr need it.
+  dapr: []
 
   tls:
     # PEM file with the server certificate for https:// addresses, followed by its intermediate
@@ -439,11 +443,25 @@ state:
   # never.
   # DURATION, 0s to 876000h. Default 0s: only the app knows when its state is worthless.
   ttl: 0s
+  # Time for which the answer to a request with an Idempotency-Key is stored. A repeat of the
+  # request gets that answer, and the app does not run again. 0: no answers are stored.
+  # DURATION, 0s to 720h. Default 24h: clients that repeat do so within minutes, and jobs within a
+  # day.
+  answer_ttl: 24h
+  # Maximum size of such an answer. The client gets a larger one once, and a repeat gets an error.
+  # SIZE, 0B to 1MiB. Default 64KiB: each answer is stored for a day, and small ones are the rule.
+  answer_max: 64KiB
   # The app's requests change nothing but the state of their key. Then a POST, too, uses a kept
   # connection to the app, which can double the throughput. If the app closes that connection
   # without an answer, it gets the request again. The state changes once in any case.
   # true|false. Default false: ringside does not know whether the app also sends a mail.
   only: false
+
+dapr:
+  # Other apps that this one calls by Dapr's service invocation: the app.id of each, and the
+  # listen.dapr of one of its ringsides.
+  # {KEY: VALUE, ...}. Default {}: apps whose ids are not known here cannot be found.
+  apps: {}
 
 ringpop:
   # Refuse requests from ringpop-node members whose ring has another checksum.
@@ -452,6 +470,13 @@ ringpop:
   # Refuse requests from ringpop-node members for keys that this member does not own.
   # true|false. Default false: same as ringpop-node's enforceKeyConsistency.
   enforce_keys: false
+
+net:
+  # Kernel interface with which the workers read and write sockets. uring: io_uring, which needs
+  # Linux 6.1. auto: io_uring if the kernel allows it, otherwise epoll.
+  # auto|uring|epoll. Default auto: io_uring is faster under load, but Docker and some hosts forbid
+  # it.
+  io: auto
 
 # Number of threads that forward requests. 0: one for each core, within the CPU limit of the
 # container.

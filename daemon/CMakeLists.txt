@@ -1,6 +1,17 @@
 # Layers from the bottom up; scripts/check_layers.py holds the table of who may include whom.
-foreach(dir base security ring swim forward routes state store obs config net api sim control worker run cli tools app)
+foreach(dir base security ring dapr swim forward routes state store obs config net api sim control worker run cli tools app)
   add_subdirectory(${dir})
 endforeach()
 add_executable(ringside main.cpp)
 target_link_libraries(ringside PRIVATE ringside_app ringside_tools ringside_warnings)
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # Packed relocations spare each process 0.5 MB. mold 1.10 does not mark them as glibc demands, and glibc reads them from version 2.36 on.
+  include(CheckCXXSourceRuns)
+  set(packed -fuse-ld=bfd -Wl,-z,pack-relative-relocs)
+  set(CMAKE_REQUIRED_LINK_OPTIONS -pie ${packed})
+  check_cxx_source_runs("static int i; int* volatile p = &i; int main() { return p != &i; }" RINGSIDE_PACKS_RELOCATIONS)
+  unset(CMAKE_REQUIRED_LINK_OPTIONS)
+  if(RINGSIDE_PACKS_RELOCATIONS)
+    target_link_options(ringside PRIVATE ${packed})
+  endif()
+endif()

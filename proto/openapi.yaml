@@ -1010,7 +1010,9 @@ components:
     idempotency_key:
       name: Idempotency-Key
       in: header
-      description: Allows retries of a method that is not idempotent; the app must then recognise repetitions
+      description: >-
+        Allows retries of a method that is not idempotent. With state.store a repeat gets the stored answer of the
+        first request. Without it the app must recognise repetitions
       schema: {type: string}
     request_id:
       {name: X-Request-Id, in: header, description: "Passed on unchanged, and returned in request_id of problems", schema: {type: string}}
@@ -1728,7 +1730,7 @@ components:
     Self:
       type: object
       additionalProperties: false
-      required: [name, address, cluster, weight, labels, phase, warnings, ringside_version, boot_id, pid, started, uptime, identity, ring, membership, local_health, config_digest, features, app, api_listeners]
+      required: [name, address, cluster, weight, labels, phase, warnings, ringside_version, boot_id, pid, started, uptime, identity, ring, membership, local_health, config_digest, features, app, api_listeners, io]
       properties:
         name: {type: string}
         address: {type: string}
@@ -1807,6 +1809,7 @@ components:
             since: {type: string, format: date-time}
             reason: {type: string, description: why the last probe failed}
         api_listeners: {type: array, items: {type: string}}
+        io: {type: string, enum: [uring, epoll], description: the kernel interface that the workers use (net.io)}
     NotReady:
       type: object
       additionalProperties: false
@@ -1834,6 +1837,7 @@ components:
         - state_differs
         - state_changed
         - state_too_large
+        - answer_not_kept
         - store_unreachable
         - state_unconfirmed
         - circuit_open
@@ -1850,6 +1854,7 @@ components:
         - app_protocol
         - timeout
         - low_coverage
+        - deadlock
         - loop
         - unknown_node
         - unknown_app

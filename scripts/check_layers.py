@@ -29,20 +29,21 @@ LAYERS = {
                     "proto/ringpop/messages.hpp"],
     "daemon/forward": ["daemon/base", "daemon/ring", "proto/wire"],
     "daemon/routes": ["daemon/base", "proto/http/"],
+    "daemon/dapr": ["daemon/base", "daemon/ring/hash.hpp", "proto/http/"],
     "daemon/state": ["daemon/base"],
     "daemon/store": ["daemon/base", "daemon/state", "proto/http/"],
     "daemon/obs": ["daemon/base"],
     "daemon/config": ["daemon/base", "daemon/routes"],
     "daemon/net": ["daemon/base", "daemon/security", "daemon/obs", "daemon/config/config.hpp", "daemon/ring/snapshot.hpp", "proto/"],
-    "daemon/api": ["daemon/base", "daemon/ring", "daemon/store/store.hpp", "daemon/obs", "daemon/config/config.hpp", "daemon/config/syntax.hpp",
+    "daemon/api": ["daemon/base", "daemon/ring", "daemon/dapr", "daemon/store/store.hpp", "daemon/obs", "daemon/config/config.hpp", "daemon/config/syntax.hpp",
                    "daemon/routes/rule.hpp", "proto/ringpop", "proto/http/"],
     "daemon/sim": ["daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "proto/ringpop"],
-    "daemon/control": ["daemon/base", "daemon/security", "daemon/ring", "daemon/swim", "daemon/obs", "daemon/routes/rule.hpp", "daemon/config", "daemon/net",
+    "daemon/control": ["daemon/base", "daemon/security", "daemon/ring", "daemon/dapr", "daemon/swim", "daemon/obs", "daemon/routes/rule.hpp", "daemon/config", "daemon/net",
                        "daemon/api", "proto/"],
-    "daemon/worker": ["daemon/base", "daemon/security", "daemon/ring", "daemon/forward", "daemon/state", "daemon/store", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net",
+    "daemon/worker": ["daemon/base", "daemon/security", "daemon/ring", "daemon/dapr", "daemon/forward", "daemon/state", "daemon/store", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net",
                       "daemon/api", "proto/"],
     "daemon/run": ["daemon/base", "daemon/config"],
-    "daemon/cli": ["daemon/base", "daemon/state", "daemon/store/store.hpp", "daemon/security", "daemon/ring", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net", "daemon/api",
+    "daemon/cli": ["daemon/base", "daemon/dapr", "daemon/state", "daemon/store/store.hpp", "daemon/store/dapr_rows.hpp", "daemon/security", "daemon/ring", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net", "daemon/api",
                    "daemon/run", "proto/"],
     "daemon/tools": ["daemon/base", "daemon/config", "daemon/api/json_body.hpp", "daemon/run", "daemon/cli", "daemon/sim/scenario.hpp", "proto/"],
     "daemon/app": ["daemon/", "proto/"],
@@ -61,9 +62,10 @@ EXTRA = {"daemon/config/config.hpp": ["daemon/swim/settings.hpp"],
 # Outside libraries: the .cpp files of which folders may include them. In .hpp files only what `header` says.
 OUTSIDE = [
     # name, pattern, folders whose .cpp may, folders whose .hpp may, or single headers
-    ("nlohmann/json", r"nlohmann/", ["proto/ringpop", "daemon/api", "daemon/config", "daemon/run", "daemon/cli", "daemon/tools",
+    ("nlohmann/json", r"nlohmann/", ["proto/ringpop", "daemon/dapr", "daemon/api", "daemon/config", "daemon/run", "daemon/cli", "daemon/tools",
                                   "daemon/obs"],
      ["daemon/api/json_body.hpp"]),
+    ("Protozero", r"protozero/", ["daemon/dapr"], ["daemon/dapr/fields.hpp"]),
     ("spdlog", r"spdlog/", ["daemon/obs"], []),
     ("fmt", r"fmt/", ["daemon/obs"], []),
     ("yaml-cpp", r"yaml-cpp/", ["daemon/config"], ["daemon/config/yaml.hpp"]),
@@ -71,6 +73,7 @@ OUTSIDE = [
     ("prometheus", r"prometheus/", ["daemon/obs"], []),
     ("llhttp", r"llhttp", [], []),  # tests only
     ("nghttp2", r"nghttp2/", [], []),  # tests only
+    ("liburing", r"liburing", ["daemon/net"], []),
     ("zlib", r"zlib\.h", ["proto/tchannel"], []),
     ("SQLite", r"sqlite3\.h", ["daemon/store"], ["daemon/store/libraries.hpp"]),
     ("libpq", r"libpq-fe\.h", ["daemon/store"], ["daemon/store/libraries.hpp"]),
@@ -82,7 +85,7 @@ OUTSIDE = [
 
 # Pure code: same input, same output, on every compiler. No clock, chance, thread, file or socket, and nothing whose
 # order differs between libraries.
-PURE = ["proto/", "daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "daemon/routes", "daemon/state", "daemon/sim"]
+PURE = ["proto/", "daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "daemon/routes", "daemon/dapr", "daemon/state", "daemon/sim"]
 IMPURE_INCLUDES = {"random", "iostream", "fstream", "thread", "mutex", "shared_mutex", "condition_variable", "future",
                    "unordered_map", "unordered_set", "ctime", "time.h", "unistd.h", "filesystem", "syncstream"}
 IMPURE_PREFIXES = ("sys/", "netinet/", "arpa/")

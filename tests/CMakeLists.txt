@@ -5,7 +5,7 @@ ringside_test(test_core DIRS unit/base unit/routes unit/ring unit/swim unit/forw
 add_library(state_world STATIC unit/state/judge.cpp unit/state/world.cpp unit/state/world_requests.cpp)
 target_compile_options(state_world PRIVATE -O2)
 target_link_libraries(state_world PUBLIC ringside_state PRIVATE ringside_warnings)
-ringside_test(test_state DIRS unit/state unit/store LINK ringside_state ringside_store state_world)
+ringside_test(test_state DIRS unit/state unit/store unit/dapr LINK ringside_state ringside_store ringside_dapr state_world)
 ringside_test(test_service DIRS unit/obs unit/config unit/api unit/run unit/cli unit/tools unit/security LINK ringside_security ringside_obs ringside_config ringside_api ringside_tools nlohmann_json::nlohmann_json)
 ringside_test(test_net DIRS unit/net unit/control unit/worker unit/app LINK ringside_app ringside_control ringside_worker nlohmann_json::nlohmann_json)
 if(NOT RINGSIDE_SANITIZE)  # sanitizers bring a malloc of their own

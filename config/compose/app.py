@@ -2,6 +2,7 @@
 
   GET /anything    counts in memory
   POST /anything   counts in Ringside-State, which outlives the app if state.store is set
+  POST /later      the same, and sets an alarm: ringside sends POST /alarm in a second, which counts again
   GET /ask/KEY     asks the ringside beside it for another key, as an app calls another instance of itself
 """
 import http.client
@@ -21,7 +22,7 @@ class UnixConnection(http.client.HTTPConnection):
         self.sock.connect(self.host)
 
 
-def ask(key):
+def ask(key, chain):
     """A GET for a key, wherever it lives: what changes is the base address, and one header."""
     address = os.environ.get("RINGSIDE_ADDR", "http://127.0.0.1:7600")
     if address.startswith("unix://"):
@@ -29,6 +30,8 @@ def ask(key):
     else:
         connection = http.client.HTTPConnection(address.removeprefix("http://"), timeout=10)
     headers = {"Ringside-Key": key}
+    if chain:  # so that a call for the caller's own key does not wait for the caller
+        headers["Ringside-Call-Chain"] = chain
     if token_file := os.environ.get("RINGSIDE_API_TOKEN_FILE"):
         with open(token_file, encoding="ascii") as file:
             headers["Authorization"] = f"Bearer {file.read().strip()}"
@@ -45,10 +48,11 @@ def counted(key, count):
 
 class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    wbufsize = -1  # sends head and body together: after a crash between the two, no proxy can repeat the request
 
     def do_GET(self):
         if self.path.startswith("/ask/"):
-            status, data = ask(self.path.removeprefix("/ask/"))
+            status, data = ask(self.path.removeprefix("/ask/"), self.headers.get("Ringside-Call-Chain"))
         else:
             key = self.headers.get("Ringside-Key", "")
             with lock:
@@ -57,9 +61,11 @@ class Handler(BaseHTTPRequestHandler):
         self.answer(status, data)
 
     def do_POST(self):
+        self.wfile.flush()  # the client may wait for 100 Continue
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
         count = int(self.headers.get("Ringside-State", 0)) + 1
-        self.answer(200, counted(self.headers.get("Ringside-Key", ""), count), {"Ringside-State": str(count)})
+        alarm = {"Ringside-Alarm": "1s"} if self.path == "/later" else {}
+        self.answer(200, counted(self.headers.get("Ringside-Key", ""), count), {"Ringside-State": str(count), **alarm})
 
     def answer(self, status, data, headers=None):
         self.send_response(status)

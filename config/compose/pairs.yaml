@@ -20,8 +20,11 @@ x-app: &app
 x-ring: &ring
   image: ringside
   build: {context: ../..}
-  environment: {RINGSIDE_CLUSTER_KEY_FILE: /run/keys/ring_key, RINGSIDE_API_TOKEN_FILE: /run/keys/ring_token}
-  volumes: ["keys:/run/keys:ro"]
+  environment:
+    RINGSIDE_CLUSTER_KEY_FILE: /run/keys/ring_key
+    RINGSIDE_API_TOKEN_FILE: /run/keys/ring_token
+    RINGSIDE_STATE_STORE: file:/srv/state/state.db # for several machines: postgres://...
+  volumes: ["keys:/run/keys:ro", "state:/srv/state"]
   depends_on: {key: {condition: service_completed_successfully}, token: {condition: service_completed_successfully}}
   restart: unless-stopped
   stop_grace_period: 40s # drain.timeout and something more
@@ -65,3 +68,4 @@ services:
 
 volumes:
   keys:
+  state:

@@ -23,8 +23,10 @@ x-app: &app
 x-ring: &ring
   image: ringside
   build: {context: ../..}
-  environment: {RINGSIDE_CLUSTER_KEY_FILE: /run/keys/ring_key}
-  volumes: ["keys:/run/keys:ro"]
+  environment:
+    RINGSIDE_CLUSTER_KEY_FILE: /run/keys/ring_key
+    RINGSIDE_STATE_STORE: file:/srv/state/state.db # for several machines: postgres://...
+  volumes: ["keys:/run/keys:ro", "state:/srv/state"]
   restart: unless-stopped
   stop_grace_period: 40s # drain.timeout and something more
   read_only: true
@@ -56,3 +58,4 @@ services:
 
 volumes:
   keys:
+  state:

@@ -20,6 +20,7 @@ x-ring: &ring
   environment:
     RINGSIDE_ADDR: unix:///run/ringside/api.sock # whom the health check asks
     RINGSIDE_CLUSTER_KEY_FILE: /run/keys/ring_key
+    RINGSIDE_STATE_STORE: file:/srv/state/state.db # for several machines: postgres://...
   depends_on: {key: {condition: service_completed_successfully}}
   restart: unless-stopped
   stop_grace_period: 40s # drain.timeout and something more
@@ -44,7 +45,7 @@ services:
     command: >-
       agent --name ring-a --app-address app-a:5000 --join dns://ring-b:7601
       --listen-api unix:/run/ringside/api.sock --listen-ingress 0.0.0.0:8080 --listen-peer 0.0.0.0:7601
-    volumes: ["socket-a:/run/ringside", "keys:/run/keys:ro"]
+    volumes: ["socket-a:/run/ringside", "keys:/run/keys:ro", "state:/srv/state"]
     ports: ["127.0.0.1:8080:8080"]
 
   app-b:
@@ -57,9 +58,10 @@ services:
     command: >-
       agent --name ring-b --app-address app-b:5000 --join dns://ring-a:7601
       --listen-api unix:/run/ringside/api.sock --listen-ingress 0.0.0.0:8080 --listen-peer 0.0.0.0:7601
-    volumes: ["socket-b:/run/ringside", "keys:/run/keys:ro"]
+    volumes: ["socket-b:/run/ringside", "keys:/run/keys:ro", "state:/srv/state"]
 
 volumes:
   keys:
+  state:
   socket-a:
   socket-b:

@@ -5,9 +5,10 @@ for 30 seconds, ringside sends the alarm, and the player is offline.
 
 Start it in two terminals, with the same command in each:
 
-    ringside run --app-id presence --state -- python3 presence.py
+    ringside run --app-id presence --state --state-only true -- python3 presence.py
 
-Each of the two accepts requests for all players:
+Its requests change nothing but the state (state.only), so they can use kept connections. Each of the two accepts requests for
+all players:
 
     curl -X POST localhost:7600/heartbeat -H 'Ringside-Key: player:7'
     curl localhost:7602/status -H 'Ringside-Key: player:7'
@@ -30,9 +31,9 @@ class Presence(http.server.BaseHTTPRequestHandler):
             headers = {"Ringside-Alarm": OFFLINE_AFTER}
             if "Ringside-State" not in self.headers:  # the player was offline
                 headers["Ringside-State"] = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
-            self.respond(204, headers)
+            self.respond(200, headers)
         elif self.path == "/alarm":
-            self.respond(204, {"Ringside-State": ""})  # deletes the state
+            self.respond(200, {"Ringside-State": ""})  # deletes the state
         else:
             self.respond(404)
 
@@ -44,8 +45,7 @@ class Presence(http.server.BaseHTTPRequestHandler):
         self.send_response(status)
         for name, value in (headers or {}).items():
             self.send_header(name, value)
-        if status != 204:
-            self.send_header("Content-Length", len(body))
+        self.send_header("Content-Length", len(body))  # also of an empty body: it keeps the connection open
         self.end_headers()
         self.wfile.write(body.encode())
 

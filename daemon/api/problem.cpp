@@ -64,6 +64,11 @@ constexpr std::array table{
     CodeRow{Code::state_too_large, "state_too_large", 413, "The state is too large",
             "Store less for this key, or raise state.value_max; more than 4 KiB go by PUT /v1/state/{key}.",
             no, 0},
+    CodeRow{Code::answer_not_kept, "answer_not_kept", 409,
+            "The request has been executed, and its answer was not kept",
+            "Read what the request has changed with another request; to have larger answers kept, raise "
+            "state.answer_max.",
+            maybe, 0},
     CodeRow{Code::store_unreachable, "store_unreachable", 503, "The store of the keys' state does not answer",
             "Send it again in a moment; if it lasts, check the database that state.store names and the log "
             "of this "
@@ -116,6 +121,9 @@ constexpr std::array table{
         Code::low_coverage, "low_coverage", 504, "Too few apps have answered",
         "Ask with a longer timeout or a smaller min_coverage; `ringside ask` shows which apps do not answer.",
         maybe, 0},
+    CodeRow{Code::deadlock, "deadlock", 504, "Requests wait for each other's keys",
+            "Send it again; to avoid it, let the app call keys in one order, or answer before it calls.", no,
+            0},
     CodeRow{Code::loop, "loop", 508, "Forwarding loop",
             "Check that the app does not send a request on to its own key, and compare `ringside status` of "
             "the nodes.",

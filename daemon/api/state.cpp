@@ -246,6 +246,7 @@ Response self_page(const Call& call) {
   }
   body["app"] = app_json(view);
   body["api_listeners"] = view.api_listeners;
+  body["io"] = view.io;
   return json_answer(call.context, dump(body));
 }
 

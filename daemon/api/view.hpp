@@ -17,6 +17,7 @@
 #include "daemon/base/peer_kind.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/config/config.hpp"
+#include "daemon/dapr/app_config.hpp"
 #include "daemon/ring/snapshot.hpp"
 #include "daemon/ring/tenure.hpp"
 #include "daemon/routes/rule.hpp"
@@ -75,12 +76,13 @@ struct MemberView {
   bool self = false;
   PeerKind kind = PeerKind::unknown;
   MemberApp app = MemberApp::unknown;
-  bool silent = false;       // out of the ring for want of an app, and does not answer pings either
-  bool damped = false;       // out of the ring for a while: it came and went too often
-  bool unreachable = false;  // out of the ring: nobody can connect to its address, as it says itself
-  int weight = 1;            // times the ring's points
-  std::string app_life{};    // another text after each restart of its app; empty: not known
-  std::string version{};     // of its ringside, as it introduced itself; empty: not met yet, or no ringside
+  bool silent = false;        // out of the ring for want of an app, and does not answer pings either
+  bool damped = false;        // out of the ring for a while: it came and went too often
+  bool unreachable = false;   // out of the ring: nobody can connect to its address, as it says itself
+  int weight = 1;             // times the ring's points
+  std::string app_life{};     // another text after each restart of its app; empty: not known
+  std::string version{};      // of its ringside, as it introduced itself; empty: not met yet, or no ringside
+  std::string actor_types{};  // of Dapr, that its app has (dapr/app_config.hpp)
   friend bool operator==(const MemberView&, const MemberView&) = default;
 };
 // What is measured of a member moves all the time, and is no change of what is shown.
@@ -119,6 +121,7 @@ struct Process {
   int points = 100;
   int local_health_max = 0;  // 0: it is not kept
   std::vector<std::string> api_listeners;
+  std::string io = "epoll";  // or "uring": what net.io has led to
   WallTime started{};
   std::int64_t pid = 0;
   bool dev = false;  // takes commands that break things
@@ -151,7 +154,8 @@ struct View : Process {
   // Where the app is dialled: literals and unix sockets, the one that answered last first. None: there is no
   // app, or its name has not been found yet.
   std::vector<Address> app_at;
-  FaultsPtr faults;  // what goes wrong on purpose; null: nothing
+  std::shared_ptr<const dapr::AppConfig> actors;  // that the app has; null: not known, or no listen.dapr
+  FaultsPtr faults;                               // what goes wrong on purpose; null: nothing
   DrainView drain;
   struct ShownConfig {
     std::string json;    // the configuration in force, without secrets

@@ -32,6 +32,7 @@
 #include "daemon/obs/log.hpp"
 #include "daemon/routes/rule.hpp"
 #include "daemon/run/slots.hpp"
+#include "daemon/worker/dapr/actor_service.hpp"
 #include "daemon/worker/state/state_service.hpp"
 #include "daemon/worker/worker.hpp"
 
@@ -116,19 +117,24 @@ class Agent final : public control::Workers, public worker::Control, public Conf
                 {"risk", "whoever reaches a listener that is not on the loopback may use it"},
                 {"remedy", "security.cluster_key_file and security.api_token_file"}});
     }
+    if (auto opened = open_urings(); !opened) return opened;
     if (auto opened = open_state(); !opened) return opened;
+    if (!config_.listen.dapr.empty()) actors_ = std::make_shared<worker::ActorService>();
     const auto& listen = config_.listen;
     for (const auto& [listed, option, into] :
          {std::tuple(&listen.api, "listen.api, --listen-api", &api_listeners_),
           std::tuple(&listen.ingress, "listen.ingress, --listen-ingress", &ingress_listeners_),
           std::tuple(&listen.tchannel, "listen.tchannel, --listen-tchannel", &tchannel_listeners_),
-          std::tuple(&listen.telemetry, "listen.telemetry, --listen-telemetry", &telemetry_listeners_)})
+          std::tuple(&listen.telemetry, "listen.telemetry, --listen-telemetry", &telemetry_listeners_),
+          std::tuple(&listen.dapr, "listen.dapr, --listen-dapr", &dapr_listeners_)})
       if (auto opened = open_all(*listed, option, *into); !opened) return opened;
     auto peer = control_->listen();
     if (!peer) return std::move(peer).error();
     std::vector<std::string> names;
     for (const auto& listener : api_listeners_) names.push_back(listener.address().to_string());
     control_->set_api_listeners(std::move(names));
+    const std::string io = urings_.empty() ? "epoll" : "uring";
+    control_->set_io(io);
     show_config(config_);
     const auto& hosts = config_.security.api_hosts;
     if (std::ranges::find(hosts, "*") != hosts.end())
@@ -142,9 +148,11 @@ class Agent final : public control::Workers, public worker::Control, public Conf
               {"ingress", addresses(ingress_listeners_)},
               {"tchannel", addresses(tchannel_listeners_)},
               {"telemetry", addresses(telemetry_listeners_)},
+              {"dapr", addresses(dapr_listeners_)},
               {"peer", peer->to_string()},
               {"app", config_.app.address},
               {"workers", std::uint64_t{metrics_.workers.size()}},
+              {"io", io},
               {"pid", ::getpid()}});
     return {};
   }
@@ -161,6 +169,23 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   }
 
  private:
+  // One for each worker, or none.
+  Result<void, std::string> open_urings() {
+    if (config_.net.io == config::NetIo::epoll) return {};
+    while (urings_.size() < metrics_.workers.size()) {
+      auto uring = net::Uring::open();
+      if (!uring) {
+        if (config_.net.io == config::NetIo::uring)
+          return "net.io is uring, but " + uring.error() + "; or set net.io: auto";
+        obs::log(obs::Level::info, "using_epoll", {{"cause", uring.error()}});
+        urings_.clear();
+        break;
+      }
+      urings_.push_back(std::move(*uring));
+    }
+    return {};
+  }
+
   Result<void, std::string> open_state() {
     const auto& config = config_.state;
     if (config.store.empty() && config_.app.key_concurrency == 0) return {};
@@ -186,6 +211,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
 
   void publish(api::ViewPtr view) override {
     service_manager_.status(status_line(*view));
+    if (actors_) actors_->on_view(*view);
     if (workers_.empty()) return start_workers(view);
     for (auto& worker : workers_) worker->set_view(view);
   }
@@ -232,8 +258,8 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   }
   void depart(std::function<void()> done) override {
     busy_workers_ = workers_.size();
-    for (auto* listeners :
-         {&api_listeners_, &ingress_listeners_, &tchannel_listeners_, &telemetry_listeners_})
+    for (auto* listeners : {&api_listeners_, &ingress_listeners_, &tchannel_listeners_, &telemetry_listeners_,
+                            &dapr_listeners_})
       listeners->clear();
     for (auto& worker : workers_)
       worker->drain([this, done] {
@@ -291,13 +317,16 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   void start_workers(const api::ViewPtr& view) {
     auto app = worker::SharedApp::make(config_.app.max_concurrency, metrics_.workers.size());
     app.state = state_;
+    app.actors = actors_;
     held_keys_ = app.held_keys;
     for (std::size_t i = 0; i < metrics_.workers.size(); ++i)
       workers_.push_back(std::make_unique<worker::Worker>(static_cast<int>(i), config_, metrics_,
                                                           random_seed(), view, *this, app));
     use_secrets(settings_.secrets());
-    for (auto& worker : workers_)
-      worker->start({api_listeners_, ingress_listeners_, tchannel_listeners_, telemetry_listeners_});
+    for (std::size_t i = 0; i < workers_.size(); ++i)
+      workers_[i]->start(
+          {api_listeners_, ingress_listeners_, tchannel_listeners_, telemetry_listeners_, dapr_listeners_},
+          urings_.empty() ? nullptr : std::move(urings_[i]));
   }
 
   // The sum goes from worker to worker, and each adds its own part: no thread waits and nothing is locked.
@@ -369,9 +398,11 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   obs::Metrics metrics_;
   DataFolder data_folder_;
   std::vector<net::ListeningSocket> api_listeners_, ingress_listeners_, tchannel_listeners_,
-      telemetry_listeners_;
+      telemetry_listeners_, dapr_listeners_;
   std::shared_ptr<worker::StateService> state_;
+  std::shared_ptr<worker::ActorService> actors_;  // with listen.dapr
   std::unique_ptr<control::ControlPlane> control_;
+  std::vector<std::unique_ptr<net::Uring>> urings_;  // until the workers start
   std::vector<std::unique_ptr<worker::Worker>> workers_;
   std::shared_ptr<worker::HeldKeys> held_keys_;
   std::size_t next_worker_ = 0, busy_workers_ = 0;

@@ -67,12 +67,21 @@ inline constexpr std::uint64_t stream_window_grows_after = 16 * 1024 * 1024;  //
 inline constexpr std::size_t replay_bytes = 64 * 1024;  // of a request body, kept for a retry
 inline constexpr auto stream_grace = 1s;                // after its head, before a reply counts as a stream
 inline constexpr std::size_t via_same = 8;              // own names in Via that make a loop
-inline constexpr std::size_t api_body_bytes = 1024 * 1024;    // bodies of API calls are held whole
-inline constexpr std::size_t read_ahead_bytes = 32 * 1024;    // of one connection, behind a whole head
-inline constexpr std::size_t long_piece_bytes = 8 * 1024;     // of a body: sent without a copy if it can be
-inline constexpr std::uint32_t link_frame_bytes = 64 * 1024;  // of DATA between ringsides
-inline constexpr std::size_t link_buffer_bytes = 256 * 1024;  // of a peer link, each way
+inline constexpr std::size_t api_body_bytes = 1024 * 1024;     // bodies of API calls are held whole
+inline constexpr std::size_t read_ahead_bytes = 32 * 1024;     // of one connection, behind a whole head
+inline constexpr std::size_t long_piece_bytes = 8 * 1024;      // of a body: sent without a copy if it can be
+inline constexpr std::uint32_t link_frame_bytes = 256 * 1024;  // of DATA between ringsides
+inline constexpr std::size_t link_buffer_bytes = 256 * 1024;   // of a peer link, each way
+// Ended streams of one connection that wait with their memory to be used again. A link carries the requests of many clients.
+inline constexpr std::size_t link_streams_kept = 256;
+inline constexpr std::size_t client_streams_kept = 64;
 inline constexpr std::size_t client_connections = 16384;
+// A worker's io_uring receives into these buffers. Together they bound what a paused connection has read ahead.
+inline constexpr std::size_t uring_buffers = 256;  // a power of two
+inline constexpr std::size_t uring_buffer_bytes = 1024;
+inline constexpr std::size_t uring_message_bytes =
+    8 * 1024;                                 // a socket that brings more at once is read directly
+inline constexpr int uring_short_reads = 16;  // in a row, then io_uring receives for it again
 inline constexpr std::size_t app_connections_idle = 256;  // per worker
 inline constexpr auto app_idle_time = 1s;                 // of a connection to the app, without a request
 inline constexpr auto app_parting_time = 10ms;  // for the app to close a connection, as it was asked to
@@ -253,6 +262,11 @@ inline constexpr std::size_t scatter_piece_bytes = 32 * 1024;  // of a body, wri
 inline constexpr std::size_t scatter_kept_bytes = std::size_t{16}
                                                   << 20;  // of answers, until min_coverage is reached
 
+// Calls among keys that wait for each other
+inline constexpr auto deadlock_look = 5ms;  // before the first look, and between two that find a deadlock
+inline constexpr auto deadlock_look_longest = 1s;  // between two, after the call has waited for many others
+inline constexpr int deadlock_changes = 80;  // that the caller's node is told, less than interim_replies
+
 // State of keys
 inline constexpr std::size_t state_header_bytes =
     4 * 1024;  // of a value in Ringside-State; larger ones go by PUT
@@ -264,12 +278,21 @@ inline constexpr auto state_pause =
     750ms;                               // of the whole process, after which others may have got its keys ...
 inline constexpr auto state_doubt = 1s;  // ... and until it has heard of that
 inline constexpr int state_list = 1000;  // keys on one page of GET /v1/state
+// What state.answer_max and state.value_max may be set to, in bytes.
+inline constexpr std::int64_t state_answer_max = 1 << 20;
 inline constexpr std::int64_t state_value_max = 64 << 20;
 inline constexpr std::size_t alarms_at_once = 64;    // that the app has not answered yet
 inline constexpr auto alarm_look = 1s;               // between two looks into the store
 inline constexpr auto alarm_ahead = 2s;              // what a look takes along
 inline constexpr int alarm_page = 1000;              // of a look, and of GET /v1/alarms
-inline constexpr std::size_t alarms_known = 20'000;  // with more, a look ends early
+inline constexpr std::size_t alarms_known = 20'000;  // with more, a look pauses
+
+// Actors of Dapr
+inline constexpr auto actor_type_time = 5s;        // for an app that has actors of this type
+inline constexpr auto actor_type_pause = 50ms;     // between two looks for one
+inline constexpr auto actor_config_pause = 500ms;  // before an app is asked again which types it has
+inline constexpr std::size_t actor_config_bytes = 256 * 1024;
+inline constexpr std::size_t rpc_message_bytes = 4 * 1024 * 1024;  // of gRPC, as in Dapr
 
 // ringside run, dev and echo
 inline constexpr int run_slots = 64;                 // instances of one app on one machine

@@ -269,4 +269,10 @@ std::string encode_base64(std::string_view bytes) {
   return out;
 }
 
+std::string encode_padded_base64(std::string_view bytes) {
+  std::string out = encode_base64(bytes);
+  out.append((4 - out.size() % 4) % 4, '=');
+  return out;
+}
+
 }  // namespace ringside

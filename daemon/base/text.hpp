@@ -46,7 +46,8 @@ using TimeText = std::array<char, 24>;
 
 // Base64 (RFC 4648 section 4), with or without padding. nullopt: an invalid character or length.
 [[nodiscard]] std::optional<std::string> decode_base64(std::string_view);
-[[nodiscard]] std::string encode_base64(std::string_view);  // without padding, as gRPC writes it
+[[nodiscard]] std::string encode_base64(std::string_view);         // without padding, as gRPC writes it
+[[nodiscard]] std::string encode_padded_base64(std::string_view);  // as JSON has it for bytes
 
 // 'text', for messages.
 [[nodiscard]] inline std::string quote(std::string_view text) {

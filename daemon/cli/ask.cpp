@@ -17,8 +17,13 @@ using Json = nlohmann::ordered_json;
 Json question(Terminal& terminal, const Arguments& arguments, Millis timeout) {
   HttpRequest request;
   add_content(terminal, arguments, request);
+  if (arguments.words.size() == 2) {
+    if (arguments.has("--request")) throw Stop(usage, "the method is given twice; leave out -X");
+    request.method = arguments.words.front();
+  }
   if (!is_utf8(request.body)) throw Stop(usage, "the data is not UTF-8, which `ringside ask` needs");
-  Json json{{"path", arguments.words[0]}, {"method", request.method}, {"timeout", print_duration(timeout)}};
+  Json json{
+      {"path", arguments.words.back()}, {"method", request.method}, {"timeout", print_duration(timeout)}};
   if (request.has_body) json["body"] = request.body;
   for (const auto& [name, value] : request.fields) json["headers"][name] = value;
   if (arguments.has("--min")) json["min_coverage"] = arguments.number("--min", 0, 0);

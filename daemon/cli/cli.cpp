@@ -35,7 +35,8 @@ run the daemon
 run an app together with its daemon
 
 Starts the daemon and the app CMD. The app gets PORT, the port to listen on (not with --app-port or --app-address),
-RINGSIDE_ADDR and RINGSIDE_NODE_NAME. Instances with the same --app-id on this machine form a cluster; name other
+RINGSIDE_ADDR and RINGSIDE_NODE_NAME. With --dapr it also gets what `dapr run` sets: DAPR_HTTP_PORT, DAPR_GRPC_PORT,
+APP_PORT and APP_ID. Instances with the same --app-id on this machine form a cluster; name other
 hosts with --join. The addresses of other members and the keys are stored in ~/.local/state/ringside
 ($XDG_STATE_HOME). SIGTERM and Ctrl-C first drain the node and then stop the app.
 
@@ -45,6 +46,7 @@ Exit code: that of the app, 128+N if signal N ended it, 126 or 127 if it cannot 
 
   ringside run --app-port 5000 -- python3 app.py
   ringside run --listen-peer 0.0.0.0:7601 --insecure --join dns://app:7601 -- gunicorn app:app
+  ringside run --dapr --state -- python3 counter.py
 
       --app-id ID             name of the app; by default that of the current folder
       --restart               restart the app or the daemon when it ends by itself
@@ -112,13 +114,14 @@ is 500 or higher, or if the response comes from ringside and not from the app.
       --timeout DURATION      limit until the response begins, and between parts of its body (30s)
 )",
             .topic = "Requests"},
-    Command{.run = ask_apps, .text = R"(ask /path
+    Command{.run = ask_apps, .text = R"(ask [METHOD] /path
 send an HTTP request to all apps of the cluster, and print the answers as they arrive
 
 Prints an answer on standard output as `MEMBER: BODY`, and on standard error why an app has not answered. Exit code 1
 unless all apps have answered.
 
   ringside ask /online
+  ringside ask POST /reload
   ringside ask /cart --key user:1 --key user:2
 
       --key KEY               ask the owner of this key instead; can be repeated
@@ -142,12 +145,17 @@ node at --addr; without a node it is unknown. Exit code 1 if the request would b
   -H, --header 'NAME: VALUE'  request header; can be repeated
 )",
             .settings = true},
-    Command{.run = state, .text = R"(state get|set|rm|ls|copy [KEY|PREFIX] [VALUE]
-read or change the state of keys, or copy a store
+    Command{.run = state, .text = R"(state get|set|rm|ls|copy|import [KEY|PREFIX] [VALUE...]
+read or change the state of keys, copy a store, or take over the actors of Dapr
 
 `copy` takes two stores as state.store names them, and needs no node. It moves the state from a file into a database, and
 makes a backup while the store is in use: each key is copied as it is at that moment. Before a backup is taken back, stop
 the ringsides that use the store.
+
+`import` reads the actors of one app from the stores of Dapr: their state from dapr-redis://HOST:PORT/DB or
+dapr-postgres://USER@HOST/DATABASE, their reminders from the etcd of its scheduler, dapr-scheduler://HOST:PORT. Redis takes a
+password from ?passfile=FILE. The last argument is the store for them, as state.store names it. Without --write nothing is
+changed.
 
   ringside state get user:42
   ringside state set user:42 '{"cart": []}' --ttl 30m
@@ -155,10 +163,14 @@ the ringsides that use the store.
   ringside state ls user:
   ringside state copy file:/var/lib/ringside/shop/state.db postgres://app@db/shop
   ringside state copy file:/var/lib/ringside/shop/state.db file:/backup/monday.db
+  ringside state import dapr-redis://localhost:6379 file:/var/lib/ringside/shop/state.db --dapr-app shop
 
       --ttl DURATION          with set: delete the value after this time without a change
       --version-is VERSION    with set: only if the key has this version; 0: only if it has no value
-      --replace               with copy: make a target that has keys already the same as the source
+      --replace               with copy: make a target that has keys already the same as the source; with import:
+                              replace actors that it has already
+      --dapr-app ID           with import: the app, as Dapr knows it (app-id)
+      --write                 with import: write the actors into the store
 )"},
 
     Command{.run = alarms, .text = R"(alarms

@@ -238,6 +238,7 @@ std::string render_self(std::string_view self_json) {
       {"process", "ringside " + text(json, "ringside_version") + ", pid " + number(json, "pid") + ", up " +
                       text(json, "uptime")},
   };
+  if (json.contains("io")) rows.push_back({"io", text(json, "io")});
   if (json.contains("config_digest"))
     rows.push_back(
         {"config", "digest " + text(json, "config_digest") + "; " + features(json.at("features"))});

@@ -44,7 +44,8 @@ InstanceGroup group_of(const std::string& app_id) {
 void print_start(Terminal& terminal, const std::string& app_id, const run::Plan& plan,
                  const run::Slot* slot) {
   terminal.err << "ringside: " << plan.name << ", an instance of " << app_id << "; API " << plan.api
-               << ", peers " << plan.peer << ", app " << plan.app << "\n";
+               << ", peers " << plan.peer << ", app " << plan.app
+               << (plan.dapr.empty() ? "" : ", for Dapr's SDKs " + plan.dapr) << "\n";
   if (slot != nullptr) {
     std::string others;
     for (const auto& instance : slot->instances())

@@ -8,6 +8,7 @@
 #include "daemon/base/text.hpp"
 #include "daemon/cli/api_client.hpp"
 #include "daemon/cli/output.hpp"
+#include "daemon/cli/state_import.hpp"
 #include "daemon/config/syntax.hpp"
 #include "daemon/net/clock.hpp"
 #include "daemon/store/store.hpp"
@@ -103,12 +104,16 @@ T must(store::Answer<T> answer) {
   return std::move(*answer);
 }
 
+}  // namespace
+
 std::unique_ptr<store::Store> open_store(const std::string& where) {
   if (const std::string fault = config::check_store(where);
       !fault.empty() || where == "file" || where.empty())
     throw Stop(usage, fault.empty() ? "name the file: file:/path/state.db" : fault);
   return must(store::open({.where = where}));
 }
+
+namespace {
 
 class Copy {
  public:
@@ -119,7 +124,12 @@ class Copy {
     for_each_page(from_, [this](const std::vector<store::Listed>& rows) { add(rows); });
     if (replaces_)
       for_each_page(to_, [this](const std::vector<store::Listed>& rows) { remove_others(rows); });
-    return copied_;
+    for (state::RepeatId after;;) {
+      const auto answers = must(from_.list_answers(after, page, now_));
+      if (answers.empty()) return copied_;
+      if (auto added = to_.add_answers(answers); !added) throw Stop(failed, added.error().text);
+      after = answers.back().answer->id;
+    }
   }
 
  private:
@@ -209,7 +219,8 @@ int state(Terminal& terminal, const Arguments& arguments) {
   if (what == "rm") return need(1, "rm KEY"), remove(terminal, arguments, words[1]);
   if (what == "ls" && words.size() <= 2) return list(terminal, arguments, words.size() == 2 ? words[1] : "");
   if (what == "copy") return need(2, "copy FROM TO"), copy_store(terminal, arguments, words[1], words[2]);
-  throw Stop(usage, "ringside state takes get, set, rm, ls or copy, not '" + what + "'");
+  if (what == "import") return import_state(terminal, arguments);
+  throw Stop(usage, "ringside state takes get, set, rm, ls, copy or import, not '" + what + "'");
 }
 
 }  // namespace ringside::cli

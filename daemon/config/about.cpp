@@ -66,6 +66,7 @@ std::vector<std::pair<std::string, std::string>> features(const Config& config) 
           {"proxy_protocol", on(config.ingress.proxy_protocol)},
           {"tchannel", on(!config.listen.tchannel.empty())},
           {"telemetry", on(!config.listen.telemetry.empty())},
+          {"dapr", on(!config.listen.dapr.empty())},
           {"https", on(!config.listen.tls.cert.empty())},
           {"metrics", on(observability.metrics)},
           {"webhooks", on(!config.events.webhooks.empty())},

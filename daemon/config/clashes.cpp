@@ -41,7 +41,8 @@ class Judge {
     };
     const std::array all{Listeners{"listen.api", listen.api}, Listeners{"listen.ingress", listen.ingress},
                          Listeners{"listen.tchannel", listen.tchannel},
-                         Listeners{"listen.telemetry", listen.telemetry}};
+                         Listeners{"listen.telemetry", listen.telemetry},
+                         Listeners{"listen.dapr", listen.dapr}};
     for (std::size_t k = 0; k < all.size(); ++k) {
       const auto& [path, own] = all[k];
       for (std::size_t i = 0; i < own.size(); ++i) {
@@ -136,6 +137,7 @@ class Judge {
               "ringside token new > ring_token && chmod 600 ring_token, then --api-token-file ring_token");
     for (const auto& own : config.listen.tchannel)
       check("listen.tchannel", own, "encryption or token", "listen on 127.0.0.1");
+    for (const auto& own : config.listen.dapr) check("listen.dapr", own, "a token", "listen on 127.0.0.1");
     const bool protects = security.tls.mode == TlsMode::certs ||
                           (security.tls.mode == TlsMode::automatic && !security.cluster_key_file.empty());
     if (!protects)
@@ -157,6 +159,10 @@ class Judge {
     check("listen.ingress", config.listen.ingress);
     check("listen.tchannel", config.listen.tchannel);
     check("listen.telemetry", config.listen.telemetry);
+    check("listen.dapr", config.listen.dapr);
+    if (!config.listen.dapr.empty() && config.state.store.empty())
+      problem("listen.dapr", "actors keep their state in state.store, which is not set",
+              "set state.store to file, or to a database for several machines");
     if (same_socket(config.app.address, config.listen.peer))
       clash({"app.address", config.app.address}, {"listen.peer", config.listen.peer},
             "the daemon would forward to itself", "app.address is where the app listens");

@@ -26,6 +26,7 @@ enum class ForwardCheck : std::uint8_t { key, view, none };
 enum class TlsMode : std::uint8_t { automatic, certs, off };
 enum class PlainPeers : std::uint8_t { refuse, accept, dial };
 enum class ForwardedFields : std::uint8_t { replace, append, off };
+enum class NetIo : std::uint8_t { automatic, uring, epoll };
 enum class LogFormat : std::uint8_t { text, json };
 enum class AccessLogFormat : std::uint8_t { json, common };
 enum class Traceparent : std::uint8_t { pass, make };
@@ -65,6 +66,8 @@ struct AppSettings {
   friend bool operator==(const AppSettings&, const AppSettings&) = default;
 };
 
+inline constexpr const char* dapr_address = "127.0.0.1:3500";  // where Dapr's SDKs look for it
+
 struct Config {
   std::string cluster = "ringside";  // Ringpop's `app` in join and ping
   struct {
@@ -79,6 +82,7 @@ struct Config {
     std::vector<std::string> ingress;                // as api; requests to apps only, no API
     std::vector<std::string> tchannel;               // host:port or unix:/path; empty: no TChannel calls
     std::vector<std::string> telemetry;              // as api; health pages and metrics only
+    std::vector<std::string> dapr;                   // as api; the API of Dapr for actors, HTTP and gRPC
     struct {
       std::string cert;  // PEM files; for all https:// addresses
       std::string key;
@@ -132,17 +136,26 @@ struct Config {
     std::int64_t body_max = std::int64_t{64} << 30;  // bytes
   } forward;
   struct {
-    std::string store;                 // file, file:/path or postgres://...; empty: no state is kept
-    Millis fsync{1000};                // of a file: how much a power cut may cost; 0: nothing
-    std::int64_t memory = 64 << 20;    // bytes of values that are kept in memory
-    std::int64_t value_max = 1 << 20;  // bytes of one value
-    Millis ttl{0};                     // of a value without changes; 0: for ever
-    bool only = false;                 // requests have no other effect than the state that they answer
+    std::string store;                   // file, file:/path or postgres://...; empty: no state is kept
+    Millis fsync{1000};                  // of a file: how much a power cut may cost; 0: nothing
+    std::int64_t memory = 64 << 20;      // bytes of values that are kept in memory
+    std::int64_t value_max = 1 << 20;    // bytes of one value
+    Millis ttl{0};                       // of a value without changes; 0: for ever
+    Millis answer_ttl{24 * 3'600'000};   // how long an answer is kept for a repeated request; 0: not at all
+    std::int64_t answer_max = 64 << 10;  // bytes of one
+    bool only = false;                   // requests have no other effect than the state that they answer
   } state;
+  struct {
+    std::vector<std::pair<std::string, std::string>>
+        apps;  // other apps, and listen.dapr of a ringside of each
+  } dapr;
   struct {
     bool enforce_checksum = true;
     bool enforce_keys = false;
   } ringpop;
+  struct {
+    NetIo io = NetIo::automatic;
+  } net;
   int workers = 0;   // 0: one per core
   bool dev = false;  // enables fault injection (/v1/faults)
   struct {

@@ -314,6 +314,20 @@ const std::array node_options = {
                    "never.",
            .reason = "only the app knows when its state is worthless.",
            .range = {0, 100 * 365 * 24 * hour}},
+    Option{.path = "state.answer_ttl",
+           .field = RINGSIDE_FIELD(state.answer_ttl),
+           .help = "Time for which the answer to a request with an Idempotency-Key is stored. A repeat of "
+                   "the request "
+                   "gets that answer, and the app does not run again. 0: no answers are stored.",
+           .reason = "clients that repeat do so within minutes, and jobs within a day.",
+           .range = {0, 30 * 24 * hour}},
+    Option{
+        .path = "state.answer_max",
+        .field = RINGSIDE_FIELD(state.answer_max),
+        .help =
+            "Maximum size of such an answer. The client gets a larger one once, and a repeat gets an error.",
+        .reason = "each answer is stored for a day, and small ones are the rule.",
+        .range = {0, limits::state_answer_max}},
     Option{.path = "state.only",
            .field = RINGSIDE_FIELD(state.only),
            .help = "The app's requests change nothing but the state of their key. Then a POST, too, uses a "
@@ -322,6 +336,13 @@ const std::array node_options = {
                    "an answer, it "
                    "gets the request again. The state changes once in any case.",
            .reason = "ringside does not know whether the app also sends a mail."},
+    Option{.path = "dapr.apps",
+           .field = RINGSIDE_FIELD(dapr.apps),
+           .help = "Other apps that this one calls by Dapr's service invocation: the app.id of each, and the "
+                   "listen.dapr of one of its ringsides.",
+           .reason = "apps whose ids are not known here cannot be found.",
+           .check = check_other_app,
+           .unit = "APP"},
     Option{.path = "ringpop.enforce_checksum",
            .field = RINGSIDE_FIELD(ringpop.enforce_checksum),
            .help = "Refuse requests from ringpop-node members whose ring has another checksum.",
@@ -330,6 +351,13 @@ const std::array node_options = {
            .field = RINGSIDE_FIELD(ringpop.enforce_keys),
            .help = "Refuse requests from ringpop-node members for keys that this member does not own.",
            .reason = "same as ringpop-node's enforceKeyConsistency."},
+    Option{.path = "net.io",
+           .field = RINGSIDE_FIELD(net.io),
+           .help =
+               "Kernel interface with which the workers read and write sockets. uring: io_uring, which needs "
+               "Linux 6.1. auto: io_uring if the kernel allows it, otherwise epoll.",
+           .reason = "io_uring is faster under load, but Docker and some hosts forbid it.",
+           .own = true},
     Option{.path = "workers",
            .field = RINGSIDE_FIELD(workers),
            .help =

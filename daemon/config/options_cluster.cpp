@@ -90,6 +90,18 @@ const std::array rows = {
            .check = check_listen_http,
            .unit = "ADDRESS",
            .own = true},
+    Option{
+        .path = "listen.dapr",
+        .field = RINGSIDE_FIELD(listen.dapr),
+        .help =
+            "Addresses for apps written for Dapr: its HTTP and gRPC API for actors and calls of apps. Both "
+            "are served on the same port. Needs state.store. Empty: none.",
+        .reason = "only apps that use an SDK of Dapr need it.",
+        .check = check_listen_http,
+        .unit = "ADDRESS",
+        .alias = "dapr",
+        .alias_value = dapr_address,
+        .own = true},
     Option{.path = "listen.tls.cert",
            .field = RINGSIDE_FIELD(listen.tls.cert),
            .help = "PEM file with the server certificate for https:// addresses, followed by its "

@@ -100,6 +100,14 @@ std::string check_app_address(const std::string& text) {
   return "";
 }
 
+std::string check_other_app(const std::string& text) {
+  const auto equals = text.find('=');
+  if (equals == text.npos || equals == 0)
+    return quote(text) + " is no app and its address: shop=10.0.0.5:3500";
+  const std::string address = text.substr(equals + 1);
+  return address.empty() ? quote(text) + " has no address" : check_app_address(address);
+}
+
 std::string check_seed(const std::string& text) {
   const auto behind = [&](std::string_view prefix) { return std::string_view(text).substr(prefix.size()); };
   if (text.starts_with("dns://"))

@@ -22,6 +22,7 @@ std::string check_advertise(const std::string&);
 std::string check_app_address(const std::string&);
 std::string check_host_field(const std::string& text);
 std::string check_path(const std::string&);
+std::string check_other_app(const std::string& name_equals_address);
 std::string check_seed(const std::string&);
 std::string check_host_name(const std::string&);
 std::string check_api_host(const std::string&);

@@ -45,6 +45,9 @@ constexpr std::array<std::string_view, 3> words(PlainPeers) {
 constexpr std::array<std::string_view, 3> words(ForwardedFields) {
   return {"replace", "append", "off"};
 }
+constexpr std::array<std::string_view, 3> words(NetIo) {
+  return {"auto", "uring", "epoll"};
+}
 constexpr std::array<std::string_view, 2> words(LogFormat) {
   return {"text", "json"};
 }

@@ -86,8 +86,8 @@ void AskOnce::finish(Answer answer) {
   if (const auto done = std::exchange(on_done_, nullptr)) done(std::move(answer));
 }
 
-AskOnce::Reader http_answer(std::size_t body_bytes) {
-  return [body_bytes](std::string_view bytes, bool over) -> std::optional<AskOnce::Answer> {
+AskOnce::Reader http_answer(std::size_t body_bytes, bool always) {
+  return [body_bytes, always](std::string_view bytes, bool over) -> std::optional<AskOnce::Answer> {
     http1::ResponseParser parser;
     for (;;) {
       const auto step = parser.next(bytes, false);
@@ -100,8 +100,8 @@ AskOnce::Reader http_answer(std::size_t body_bytes) {
       bytes.remove_prefix(head.length);
       if (status < 200 && status != 101) continue;
       AskOnce::Answer answer{.status = status};
-      const bool refused = status < 200 || status >= 400;
-      if (refused && !read_start(framing, bytes, body_bytes, answer.start) && !over) return std::nullopt;
+      const bool wanted = always || status < 200 || status >= 400;
+      if (wanted && !read_start(framing, bytes, body_bytes, answer.start) && !over) return std::nullopt;
       return answer;
     }
   };

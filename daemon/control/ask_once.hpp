@@ -62,8 +62,8 @@ class AskOnce final : public net::StreamEvents {
   std::optional<net::Stream> stream_;
 };
 
-// Reads an answer of HTTP/1: its status, and of a body behind a status other than 200 to 399 the first
-// `body_bytes`.
-[[nodiscard]] AskOnce::Reader http_answer(std::size_t body_bytes = 0);
+// Reads an answer of HTTP/1: its status, and the first `body_bytes` of its body. `always` false: only of one behind a status
+// other than 200 to 399.
+[[nodiscard]] AskOnce::Reader http_answer(std::size_t body_bytes = 0, bool always = false);
 
 }  // namespace ringside::control

@@ -84,6 +84,14 @@ void ControlPlane::State::assemble() {
   tracer.emplace(*peers);
   peer_resolver.emplace(io, limits::seed_look_up_time);
   app.emplace(io, config.app, all_metrics, [this] { on_app(); });
+  if (!config.listen.dapr.empty())
+    actors = std::make_unique<ActorTypes>(io, *app, [this](std::string types) {
+      if (config.ring.identity == config::Identity::name)
+        step([&](swim::Node& core, Now time, swim::Outbox& out) {
+          core.set_actor_types(time, std::move(types), out);
+        });
+      publish_soon();
+    });
 }
 
 void ControlPlane::State::start() {
@@ -175,6 +183,7 @@ void ControlPlane::State::on_app() {
   const auto place = absent                          ? swim::App::none
                      : app->has_place() && has_state ? swim::App::ready
                                                      : swim::App::down;
+  if (actors) actors->on_app();
   if (!drain.leaving())
     step([&](swim::Node& core, Now time, swim::Outbox& out) {
       // Only marks of sessions need it, and members without names have no labels.
@@ -228,10 +237,11 @@ void ControlPlane::State::publish() {
     store.differs = std::move(other);
     on_app();
   }
-  view = view_maker.make(*node,
-                         {drain.view(), joining(), std::exchange(ring_changed, false), kinds, *app,
-                          view_made = Clock::now(), cluster.app, store.differs, store.trouble},
-                         metrics);
+  view = view_maker.make(
+      *node,
+      {drain.view(), joining(), std::exchange(ring_changed, false), kinds, *app, view_made = Clock::now(),
+       cluster.app, store.differs, store.trouble, actors ? actors->config() : nullptr},
+      metrics);
   if (statsd) statsd->on_ring(view->ring);
   tracer->on_view(now().wall, *view);
   webhooks->on_view(view);
@@ -283,6 +293,7 @@ void ControlPlane::State::stop() {
   address_timer.cancel();
   first_member_timer.cancel();
   address_keeper.reset();
+  actors.reset();
   app.reset();
   peer_resolver.reset();
   seeds.reset();
@@ -304,6 +315,10 @@ ControlPlane::~ControlPlane() {
 
 Result<Address, std::string> ControlPlane::listen() {
   return state_->listen();
+}
+
+void ControlPlane::set_io(std::string io) {
+  state_->view_maker.set_io(std::move(io));
 }
 
 void ControlPlane::set_api_listeners(std::vector<std::string> listeners) {

@@ -88,6 +88,7 @@ class ControlPlane {
   [[nodiscard]] Result<Address, std::string> listen();
   // The addresses of the API listeners, for the view. Call before start().
   void set_api_listeners(std::vector<std::string>);
+  void set_io(std::string);
   // The configuration in force, for the view; before start(), and when it has changed.
   void set_settings(const config::Config&);
   // The address of a member in the ring that runs Ringpop; empty: none is known. On the control thread.

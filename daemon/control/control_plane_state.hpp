@@ -25,6 +25,7 @@
 #include "daemon/api/answers.hpp"
 #include "daemon/base/cluster_id.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/control/app/actor_types.hpp"
 #include "daemon/control/app/app_watch.hpp"
 #include "daemon/control/ask_once.hpp"
 #include "daemon/control/cluster_keys.hpp"
@@ -70,6 +71,7 @@ struct ControlParts {
   std::optional<AddressKeeper> address_keeper;
   std::optional<Tracer> tracer;
   std::optional<AppWatch> app;
+  std::unique_ptr<ActorTypes> actors;    // with listen.dapr
   std::optional<StatsdExporter> statsd;  // when the options ask for it
   std::unique_ptr<Webhooks> webhooks;
 };

@@ -45,6 +45,7 @@ api::MemberView shown(const swim::MemberRow& row, const std::string& self, const
   view.unreachable = row.unreachable;
   view.weight = row.weight;
   view.app_life = swim::label_of(row.labels, swim::life_label);
+  view.actor_types = swim::label_of(row.labels, swim::actors_label);
   view.kind = view.self ? PeerKind::ringside : kinds.of(row.address);
   view.version = view.self ? RINGSIDE_VERSION : kinds.version_of(row.address);
   for (const auto& label : row.labels)
@@ -119,6 +120,7 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
   view->app = circumstances.app.app();
   view->app_settings = circumstances.app.settings();
   view->app_at = circumstances.app.addresses();
+  view->actors = circumstances.actors;
   view->drain = circumstances.drain;
   view->cluster_app = circumstances.cluster_app;
   view->membership_checksum = node.checksum();

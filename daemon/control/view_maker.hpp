@@ -25,6 +25,7 @@ class ViewMaker {
  public:
   ViewMaker(const config::Config&, std::uint64_t random_bits);  // the bits make the boot id
 
+  void set_io(std::string io) { constant_.io = std::move(io); }
   void set_api_listeners(std::vector<std::string> listeners) {
     constant_.api_listeners = std::move(listeners);
   }
@@ -51,6 +52,7 @@ class ViewMaker {
     std::string cluster_app{};    // app.id of this cluster; empty: not known
     std::string other_store{};    // the member that keeps the keys' state elsewhere; empty: none
     std::string store_trouble{};  // why the store does not work at present; empty: it does
+    std::shared_ptr<const dapr::AppConfig> actors{};  // View::actors
   };
   api::ViewPtr make(const swim::Node&, const Circumstances&, obs::ControlMetrics&);
 

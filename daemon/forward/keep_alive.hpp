@@ -48,6 +48,9 @@ class KeepAlive {
     return std::min<Duration>((limits::app_room_time + 4 * usual_) * (1 << times), limits::app_room_time_max);
   }
 
+  // Requests that wait at the same time count once: a short stall of the app delays all of them.
+  [[nodiscard]] int trial() const noexcept { return blocked_; }
+
   // A request over a kept connection was answered. `took`: until the first byte, where it was measured.
   void served(std::optional<Duration> took) noexcept {
     closed_ = 0;
@@ -58,11 +61,11 @@ class KeepAlive {
   [[nodiscard]] bool found_closed() noexcept { return once_more(closed_, closed_in_a_row); }
 
   // A request on a new connection was answered while others were kept. `waited`: since a kept one was closed
-  // for it; nothing: none had to be. True: keep none for a while.
-  [[nodiscard]] bool served_beside(std::optional<Duration> waited) noexcept {
+  // for it; nothing: none had to be. `trial`: trial() when it began to wait. True: keep none for a while.
+  [[nodiscard]] bool served_beside(std::optional<Duration> waited, int trial) noexcept {
     if (waited && *waited <= limits::app_room_time / 2 + 2 * usual_) {
       needless_ = 0;
-      return once_more(blocked_, blocked_in_a_row);
+      return trial == blocked_ && once_more(blocked_, blocked_in_a_row);
     }
     blocked_ = 0;
     if (waited) needless_ = std::min(needless_ + 1, needless_max);

@@ -1,2 +1,2 @@
-ringside_library(ringside_net LINK ringside_base ringside_obs ringside_security proto_tchannel proto_ringpop proto_http1 proto_http2 Threads::Threads resolv)
+ringside_library(ringside_net LINK ringside_base ringside_obs ringside_security proto_tchannel proto_ringpop proto_http1 proto_http2 Threads::Threads resolv PkgConfig::liburing)
 target_compile_definitions(ringside_net PUBLIC BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED)

@@ -67,6 +67,10 @@ struct Connector::State : std::enable_shared_from_this<State> {
     else
       next.cancel();
     if (endpoints[index].protocol().family() == AF_UNIX) return dial_unix();
+    boost::system::error_code not_opened;
+    sockets[index].open(endpoints[index].protocol(), not_opened);
+    if (not_opened) return on_result(index, not_opened);
+    tune_for_loopback(sockets[index].native_handle(), endpoints[index].data());
     sockets[index].async_connect(endpoints[index],
                                  [self = shared_from_this(), index](boost::system::error_code error) {
                                    self->on_result(index, error);

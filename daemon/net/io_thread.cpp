@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <exception>
 
+#include "daemon/net/poller.hpp"
 #include "daemon/obs/log.hpp"
 
 namespace ringside::net {
@@ -26,8 +27,12 @@ IoThread::~IoThread() {
   stop_and_join();
 }
 
-void IoThread::start() {
-  thread_ = std::thread([this] { run_until_stopped(context_, name_.c_str()); });
+void IoThread::start(std::unique_ptr<Uring> uring) {
+  thread_ = std::thread([this, uring = std::move(uring)]() mutable {
+    Poller::of(context_).use(std::move(uring));
+    run_until_stopped(context_, name_.c_str());
+    Poller::of(context_).use(nullptr);
+  });
 }
 
 void IoThread::stop_and_join() {

@@ -4,8 +4,11 @@
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
+#include <memory>
 #include <string>
 #include <thread>
+
+#include "daemon/net/uring.hpp"
 
 namespace ringside::net {
 
@@ -20,8 +23,8 @@ class IoThread {
   IoThread(const IoThread&) = delete;
   IoThread& operator=(const IoThread&) = delete;
 
-  void start();
-  void stop_and_join();  // pending handlers are dropped
+  void start(std::unique_ptr<Uring> = nullptr);  // without one, its sockets use epoll alone
+  void stop_and_join();                          // pending handlers are dropped
   [[nodiscard]] boost::asio::io_context& context() { return context_; }
 
  private:

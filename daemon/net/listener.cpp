@@ -102,6 +102,7 @@ Result<int, std::string> open_tcp(Address& address, std::string_view option) {
   const int v6_only = address.host == "::" ? 0 : 1;
   ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   if (at.ai_family == AF_INET6) ::setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &v6_only, sizeof v6_only);
+  tune_for_loopback(fd, at.ai_addr);
   sockaddr_storage bound{};
   socklen_t size = sizeof bound;
   if (::bind(fd, at.ai_addr, at.ai_addrlen) != 0 || ::listen(fd, backlog) != 0 ||
@@ -124,6 +125,16 @@ std::string host_of(const sockaddr* address, socklen_t size) {
   const std::string_view host(text.data());
   const bool v4 = host.starts_with(mapped) && host.find('.') != host.npos;
   return std::string(host.substr(v4 ? mapped.size() : 0));
+}
+
+// Every kernel has Reno and allows it to every user (tcp(7)).
+void tune_for_loopback(int socket, const sockaddr* address) {
+  constexpr std::string_view reno = "reno";
+  const auto* const v4 = reinterpret_cast<const sockaddr_in*>(address);
+  const auto* const v6 = reinterpret_cast<const sockaddr_in6*>(address);
+  if ((address->sa_family == AF_INET && ntohl(v4->sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET) ||
+      (address->sa_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr)))
+    ::setsockopt(socket, IPPROTO_TCP, TCP_CONGESTION, reno.data(), reno.size());
 }
 
 void tune(Socket& socket) {

@@ -28,6 +28,10 @@ using Socket = boost::asio::basic_stream_socket<boost::asio::generic::stream_pro
 // power is noticed after half a minute even where nobody writes. Without effect on unix sockets.
 void tune(Socket&);
 
+// Gives a socket for a loopback address the congestion control that costs least. Where the host's default is BBR, its
+// timers would spread the segments for a network that is not there. Call it before connect(2) or listen(2).
+void tune_for_loopback(int socket, const sockaddr* address);
+
 // The host of a TCP address as text; of an IPv4 client of a socket for both families without the prefix
 // "::ffff:". Empty: it has none.
 [[nodiscard]] std::string host_of(const sockaddr*, socklen_t size);

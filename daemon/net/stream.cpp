@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <boost/asio/post.hpp>
+#include <cassert>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -23,6 +24,8 @@ namespace {
 constexpr int reads_at_once = 4;                           // of one stream before others get their turn
 constexpr std::size_t bulk_buffer = 64 * 1024;             // what is read at once of a long body, at most
 constexpr std::size_t first_buffer = 2 * 1024;             // most requests fit; grows with what comes
+constexpr std::size_t least_piped = 32 * 1024;             // at once; fewer bytes are sooner copied
+constexpr int reads_between_pipes = 4;                     // are narrow: they look for a frame's header
 constexpr std::size_t record_bytes = 16 * 1024 + 256 + 5;  // the largest of TLS (RFC 8446 5.2)
 
 struct Input {
@@ -31,6 +34,7 @@ struct Input {
   std::size_t buffer_max;
   bool wanted = false, eof = false, eof_reported = false;
   bool filled = false;    // the last read took all there was room for
+  int narrow_reads = 0;   // how many of the next reads take only a little
   bool readable = false;  // the kernel may have bytes for us
   bool ending = false;    // and an end, or an error, behind them
   bool reset = false;     // the other side takes nothing any more
@@ -49,15 +53,15 @@ struct Output {
 
 }  // namespace
 
-struct Stream::State final : Watched, Input, Output, std::enable_shared_from_this<State> {
+struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_from_this<State> {
   State(boost::asio::io_context& context, int fd, StreamEvents& e, std::size_t limit,
         security::TlsSessionPtr session)
-      : Input{.buffer_max = limit},
+      : WatchedSocket(Poller::of(context), fd),
+        Input{.buffer_max = limit},
         io(context),
-        socket(fd),
         events(&e),
-        tls(std::move(session)),
-        unwatched(Poller::of(io).add(socket, *this)) {}
+        tls(std::move(session)) {}
+  using WatchedSocket::poller;
 
   [[nodiscard]] std::size_t unread() const { return end - begin; }
 
@@ -84,17 +88,28 @@ struct Stream::State final : Watched, Input, Output, std::enable_shared_from_thi
         pump_later();
         break;
       }
-      make_room();
-      const std::size_t room = buffer.size() - end;
-      const auto count = tls ? receive_secured(buffer.data() + end, room)
-                             : ::recv(socket, buffer.data() + end, room, MSG_DONTWAIT);
+      const std::size_t passed_on = pipeable();
+      if (passed_on == 0) make_room();
+      std::size_t room = buffer.size() - end;
+      if (narrow_reads > 0) room = std::min(room, first_buffer);
+      const auto count = passed_on > 0 ? poller.pipe().fill(descriptor(), passed_on)
+                         : tls         ? receive_secured(buffer.data() + end, room)
+                                       : receive(buffer.data() + end, room);
       if (count < 0) {
         if (errno == EINTR) continue;
         readable = false;
         if (errno != EAGAIN && errno != EWOULDBLOCK) fail({errno, boost::system::system_category()});
         break;
       }
+      if (passed_on > 0 && count > 0) {
+        filled = static_cast<std::size_t>(count) >= least_piped;
+        if (filled) narrow_reads = reads_between_pipes;
+        events->on_piped(poller.pipe());
+        assert(poller.pipe().size() == 0);
+        continue;
+      }
       end += static_cast<std::size_t>(count);
+      if (narrow_reads > 0) --narrow_reads;
       eof = count == 0;
       filled = static_cast<std::size_t>(count) == room;
       // What comes after this read is a new event. An end that has been announced must be read, though, and
@@ -103,6 +118,7 @@ struct Stream::State final : Watched, Input, Output, std::enable_shared_from_thi
       report();
     }
     pumping = false;
+    if (unread() == 0 && buffer.size() == first_buffer) give_buffer_back();
     if (reset && events && !broken && !may_read()) tell_of_reset();
   }
 
@@ -116,6 +132,13 @@ struct Stream::State final : Watched, Input, Output, std::enable_shared_from_thi
     return readable && wanted && !eof && !broken && events != nullptr && unread() < buffer_max;
   }
 
+  // How many bytes may go past the buffer, which is empty. 0: none.
+  [[nodiscard]] std::size_t pipeable() const {
+    if ((!filled && narrow_reads == 0) || tls || unread() > 0 || !may_splice()) return 0;
+    const std::size_t most = events->passes_on();
+    return most >= (narrow_reads > 0 ? first_buffer : least_piped) && poller.pipe().open() ? most : 0;
+  }
+
   // As recv(), for plaintext. EINTR: something has been reported; look again whether there is a wish to read.
   ssize_t receive_secured(char* to, std::size_t room) {
     using Session = security::TlsSession::State;
@@ -123,7 +146,7 @@ struct Stream::State final : Watched, Input, Output, std::enable_shared_from_thi
     if (tls->state() == Session::ended) return 0;
     if (tls->state() == Session::failed) return fail_secured(tls->error());
     std::array<char, record_bytes> ciphertext;
-    const auto count = ::recv(socket, ciphertext.data(), ciphertext.size(), MSG_DONTWAIT);
+    const auto count = receive(ciphertext.data(), ciphertext.size());
     const bool shaking = tls->state() == Session::handshake;
     if (count == 0 && shaking) return fail_secured(security::TlsErrc::closed);
     if (count <= 0) return count;
@@ -175,13 +198,8 @@ struct Stream::State final : Watched, Input, Output, std::enable_shared_from_thi
     });
   }
 
-  void close() {
-    if (socket < 0) return;
-    ::close(std::exchange(socket, -1));
-    if (!unwatched) Poller::of(io).remove(shared_from_this());
-  }
-
   void make_room() {
+    if (buffer.empty()) buffer.swap(poller.spare_buffer());
     if (buffer.size() < first_buffer) buffer.resize(first_buffer);  // feed() may have left less
     if (begin == end) begin = end = 0;
     if (filled && end == 0 && buffer.size() < bulk_buffer)  // bytes come faster than we ask for them
@@ -194,6 +212,12 @@ struct Stream::State final : Watched, Input, Output, std::enable_shared_from_thi
       if (end < buffer.size() / 2) return;
     }
     buffer.resize(std::min(buffer.size() * 2, std::max(buffer_max, buffer.size() + first_buffer)));
+  }
+
+  void give_buffer_back() {
+    begin = end = 0;
+    if (poller.spare_buffer().empty()) buffer.swap(poller.spare_buffer());
+    buffer = std::vector<char>();
   }
 
   // Tells the owner what has come since it was told last.
@@ -214,7 +238,7 @@ struct Stream::State final : Watched, Input, Output, std::enable_shared_from_thi
     const bool had_waited = !shaking && std::exchange(was_blocked, false);
     while (written < bytes.size()) {
       const auto count =
-          ::send(socket, bytes.data() + written, bytes.size() - written, MSG_NOSIGNAL | MSG_DONTWAIT);
+          ::send(descriptor(), bytes.data() + written, bytes.size() - written, MSG_NOSIGNAL | MSG_DONTWAIT);
       if (count < 0) {
         if (errno == EINTR) continue;
         if (errno == EAGAIN || errno == EWOULDBLOCK) return wait_writable(bytes);
@@ -227,7 +251,7 @@ struct Stream::State final : Watched, Input, Output, std::enable_shared_from_thi
     if (end_when_written && !shaking) {
       output_ended = true;
       end_when_written = false;
-      ::shutdown(socket, SHUT_WR);
+      ::shutdown(descriptor(), SHUT_WR);
     }
     if (had_waited && events) events->on_drained();
   }
@@ -255,7 +279,7 @@ struct Stream::State final : Watched, Input, Output, std::enable_shared_from_thi
     msghdr message{};
     message.msg_iov = parts.data();
     message.msg_iovlen = parts.size();
-    const auto count = ::sendmsg(socket, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+    const auto count = ::sendmsg(descriptor(), &message, MSG_NOSIGNAL | MSG_DONTWAIT);
     const std::size_t taken =
         count > 0 ? static_cast<std::size_t>(count) : 0;  // what is wrong shows in flush()
     const std::size_t waited = parts[0].iov_len;
@@ -268,13 +292,30 @@ struct Stream::State final : Watched, Input, Output, std::enable_shared_from_thi
     output.assign(data.substr(taken - waited));
   }
 
-  // The Poller tells when: it watches for both.
+  void send_through(Pipe& pipe, std::size_t bytes) {
+    const std::size_t after = pipe.size() - bytes;
+    const bool free = !waiting_to_write && !broken && !write_failed && !tls;
+    if (free && written < output.size()) {
+      const auto count = ::send(descriptor(), output.data() + written, output.size() - written,
+                                MSG_NOSIGNAL | MSG_DONTWAIT | MSG_MORE);
+      if (count > 0) written += static_cast<std::size_t>(count);
+    }
+    if (free && written == output.size()) {
+      written = 0;
+      output.clear();
+      while (pipe.size() > after && pipe.drain(descriptor(), pipe.size() - after) > 0) {
+      }
+    }
+    pipe.read(pipe.size() - after, output);  // what is wrong shows in flush()
+  }
+
   void wait_writable(std::string& bytes) {
     if (written > 0) {
       bytes.erase(0, written);
       written = 0;
     }
     waiting_to_write = was_blocked = true;
+    await_writable();
   }
 
   void fail(boost::system::error_code error) {
@@ -283,11 +324,9 @@ struct Stream::State final : Watched, Input, Output, std::enable_shared_from_thi
   }
 
   boost::asio::io_context& io;
-  int socket;
-  StreamEvents* events;                 // nullptr once the Stream is gone; events that still come do nothing
-  security::TlsSessionPtr tls;          // none: plain
-  boost::system::error_code unwatched;  // why the kernel will report nothing of this socket
-  bool local = false;                   // a unix socket, which has no acknowledgements
+  StreamEvents* events;         // nullptr once the Stream is gone; events that still come do nothing
+  security::TlsSessionPtr tls;  // none: plain
+  bool local = false;           // a unix socket, which has no acknowledgements
   bool broken = false;
 };
 
@@ -299,8 +338,8 @@ Stream::Stream(Socket socket, StreamEvents& events, std::size_t buffer_max, secu
 
 Stream::Stream(boost::asio::io_context& io, Released from, StreamEvents& events, std::size_t buffer_max)
     : state_(std::make_shared<State>(io, from.fd, events, buffer_max, std::move(from.tls))) {
-  if (state_->unwatched)  // only this connection ends; it may be one of many
-    boost::asio::post(state_->io, [state = state_] { state->fail(state->unwatched); });
+  if (const auto refused = state_->watch())  // only this connection ends; it may be one of many
+    boost::asio::post(state_->io, [state = state_, refused] { state->fail(refused); });
   state_->buffer.assign(from.bytes.begin(), from.bytes.end());
   state_->end = from.bytes.size();
   state_->readable = state_->tls != nullptr;  // it may hold plaintext, of which the kernel knows nothing
@@ -315,7 +354,7 @@ Stream::Stream(Stream&& from, StreamEvents& events, std::size_t buffer_max) : st
 Stream::~Stream() {
   if (!state_) return;
   state_->events = nullptr;
-  state_->close();
+  state_->close(state_);
 }
 
 void Stream::read() {
@@ -356,7 +395,7 @@ void Stream::shrink(std::size_t above) {
 void Stream::expect_more() {
   if (state_->filled || state_->local) return;
   const int on = 1;
-  state_->local = ::setsockopt(state_->socket, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on) != 0;
+  state_->local = ::setsockopt(state_->descriptor(), IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on) != 0;
 }
 
 void Stream::feed(std::string_view bytes) {
@@ -377,6 +416,10 @@ void Stream::secure(security::TlsSessionPtr tls) {
   feed(ciphertext);
 }
 
+void Stream::close_with_process() {
+  state_->stay_on_epoll();
+}
+
 std::string& Stream::out() {
   return state_->output;
 }
@@ -391,6 +434,10 @@ void Stream::send_through(std::string_view data) {
   state_->send_through(data);
 }
 
+void Stream::send_through(Pipe& pipe, std::size_t bytes) {
+  state_->send_through(pipe, bytes);
+}
+
 void Stream::end_output() {
   state_->end_when_written = true;
   state_->flush();
@@ -398,10 +445,10 @@ void Stream::end_output() {
 
 void Stream::abort() {
   const linger now{1, 0};
-  ::setsockopt(state_->socket, SOL_SOCKET, SO_LINGER, &now, sizeof now);
+  ::setsockopt(state_->descriptor(), SOL_SOCKET, SO_LINGER, &now, sizeof now);
   state_->events = nullptr;
   state_->broken = true;
-  state_->close();
+  state_->close(state_);
 }
 
 bool Stream::half_closed() const {
@@ -412,7 +459,7 @@ std::string Stream::local_host() const {
   sockaddr_storage address{};
   socklen_t size = sizeof address;
   auto* const name = reinterpret_cast<sockaddr*>(&address);
-  return ::getsockname(state_->socket, name, &size) == 0 ? host_of(name, size) : std::string();
+  return ::getsockname(state_->descriptor(), name, &size) == 0 ? host_of(name, size) : std::string();
 }
 
 const security::TlsSession* Stream::tls() const {
@@ -426,10 +473,31 @@ bool Stream::handshaking() const {
 Stream::Released Stream::release() {
   const auto state = std::exchange(state_, nullptr);
   state->events = nullptr;
-  Released released{std::exchange(state->socket, -1), std::move(state->tls),
+  Released released{state->descriptor(), std::move(state->tls),
                     std::string(state->buffer.data() + state->begin, state->unread())};
-  if (!state->unwatched) Poller::of(state->io).release(released.fd, state);
+  const std::string more = state->release(state);
+  if (!released.tls)
+    released.bytes += more;
+  else if (!more.empty())
+    released.tls->receive(more);
   return released;
+}
+
+void SendBatch::add(Stream& stream) {
+  Stream::State& state = *stream.state_;
+  if (state.poller.uring() == nullptr || state.waiting_to_write || state.broken || state.write_failed) return;
+  if (state.tls) state.seal();
+  const auto bytes = std::string_view(state.tls ? state.sealed : state.output).substr(state.written);
+  if (bytes.empty()) return;
+  streams_.push_back(&state);
+  sends_.push_back({state.descriptor(), bytes});
+}
+
+void SendBatch::send() {
+  if (sends_.size() > 1) streams_.front()->poller.uring()->send(sends_);  // for one, send(2) is cheaper
+  for (std::size_t i = 0; i < sends_.size(); ++i) streams_[i]->written += sends_[i].sent;
+  streams_.clear();
+  sends_.clear();
 }
 
 }  // namespace ringside::net

@@ -10,8 +10,11 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "daemon/net/listener.hpp"
+#include "daemon/net/pipe.hpp"
+#include "daemon/net/uring.hpp"
 #include "daemon/security/tls.hpp"
 
 namespace ringside::net {
@@ -27,6 +30,10 @@ class StreamEvents {
   // more; what it sent before can still be read.
   virtual void on_reset() {}
   virtual void on_secured() {}  // the TLS handshake is over
+  // How many of the next bytes the owner only passes on to another stream. If there are many and the connection is
+  // plain, they may come by on_piped() instead of on_bytes(). It must empty the pipe.
+  [[nodiscard]] virtual std::size_t passes_on() const { return 0; }
+  virtual void on_piped(Pipe&) {}
 
  protected:
   ~StreamEvents() = default;
@@ -51,7 +58,8 @@ class Stream {
   Stream& operator=(const Stream&) = delete;
 
   // Keep reading and reporting, until pause(). Reading also stops while the buffer is full: after consuming
-  // outside of on_bytes, call it again. Views into buffered() are good until then.
+  // outside of on_bytes, call it again. Views into buffered() are good until then, or until on_bytes returns if all of
+  // it has been consumed.
   void read();
   void pause();  // bytes stay in the kernel; the other side will feel it
   [[nodiscard]] bool reading() const;
@@ -68,6 +76,9 @@ class Stream {
   void feed(std::string_view bytes);
   // Of a plain connection: from here on it is TLS, and what is buffered belongs to its handshake.
   void secure(security::TlsSessionPtr);
+  // Makes the connection close at once if this process is killed. Otherwise io_uring keeps it open for some more
+  // milliseconds, and what the other side sends in that time is lost. Each read then costs system calls.
+  void close_with_process();
 
   [[nodiscard]] std::string& out();  // append here, then flush()
   [[nodiscard]] std::size_t backlog() const;
@@ -75,9 +86,10 @@ class Stream {
   // Sends `data` after what is queued; only what the kernel does not take is copied. For long pieces. Errors of
   // the connection are reported by flush(), which must follow.
   void send_through(std::string_view data);
-  void end_output();                       // FIN when everything has been written
-  void abort();                            // RST: the other side must not take what it has for complete
-  [[nodiscard]] bool half_closed() const;  // what is buffered is all there will be
+  void send_through(Pipe&, std::size_t bytes);  // the same with bytes from a pipe
+  void end_output();                            // FIN when everything has been written
+  void abort();                                 // RST: the other side must not take what it has for complete
+  [[nodiscard]] bool half_closed() const;       // what is buffered is all there will be
 
   [[nodiscard]] std::string local_host() const;           // the address of this end, without the port
   [[nodiscard]] const security::TlsSession* tls() const;  // nullptr: plain
@@ -87,8 +99,21 @@ class Stream {
   [[nodiscard]] Released release();
 
  private:
+  friend class SendBatch;
   struct State;
   std::shared_ptr<State> state_;
+};
+
+// Sends the output of many streams with one system call, if their thread has an io_uring. flush() of each must follow:
+// it sends what is left and reports errors.
+class SendBatch {
+ public:
+  void add(Stream&);  // once; the stream must not change until send()
+  void send();
+
+ private:
+  std::vector<Stream::State*> streams_;
+  std::vector<Uring::Send> sends_;
 };
 
 }  // namespace ringside::net

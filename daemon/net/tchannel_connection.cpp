@@ -55,6 +55,8 @@ void TchannelConnection::adopt(Stream&& accepted) {
 void TchannelConnection::begin(Stage stage) {
   stage_ = stage;
   timer_.after(options_.init_time);
+  if (stage == Stage::awaiting_init_req)
+    stream_->close_with_process();  // a caller's next call can go elsewhere
   stream_->read();
 }
 

@@ -117,6 +117,8 @@ constexpr Row metric_catalog[] = {
      "way.",
      &W::requests_abandoned},
     {"ringside_request_retries_total", "Retried requests.", &W::retries},
+    {"ringside_request_replays_total",
+     "Repeated requests that got the stored answer of the first one (Idempotency-Key).", &W::replays},
     {"ringside_request_reroutes_total", "Requests forwarded again because the ring had changed.",
      &W::reroutes},
     {"ringside_breakers_open",

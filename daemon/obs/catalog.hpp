@@ -24,6 +24,7 @@ struct RequestMetrics {
   Counter errors_executed_maybe;
   Counter requests_abandoned;  // their client disconnected before the end of the answer
   Counter retries;
+  Counter replays;   // answered with the kept answer to an earlier request
   Counter reroutes;  // forwarded again because the ring had changed
   Counter breakers_opened;
   Gauge breakers_open;

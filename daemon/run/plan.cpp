@@ -9,7 +9,7 @@
 namespace ringside::run {
 namespace {
 
-constexpr int first_port = 7600;
+constexpr int first_port = 7600, dapr_port = 3500;
 
 bool given(const config::Loaded& loaded, std::string_view path) {
   return loaded.origin_of(path).source != config::Source::built_in;
@@ -37,6 +37,18 @@ config::Environment app_environment(const PlanInput& input, const Plan& plan) {
   }
   for (const auto& [name, value] : input.environment)
     if (name == "RINGSIDE_CA_FILE") all.emplace_back(name, value);
+  if (const auto dapr = parse_address(plan.dapr); dapr && !dapr->is_unix()) {
+    // As `dapr run` sets them. Both APIs are at one port.
+    std::erase_if(all, [](const auto& each) {
+      return each.first.starts_with("DAPR_HTTP_") || each.first.starts_with("DAPR_GRPC_") ||
+             each.first == "APP_ID" || each.first == "APP_PORT";
+    });
+    for (const char* const name : {"DAPR_HTTP_PORT", "DAPR_GRPC_PORT"})
+      all.emplace_back(name, std::to_string(dapr->port));
+    const std::string& id = input.loaded.config.app.id;
+    all.emplace_back("APP_ID", id.empty() ? input.app_id : id);
+    if (has_port) all.emplace_back("APP_PORT", std::to_string(app->port));
+  }
   all.emplace_back("RINGSIDE_ADDR", plan.api);
   all.emplace_back("RINGSIDE_NODE_NAME", plan.name);
   const std::string& tokens = input.loaded.config.security.api_token_file;
@@ -67,6 +79,7 @@ class Maker {
     const auto peer = listener("listen.peer", "--listen-peer", config.listen.peer, 1);
     if (!peer) return peer.error();
     plan_.peer = peer->to_string();
+    if (!config.listen.dapr.empty()) choose_dapr(config.listen.dapr.front());
     plan_.app = config.app.address;
     if (plan_.app.empty()) {
       const std::string port = std::to_string(ports_.any());
@@ -90,6 +103,16 @@ class Maker {
   // As one argument, since a value may begin with a dash.
   void add(std::string_view flag, const std::string& value) {
     plan_.daemon_arguments.push_back(std::string(flag) + "=" + value);
+  }
+
+  // Without a port of the user's, each instance has its own: Dapr's usual one, or those behind it.
+  void choose_dapr(const std::string& wanted) {
+    plan_.dapr = wanted;
+    if (wanted != config::dapr_address) return;
+    const auto port = static_cast<std::uint16_t>(dapr_port + input_.slot - 1);
+    plan_.dapr = "127.0.0.1:" + std::to_string(ports_.is_free(port) ? port : ports_.any());
+    std::erase(plan_.daemon_arguments, "--dapr");
+    add("--listen-dapr", plan_.dapr);
   }
 
   Result<Address, std::string> listener(std::string_view path, std::string_view flag, const std::string& text,

@@ -19,6 +19,7 @@ struct Plan {
   std::string api;   // as RINGSIDE_ADDR holds it: http://127.0.0.1:7600 or unix:///path
   std::string peer;  // host:port for other instances on this machine
   std::string app;   // its address
+  std::string dapr;  // host:port of listen.dapr; empty: none
   std::vector<std::string> daemon_arguments;  // behind `ringside agent`
   config::Environment app_environment;
 };

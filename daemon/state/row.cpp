@@ -29,4 +29,18 @@ std::optional<Version> parse_version(std::string_view text) {
   return Version{(count << Version::random_bits) | random};
 }
 
+std::string to_string(RepeatId id) {
+  return hex(id.high, 16) + hex(id.low, 16);
+}
+
+std::optional<RepeatId> parse_repeat_id(std::string_view text) {
+  constexpr std::size_t half = 16;
+  RepeatId id;
+  const char* const begin = text.data();
+  if (text.size() != 2 * half || std::from_chars(begin, begin + half, id.high, 16).ptr != begin + half ||
+      std::from_chars(begin + half, begin + 2 * half, id.low, 16).ptr != begin + 2 * half)
+    return std::nullopt;
+  return id;
+}
+
 }  // namespace ringside::state

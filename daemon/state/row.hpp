@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "daemon/base/rng.hpp"
 #include "daemon/base/time.hpp"
@@ -49,11 +50,33 @@ struct Row {
   }
 };
 
-// One row for the store. It counts only if the key's row there still has the version `was`.
+// Names a request that may be sent again: a digest of its key, Idempotency-Key, method and target. Zero: it has no such
+// name.
+struct RepeatId {
+  std::uint64_t high = 0, low = 0;
+
+  explicit operator bool() const { return high != 0 || low != 0; }
+  friend auto operator<=>(const RepeatId&, const RepeatId&) = default;
+};
+[[nodiscard]] std::string to_string(RepeatId);  // 32 hex digits
+[[nodiscard]] std::optional<RepeatId> parse_repeat_id(std::string_view);
+
+// The answer that a repeated request gets, instead of running again.
+struct KeptAnswer {
+  RepeatId id;
+  std::string response{};  // the HTTP response; empty: it was too large to be kept
+  WallTime expires{};
+  friend bool operator==(const KeptAnswer&, const KeptAnswer&) = default;
+};
+using KeptAnswerPtr = std::shared_ptr<const KeptAnswer>;
+
+// One row for the store, and the answers that belong to it. It counts only if the key's row there still has the version
+// `was`; otherwise nothing of it is stored.
 struct Write {
   std::string_view key;
   Row row;
   Version was;
+  std::vector<KeptAnswerPtr> answers{};
 };
 
 }  // namespace ringside::state

@@ -23,11 +23,22 @@ struct Table::Traffic {
     Version saw;
     std::uint64_t ticket;
     bool takes_turn, reads_only;
+    RepeatId repeat;
     bool void_ = false;  // it has seen a change that was refused later
   };
   struct Waiting : Access {
     std::uint64_t read = 0;  // the number of the read that it waits for; 0: of none
-    bool unchecked = false;  // that read failed, and it goes on from memory
+    std::uint64_t lookup =
+        0;  // the number of the lookup of its answer; 0: none yet, or it does not count any more
+    KeptAnswerPtr answer{};     // that the lookup has found
+    bool is_looked_up = false;  // it is over
+    bool unchecked = false;     // the read failed, and it goes on from memory
+  };
+  struct Kept {  // an answer that was made here
+    KeptAnswerPtr answer;
+    Version made;
+    std::uint64_t lookups =
+        0;  // that had been taken when it was stored. Later ones find it; 0: it is not stored yet
   };
   struct Held {  // an answer, until its version is stored
     AccessId id;
@@ -36,6 +47,11 @@ struct Table::Traffic {
   std::vector<Running> running;
   std::vector<Waiting> waiting;  // in the order in which they came
   std::vector<Held> held;
+  std::vector<Kept> kept;
+  std::uint64_t lookups_taken = 0;
+  std::uint64_t others_changes = 0;  // how often a change of another member was found
+  bool lookup_wanted = false;
+  int looking_up = 0;
   std::uint64_t reads_taken = 0, reads_done = 0;
   bool read_wanted = false, write_wanted = false;
   bool reading = false, writing = false;
@@ -54,11 +70,28 @@ struct Table::Traffic {
   [[nodiscard]] bool has_tried(Version version) const {
     return std::ranges::find(tried, version) != tried.end();
   }
+  [[nodiscard]] KeptAnswerPtr answer_to(RepeatId id) const {
+    const auto is_it = [id](const Kept& each) { return each.answer->id == id; };
+    const auto found = std::ranges::find_if(kept, is_it);
+    return found == kept.end() ? nullptr : found->answer;
+  }
+  [[nodiscard]] bool runs_same(RepeatId id) const {
+    return id && std::ranges::find(running, id, &Running::repeat) != running.end();
+  }
+  // Stored answers are needed by requests whose lookup was too early to find them.
+  void drop_kept() {
+    std::uint64_t earliest = lookups_taken + 1;
+    for (const auto& next : waiting)
+      if (next.lookup != 0) earliest = std::min(earliest, next.lookup);
+    std::erase_if(kept,
+                  [earliest](const Kept& each) { return each.lookups != 0 && each.lookups <= earliest; });
+  }
   [[nodiscard]] bool idle() const {
     return running.empty() && waiting.empty() && held.empty() && !read_wanted && !write_wanted && !reading &&
-           !writing;
+           !writing && !lookup_wanted && looking_up == 0;
   }
   void clear() {
+    kept.clear();
     reads_taken = reads_done = 0;
     tried.clear();
     in_doubt = false;
@@ -108,19 +141,24 @@ Begun Table::begin(std::string_view key, const Access& access, Now now, Seen& se
     want_read(entry, access);
     wish.read = traffic.reads_taken + 1;
   }
+  const bool has_row = wish.read == 0 && !is_held_back(key);
+  if (wish.repeat && has_row) wish.answer = traffic.answer_to(wish.repeat);
+  if (wish.answer) wish.takes_turn = false;
+  const bool known = !wish.repeat || wish.answer;
   const int most = settings_.concurrency;
   const auto turns = std::ranges::count_if(traffic.running, &Traffic::Running::takes_turn);
   const auto queued = std::ranges::count_if(traffic.waiting, &Access::takes_turn);
-  if (wish.read == 0 && !is_held_back(key) &&
-      (!wish.takes_turn || most == 0 || (queued == 0 && turns < most))) {
+  if (known && has_row && (!wish.takes_turn || most == 0 || (queued == 0 && turns < most))) {
     run(entry, wish, now, seen, wish.unchecked);
+    seen.answer = std::move(wish.answer);
     return Begun::runs;
   }
   if (wish.takes_turn && std::cmp_greater_equal(queued, settings_.queue)) {
     rest(entry);
     return Begun::queue_full;
   }
-  traffic.waiting.push_back(wish);
+  if (!known && wish.read == 0) want_lookup(entry);
+  traffic.waiting.push_back(std::move(wish));
   return Begun::waits;
 }
 
@@ -135,7 +173,7 @@ bool Table::counts(const Entry& entry, const Access& access) const {
 void Table::run(Entry& entry, const Access& access, Now now, Seen& seen, bool unchecked) {
   seen = {entry.row.version, entry.row.value_at(now.wall), entry.row.alarm, unchecked};
   entry.traffic->running.push_back(
-      {access.id, entry.row.version, access.ticket, access.takes_turn, access.reads_only});
+      {access.id, entry.row.version, access.ticket, access.takes_turn, access.reads_only, access.repeat});
 }
 
 // Those that wait for a read do not let others overtake them.
@@ -145,8 +183,14 @@ void Table::give_turns(Entry& entry, Now now) {
   const int most = settings_.concurrency;
   auto turns = std::ranges::count_if(traffic.running, &Traffic::Running::takes_turn);
   bool queued = false;
-  std::erase_if(traffic.waiting, [&](const Traffic::Waiting& next) {
-    const bool ready = next.read <= traffic.reads_done;
+  std::erase_if(traffic.waiting, [&](Traffic::Waiting& next) {
+    bool ready = next.read <= traffic.reads_done;
+    if (ready && next.repeat) {
+      if (!next.answer) next.answer = traffic.answer_to(next.repeat);
+      if (next.answer) next.takes_turn = false;
+      if (!next.answer && next.lookup == 0) want_lookup(entry);
+      ready = next.answer || (next.is_looked_up && !traffic.runs_same(next.repeat));
+    }
     const bool free = !next.takes_turn || most == 0 || (!queued && turns < most);
     if (!ready || !free) {
       queued = queued || next.takes_turn;
@@ -155,6 +199,7 @@ void Table::give_turns(Entry& entry, Now now) {
     if (next.takes_turn) ++turns;
     Seen seen;
     run(entry, next, now, seen, next.unchecked);
+    seen.answer = std::move(next.answer);
     events_.emplace_back(Runs{next.id, std::move(seen)});
     return true;
   });
@@ -199,6 +244,7 @@ void Table::change(Entry& entry, const Change& change, Now now) {
   }
   if (entry.row.value == nullptr) entry.row.expires = now.wall;
   if (change.alarm) entry.row.alarm = *change.alarm;
+  if (change.answer) entry.traffic->kept.push_back({change.answer, entry.row.version});
   resize(entry);
   want_write(entry);
 }
@@ -302,6 +348,8 @@ std::vector<Write> Table::take_writes(Instant now) {
     traffic.writing = true;
     if (!traffic.has_tried(entry->row.version)) traffic.tried.push_back(entry->row.version);
     writes.push_back({*entry->key, entry->row, entry->stored});
+    for (const auto& each : traffic.kept)
+      if (each.lookups == 0) writes.back().answers.push_back(each.answer);
   }
   writing_since_ = writes.empty() ? never : now;
   return writes;
@@ -335,6 +383,9 @@ void Table::stored(Entry& entry, Version version) {
   entry.stored = version;
   traffic.tried.clear();
   traffic.in_doubt = false;
+  for (auto& each : traffic.kept)
+    if (each.lookups == 0 && each.made.count() <= version.count()) each.lookups = traffic.lookups_taken + 1;
+  traffic.drop_kept();
   std::erase_if(traffic.held, [&](const Traffic::Held& answer) {
     if (entry.has_unstored() && answer.saw.count() > entry.stored.count()) return false;
     events_.emplace_back(Settled{answer.id, Fate::stored, answer.saw});
@@ -350,6 +401,7 @@ void Table::refused(Entry& entry, const Row& row) {
   for (const auto& answer : std::exchange(traffic.held, {}))
     events_.emplace_back(Settled{answer.id, fate, answer.saw});
   for (auto& run : traffic.running) run.void_ = run.void_ || run.saw.count() > entry.stored.count();
+  std::erase_if(traffic.kept, [](const Traffic::Kept& each) { return each.lookups == 0; });
   take(entry, row, 0);  // somebody else serves the key, too
 }
 
@@ -363,11 +415,76 @@ void Table::take_replacement(Entry& entry) {
 
 // What the store has, and nothing else.
 void Table::take(Entry& entry, const Row& row, std::int64_t tenure) {
+  if (entry.row.version != row.version) {
+    ++entry.traffic->others_changes;
+    for (auto& next : entry.traffic->waiting) {  // the answers may have come with the change
+      next.lookup = 0;
+      next.is_looked_up = false;
+    }
+  }
   entry.row = row;
   entry.stored = row.version;
   entry.tenure = tenure;
   entry.known = true;
   resize(entry);
+}
+
+// --- answers to requests that may be repeats
+
+void Table::want_lookup(Entry& entry) {
+  if (!std::exchange(entry.traffic->lookup_wanted, true)) to_look_up_.push_back(&entry);
+}
+
+std::vector<RepeatId> Table::take_lookups() {
+  assert(looking_up_.empty());
+  std::vector<RepeatId> lookups;
+  for (Entry* entry : std::exchange(to_look_up_, {})) {
+    Traffic& traffic = *entry->traffic;
+    traffic.lookup_wanted = false;
+    ++traffic.lookups_taken;
+    for (auto& next : traffic.waiting) {
+      if (!next.repeat || next.answer || next.lookup != 0 || next.read > traffic.reads_done) continue;
+      next.lookup = traffic.lookups_taken;
+      ++traffic.looking_up;
+      looking_up_.push_back({entry, next.id, traffic.others_changes});
+      lookups.push_back(next.repeat);
+    }
+    rest(*entry);  // nobody may wait for an answer any more
+  }
+  return lookups;
+}
+
+void Table::looked_up(std::span<const KeptAnswerPtr> answers, Now now) {
+  assert(answers.size() == looking_up_.size());
+  read_failed_ = false;
+  const auto all = std::exchange(looking_up_, {});
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    Traffic& traffic = *all[i].entry->traffic;
+    --traffic.looking_up;
+    const auto next = std::ranges::find(traffic.waiting, all[i].id, &Access::id);
+    if (next != traffic.waiting.end()) {
+      if (answers[i]) next->answer = answers[i];
+      next->is_looked_up = traffic.others_changes == all[i].others_changes;
+    }
+    if (i + 1 < all.size() && all[i + 1].entry == all[i].entry) continue;
+    give_turns(*all[i].entry, now);
+    rest(*all[i].entry);
+  }
+}
+
+void Table::lookups_failed(Now now) {
+  read_failed_ = true;
+  const auto all = std::exchange(looking_up_, {});
+  for (const auto& [entry, id, ignored] : all) {
+    --entry->traffic->looking_up;
+    if (std::erase_if(entry->traffic->waiting, [id](const auto& next) { return next.id == id; }) > 0)
+      events_.emplace_back(Refused{id});
+  }
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (i + 1 < all.size() && all[i + 1].entry == all[i].entry) continue;
+    give_turns(*all[i].entry, now);
+    rest(*all[i].entry);
+  }
 }
 
 void Table::write_failed(Now now) {
@@ -445,6 +562,17 @@ void Table::resize(Entry& entry) {
                            (value == nullptr ? 0 : value->bytes.size() + value->type.size());
   bytes_ += size - entry.bytes;
   entry.bytes = static_cast<std::uint32_t>(size);
+}
+
+std::uint64_t Table::holder(std::string_view key) const {
+  const auto found = entries_.find(key);
+  if (found == entries_.end() || !found->second.traffic) return 0;
+  const auto& running = found->second.traffic->running;
+  const auto first = std::ranges::find_if(running, &Traffic::Running::takes_turn);
+  if (first == running.end()) return 0;
+  return std::any_of(first + 1, running.end(), [](const auto& run) { return run.takes_turn; })
+             ? 0
+             : first->ticket;
 }
 
 std::size_t Table::unstored() const {

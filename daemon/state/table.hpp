@@ -10,6 +10,11 @@
 //
 // A value in memory counts only for a node that has owned the key without a break since it was read. Otherwise
 // it is read again before the request runs.
+//
+// A request with a RepeatId runs once: its answer is stored together with what it has changed, and a repeat gets that
+// answer. So the store is asked for the answer before such a request runs, and asked again if another member turns out
+// to have changed the key since. If two members run the same request at the same time, the store takes the change of one
+// of them, and the other one finds its answer.
 #pragma once
 
 #include <algorithm>
@@ -47,6 +52,7 @@ struct Access {
   // ticket. The view is read by begin() only.
   std::uint64_t ticket = 0;
   std::string_view callers{};
+  RepeatId repeat{};  // with a store only
 };
 
 // What a request gets to see.
@@ -55,6 +61,7 @@ struct Seen {
   ValuePtr value;
   WallTime alarm{};        // Row::alarm
   bool unchecked = false;  // from memory, though it should have been read: the store is away
+  KeptAnswerPtr answer{};  // the request has been answered before, and is not to run again
 };
 
 struct Change {
@@ -62,6 +69,7 @@ struct Change {
   Millis lifetime{};                // deletes it after this time without a change; 0: never
   std::optional<Version> over{};    // counts only if this is still the version
   std::optional<WallTime> alarm{};  // the epoch: there is none any more; none: stays as it is
+  KeptAnswerPtr answer{};           // for repeats of the request; null: they run again
 };
 
 enum class Begun : std::uint8_t {
@@ -137,6 +145,11 @@ class Table {
   void read_failed(Now);
   void write_failed(Now);                      // any of it may have been stored or not; it is tried again
   void reads_work() { read_failed_ = false; }  // after read_failed()
+  // The same for answers to requests that may be repeats. Rows that have to be read come first.
+  [[nodiscard]] bool has_lookups() const { return !to_look_up_.empty(); }
+  [[nodiscard]] std::vector<RepeatId> take_lookups();
+  void looked_up(std::span<const KeptAnswerPtr>, Now);  // in the order of the lookups; null: there is none
+  void lookups_failed(Now);
 
   // Events since the last call.
   [[nodiscard]] std::vector<Event> take_events() { return std::exchange(events_, {}); }
@@ -145,6 +158,9 @@ class Table {
   // Keys that their former owner is still using. Requests for them wait, or without `wait` read the value anew each time.
   // Replaces the former list. Those that are no longer in it are read again.
   void set_in_use_elsewhere(std::vector<std::string> keys, bool wait, Now);
+
+  // The request that others for the key wait for, by its ticket; 0: there is none, or more than one.
+  [[nodiscard]] std::uint64_t holder(std::string_view key) const;
 
   // --- what it is
   [[nodiscard]] bool cannot_read(Instant now) const { return read_failed_ || is_late(reading_since_, now); }
@@ -171,6 +187,7 @@ class Table {
   }
   void want_read(Entry&, const Access&);
   void want_write(Entry&);
+  void want_lookup(Entry&);
   void run(Entry&, const Access&, Now, Seen&, bool unchecked);
   void give_turns(Entry&, Now);
   void change(Entry&, const Change&, Now);
@@ -192,7 +209,13 @@ class Table {
   std::size_t bytes_ = 0;
   std::vector<std::string> elsewhere_;  // sorted
   bool elsewhere_waits_ = true;
-  std::vector<Entry*> to_read_, to_write_, reading_, writing_;
+  struct LookingUp {
+    Entry* entry;
+    AccessId id;
+    std::uint64_t others_changes;  // Traffic::others_changes at that time
+  };
+  std::vector<Entry*> to_read_, to_write_, to_look_up_, reading_, writing_;
+  std::vector<LookingUp> looking_up_;
   Instant reading_since_ = never, writing_since_ = never;
   bool read_failed_ = false;
   Instant writes_fail_since_ = never;  // until one has worked

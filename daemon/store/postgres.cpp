@@ -3,6 +3,8 @@
 // A batch of rows is one statement, and it is its own transaction: one round trip. Rows that are in the way of each
 // other are written in the order of their keys by everybody, so two batches seldom lock each other out.
 #include <algorithm>
+#include <deque>
+#include <map>
 #include <unordered_map>
 #include <utility>
 
@@ -20,10 +22,23 @@ constexpr std::size_t rows_at_once = 1000;  // of a statement; PostgreSQL takes 
 constexpr std::size_t rows_kept = 32;       // larger statements are not prepared: their sizes seldom repeat
 constexpr int swept_at_once = 1000;         // a longer DELETE would delay reads and writes
 constexpr int most_tries = 10;              // of a transaction that another one was in the way of
+constexpr const char* replace_answer =
+    "ON CONFLICT (id) DO UPDATE SET key = excluded.key, answer = excluded.answer, expires = excluded.expires";
 
-std::string insert_text(std::size_t rows) {
-  std::string sql =
-      "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm) VALUES ";
+// Adds answers from four arrays, of which `first` is the number of the first parameter.
+std::string keep_text(std::size_t first) {
+  const auto place = [first](std::size_t i) { return "$" + std::to_string(first + i); };
+  return "INSERT INTO ringside_answers (id, key, answer, expires) SELECT new.id, new.key, new.answer, "
+         "CAST(new.expires AS bigint) FROM unnest(" +
+         place(0) + ", " + place(1) + ", " + place(2) + ", " + place(3) +
+         ") AS new (id, key, answer, expires)";
+}
+
+// `with_answers`: behind the parameters of the rows there are four for the answers, as arrays. Those of refused rows are
+// not stored.
+std::string insert_text(std::size_t rows, bool with_answers) {
+  std::string sql = with_answers ? "WITH stored AS (" : "";
+  sql += "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm) VALUES ";
   for (std::size_t place = 1; place <= rows * columns; ++place) {
     const bool first = place % columns == 1, last = place % columns == 0;
     sql += (first ? "($" : "$") + std::to_string(place) +
@@ -31,12 +46,37 @@ std::string insert_text(std::size_t rows) {
             : place == rows * columns ? ")"
                                       : "), ");
   }
-  return sql +
-         " ON CONFLICT (key) DO UPDATE SET version = excluded.version, was = excluded.was, value = "
-         "excluded.value, type = excluded.type, expires = excluded.expires, changed = excluded.changed, "
-         "alarm "
-         "= excluded.alarm WHERE ringside_state.version = excluded.was RETURNING key";
+  sql +=
+      R"( ON CONFLICT (key) DO UPDATE
+         SET version = excluded.version, was = excluded.was, value = excluded.value,
+             type = excluded.type, expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm
+         WHERE ringside_state.version = excluded.was RETURNING key)";
+  if (!with_answers) return sql;
+  return sql + "), kept AS (" + keep_text(rows * columns + 1) +
+         " WHERE new.key IN (SELECT key FROM stored) " + replace_answer + ") SELECT key FROM stored";
 }
+
+// Answers as parameters of keep_text().
+class AnswerArrays {
+ public:
+  void add(const std::string& encoded_key, const state::KeptAnswer& answer) {
+    ids_.push_back(to_string(answer.id));
+    keys_.push_back(encoded_key);
+    responses_.push_back(answer.response);
+    times_.push_back(std::to_string(millis(answer.expires)));
+  }
+  [[nodiscard]] bool empty() const { return ids_.empty(); }
+  // The parameters refer to this object.
+  void add_to(PgParameters& parameters) {
+    for (auto* each : {&ids_, &keys_}) parameters.add_texts(arrays_.emplace_back(pg_array(*each)));
+    parameters.add_byte_strings(arrays_.emplace_back(pg_array(responses_, PgParameters::bytes_type)));
+    parameters.add_texts(arrays_.emplace_back(pg_array(times_)));
+  }
+
+ private:
+  std::vector<std::string> ids_, keys_, responses_, times_;
+  std::deque<std::string> arrays_;
+};
 
 class Postgres final : public Store {
  public:
@@ -50,6 +90,59 @@ class Postgres final : public Store {
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
     if (auto there = connect(); !there) return std::move(there).error();
     return read_rows(encoded(keys));
+  }
+
+  Answer<std::vector<state::KeptAnswerPtr>> answers(std::span<const state::RepeatId> ids,
+                                                    WallTime now) override {
+    if (auto there = connect(); !there) return std::move(there).error();
+    std::vector<std::string> names;
+    for (const auto id : ids) names.push_back(to_string(id));
+    const std::string array = pg_array(names);
+    PgParameters parameters(2);
+    parameters.add_texts(array);
+    parameters.add_number(millis(now));
+    const PgRows rows = connection_.ask(
+        "SELECT key, id, answer, expires FROM ringside_answers WHERE id = ANY($1) AND expires > $2",
+        parameters, "answers");
+    if (!rows) return connection_.failure();
+    std::map<state::RepeatId, state::KeptAnswerPtr> there;
+    for (int i = 0; i < rows.size(); ++i) {
+      auto answer = kept_of(rows, i).answer;
+      there.emplace(answer->id, std::move(answer));
+    }
+    std::vector<state::KeptAnswerPtr> found;
+    for (const auto id : ids) {
+      const auto answer = there.find(id);
+      found.push_back(answer == there.end() ? nullptr : answer->second);
+    }
+    return found;
+  }
+
+  Answer<std::vector<KeptFor>> list_answers(state::RepeatId after, int most, WallTime now) override {
+    if (auto there = connect(); !there) return std::move(there).error();
+    const std::string behind = to_string(after);
+    PgParameters parameters(3);
+    parameters.add_text(behind);
+    parameters.add_number(millis(now));
+    parameters.add_number(most);
+    const PgRows rows = connection_.ask(
+        R"(SELECT key, id, answer, expires FROM ringside_answers
+           WHERE id > $1 AND expires > $2 ORDER BY id LIMIT $3)",
+        parameters);
+    if (!rows) return connection_.failure();
+    std::vector<KeptFor> found;
+    for (int i = 0; i < rows.size(); ++i) found.push_back(kept_of(rows, i));
+    return found;
+  }
+
+  Answer<void> add_answers(std::span<const KeptFor> all) override {
+    if (auto there = connect(); !there) return there;
+    AnswerArrays arrays;
+    for (const auto& each : all) arrays.add(key_text(each.key), *each.answer);
+    PgParameters parameters(4);
+    arrays.add_to(parameters);
+    if (!connection_.ask(keep_text(1) + " " + replace_answer, parameters)) return connection_.failure();
+    return {};
   }
 
   Answer<std::vector<Written>> write(std::span<const state::Write> writes, WallTime now) override {
@@ -83,9 +176,10 @@ class Postgres final : public Store {
     parameters.add_number(millis(now));
     parameters.add_number(most);
     const PgRows rows = connection_.ask(
-        "SELECT key, version, value, type, expires, alarm FROM ringside_state WHERE key > $1 AND key >= $2 "
-        "AND key < $3 AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $4))) ORDER BY key "
-        "LIMIT $5",
+        R"(SELECT key, version, value, type, expires, alarm FROM ringside_state
+           WHERE key > $1 AND key >= $2 AND key < $3
+             AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $4)))
+           ORDER BY key LIMIT $5)",
         parameters, "list");
     if (!rows) return connection_.failure();
     std::vector<Listed> found;
@@ -102,8 +196,8 @@ class Postgres final : public Store {
     parameters.add_number(millis(until));
     parameters.add_number(most);
     const PgRows rows = connection_.ask(
-        "SELECT key, alarm FROM ringside_state WHERE alarm > 0 AND (alarm, key) > ($1, $2) AND alarm < $3 "
-        "ORDER BY alarm, key LIMIT $4",
+        R"(SELECT key, alarm FROM ringside_state
+           WHERE alarm > 0 AND (alarm, key) > ($1, $2) AND alarm < $3 ORDER BY alarm, key LIMIT $4)",
         parameters, "alarms");
     if (!rows) return connection_.failure();
     std::vector<state::Alarm> found;
@@ -119,11 +213,22 @@ class Postgres final : public Store {
     parameters.add_number(swept_at_once);
     // The outer condition looks again at a row that somebody has written since it was selected.
     const PgRows removed = connection_.ask(
-        "DELETE FROM ringside_state WHERE expires > 0 AND expires < $1 AND alarm = 0 AND key IN (SELECT key "
-        "FROM ringside_state WHERE expires > 0 AND expires < $1 AND alarm = 0 LIMIT $2) RETURNING version",
+        R"(DELETE FROM ringside_state
+           WHERE expires > 0 AND expires < $1 AND alarm = 0 AND key IN (SELECT key FROM ringside_state
+             WHERE expires > 0 AND expires < $1 AND alarm = 0 LIMIT $2) RETURNING version)",
         parameters);
     if (!removed && !connection_.may_repeat()) return connection_.failure();
-    return !removed || removed.size() == swept_at_once ? Millis(100) : Millis(sweep_every);
+    PgParameters expired(2);
+    expired.add_number(millis(now));
+    expired.add_number(swept_at_once);
+    const PgRows answers = connection_.ask(
+        R"(DELETE FROM ringside_answers
+           WHERE expires < $1 AND id IN (SELECT id FROM ringside_answers
+             WHERE expires < $1 LIMIT $2) RETURNING expires)",
+        expired);
+    if (!answers && !connection_.may_repeat()) return connection_.failure();
+    const auto is_more = [](const PgRows& rows) { return !rows || rows.size() == swept_at_once; };
+    return is_more(removed) || is_more(answers) ? Millis(100) : Millis(sweep_every);
   }
 
   [[nodiscard]] const std::string& id() const override { return id_; }
@@ -145,6 +250,13 @@ class Postgres final : public Store {
     found.expires = WallTime(Millis(rows.number(i, 4)));
     found.alarm = WallTime(Millis(rows.number(i, 5)));
     return found;
+  }
+
+  // key, id, answer, expires
+  static KeptFor kept_of(const PgRows& rows, int i) {
+    return {key_of(rows.text(i, 0)), std::make_shared<const state::KeptAnswer>(state::KeptAnswer{
+                                         state::parse_repeat_id(rows.text(i, 1)).value_or(state::RepeatId{}),
+                                         std::string(rows.text(i, 2)), WallTime(Millis(rows.number(i, 3)))})};
   }
 
   Answer<std::vector<Row>> read_rows(const std::vector<std::string>& keys) {
@@ -185,9 +297,11 @@ class Postgres final : public Store {
   bool write_some(std::span<const state::Write> writes, std::span<const std::string> keys, WallTime now,
                   std::span<Written> results) {
     static const std::string no_type;
-    PgParameters parameters(writes.size() * columns);
+    PgParameters parameters(writes.size() * columns + 4);
+    AnswerArrays arrays;
     for (std::size_t i = 0; i < writes.size(); ++i) {
-      const auto& [key, row, was] = writes[i];
+      const auto& [key, row, was, answers] = writes[i];
+      for (const auto& answer : answers) arrays.add(keys[i], *answer);
       parameters.add_text(keys[i]);
       parameters.add_number(row.version.number);
       parameters.add_number(was.number);
@@ -200,8 +314,11 @@ class Postgres final : public Store {
       parameters.add_number(millis(now));
       parameters.add_number(millis(row.alarm));
     }
-    const std::string name = writes.size() <= rows_kept ? "write" + std::to_string(writes.size()) : "";
-    const PgRows rows = connection_.ask(insert_text(writes.size()), parameters, name);
+    const bool with_answers = !arrays.empty();
+    if (with_answers) arrays.add_to(parameters);
+    std::string name;
+    if (writes.size() <= rows_kept) name = (with_answers ? "keep" : "write") + std::to_string(writes.size());
+    const PgRows rows = connection_.ask(insert_text(writes.size(), with_answers), parameters, name);
     if (!rows) return false;
     std::vector<std::string_view> stored;
     for (int i = 0; i < rows.size(); ++i) stored.push_back(rows.text(i, 0));
@@ -227,9 +344,9 @@ class Postgres final : public Store {
         id_ = about.text(0, 0);
         if (auto checked = check_tables(connection_.database(), static_cast<int>(about.number(0, 1)),
                                         about.text(0, 2), app_);
-            !checked || has_alarms())
+            !checked || is_complete())
           return checked;
-        if (!add_alarms() && !is_race()) break;
+        if (!complete_tables() && !is_race()) break;
         continue;
       }
       const bool is_missing = about || connection_.sqlstate() == "42P01";
@@ -245,12 +362,25 @@ class Postgres final : public Store {
     return connection_.may_repeat() || state == "23505" || state == "42P07" || state == "42710";
   }
 
-  // A table that an earlier version has made has none.
-  bool has_alarms() { return bool(connection_.ask("SELECT alarm FROM ringside_state LIMIT 0")); }
-  bool add_alarms() {
+  // Earlier versions made no alarms and no answers.
+  bool is_complete() {
+    return bool(connection_.ask("SELECT alarm, answer FROM ringside_state, ringside_answers LIMIT 0"));
+  }
+  bool complete_tables() {
     return connection_.ask(
                "ALTER TABLE ringside_state ADD COLUMN IF NOT EXISTS alarm bigint NOT NULL DEFAULT 0") &&
-           index_alarms();
+           index_alarms() && create_answers();
+  }
+  bool create_answers() {
+    return connection_.ask(
+               "CREATE TABLE IF NOT EXISTS ringside_answers (id " + key_type() +
+               " PRIMARY KEY, key text NOT NULL, answer bytea NOT NULL, expires bigint NOT NULL)") &&
+           connection_.ask(
+               "CREATE INDEX IF NOT EXISTS ringside_answers_expires ON ringside_answers (expires)");
+  }
+  // CockroachDB compares bytes anyway, and refuses the word.
+  [[nodiscard]] std::string key_type() const {
+    return connection_.is_cockroach() ? "text" : "text COLLATE \"C\"";
   }
   bool index_alarms() {
     return bool(
@@ -261,28 +391,26 @@ class Postgres final : public Store {
   // Each statement for itself, because YugabyteDB creates no tables in transactions. The row of ringside_store is the
   // last one: who finds it finds everything. Its key is the format, so that only one of several members can add it.
   bool create_tables() {
-    // CockroachDB compares bytes anyway, and refuses the word.
-    const std::string key = connection_.is_cockroach() ? "text" : "text COLLATE \"C\"";
     const std::string id = new_id();
     PgParameters about(3);
     about.add_text(id);
     about.add_number(format);
     about.add_text(app_);
     return connection_.ask(
-               "CREATE TABLE IF NOT EXISTS ringside_state (key " + key +
-               " PRIMARY KEY, version bigint NOT NULL, was bigint NOT NULL, value bytea, type text "
-               "NOT NULL, expires bigint NOT NULL, changed bigint NOT NULL, alarm bigint NOT NULL "
-               "DEFAULT 0)") &&
-           index_alarms() &&
+               "CREATE TABLE IF NOT EXISTS ringside_state (key " + key_type() +
+               R"( PRIMARY KEY, version bigint NOT NULL, was bigint NOT NULL, value bytea, type text NOT
+                    NULL, expires bigint NOT NULL, changed bigint NOT NULL, alarm bigint NOT NULL
+                    DEFAULT 0))") &&
+           index_alarms() && create_answers() &&
            connection_.ask(
-               "CREATE INDEX IF NOT EXISTS ringside_state_expires ON ringside_state (expires) "
-               "WHERE expires > 0") &&
+               R"(CREATE INDEX IF NOT EXISTS ringside_state_expires ON ringside_state (expires)
+                  WHERE expires > 0)") &&
            connection_.ask(
-               "CREATE TABLE IF NOT EXISTS ringside_store (id text NOT NULL, format bigint PRIMARY "
-               "KEY, app text NOT NULL)") &&
+               R"(CREATE TABLE IF NOT EXISTS ringside_store (id text NOT NULL, format bigint PRIMARY
+                    KEY, app text NOT NULL))") &&
            connection_.ask(
-               "INSERT INTO ringside_store (id, format, app) VALUES ($1, $2, $3) ON CONFLICT "
-               "(format) DO NOTHING",
+               R"(INSERT INTO ringside_store (id, format, app) VALUES ($1, $2, $3)
+                  ON CONFLICT (format) DO NOTHING)",
                about);
   }
 

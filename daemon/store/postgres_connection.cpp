@@ -79,10 +79,10 @@ void PgParameters::add_number(std::int64_t number) {
 
 // The format of array_recv() in PostgreSQL: the number of dimensions, whether there are nulls, the type; for each
 // dimension its size and its first index; then the elements.
-std::string pg_array(std::span<const std::string> texts) {
-  constexpr std::uint32_t text_type = 25;
+std::string pg_array(std::span<const std::string> texts, Oid element) {
   std::string array;
-  for (const std::uint32_t each : {1U, 0U, text_type, static_cast<std::uint32_t>(texts.size()), 1U})
+  for (const std::uint32_t each :
+       {1U, 0U, std::uint32_t{element}, static_cast<std::uint32_t>(texts.size()), 1U})
     append_number(array, each);
   for (const auto& text : texts) {
     append_number(array, static_cast<std::uint32_t>(text.size()));

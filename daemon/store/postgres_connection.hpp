@@ -29,16 +29,18 @@ class PgParameters {
   void add_no_bytes() { add(bytes_type, nullptr, 0); }
   void add_number(std::int64_t);
   void add_texts(const std::string& array) { add(texts_type, array.data(), array.size()); }
+  void add_byte_strings(const std::string& array) { add(byte_strings_type, array.data(), array.size()); }
 
   [[nodiscard]] int size() const { return static_cast<int>(types_.size()); }
   [[nodiscard]] const Oid* types() const { return types_.data(); }
   [[nodiscard]] const char* const* values() const { return values_.data(); }
   [[nodiscard]] const int* lengths() const { return lengths_.data(); }
 
- private:
   // The same in every PostgreSQL (pg_type.dat), and in what speaks its protocol.
-  static constexpr Oid bytes_type = 17, number_type = 20, text_type = 25, texts_type = 1009;
+  static constexpr Oid bytes_type = 17, number_type = 20, text_type = 25, byte_strings_type = 1001,
+                       texts_type = 1009;
 
+ private:
   void add(Oid type, const char* value, std::size_t length) {
     types_.push_back(type);
     values_.push_back(value);
@@ -51,8 +53,8 @@ class PgParameters {
   std::vector<std::array<char, 8>> numbers_;
 };
 
-// Texts as one parameter of the type text[], for PgParameters::add_texts.
-[[nodiscard]] std::string pg_array(std::span<const std::string>);
+// Texts or byte strings as one parameter, for PgParameters::add_texts and add_byte_strings.
+[[nodiscard]] std::string pg_array(std::span<const std::string>, Oid element = PgParameters::text_type);
 
 // What a statement has returned, in the binary format.
 class PgRows {

@@ -126,10 +126,58 @@ class File final : public Store {
     return rows;
   }
 
+  Answer<std::vector<state::KeptAnswerPtr>> answers(std::span<const state::RepeatId> ids,
+                                                    WallTime now) override {
+    sqlite3_stmt* const query = statement(
+        answers_, "SELECT key, id, answer, expires FROM ringside_answers WHERE id = ?1 AND expires > ?2");
+    if (query == nullptr) return trouble();
+    std::vector<state::KeptAnswerPtr> found;
+    for (const auto id : ids) {
+      const std::string name = to_string(id);
+      bind(query, 1, name);
+      sqlite()->sqlite3_bind_int64(query, 2, millis(now));
+      const int step = sqlite()->sqlite3_step(query);
+      found.push_back(step == SQLITE_ROW ? kept_of(query).answer : nullptr);
+      sqlite()->sqlite3_reset(query);
+      if (step != SQLITE_ROW && step != SQLITE_DONE) return trouble();
+    }
+    return found;
+  }
+
+  Answer<std::vector<KeptFor>> list_answers(state::RepeatId after, int most, WallTime now) override {
+    Statement once;
+    constexpr const char* sql =
+        R"(SELECT key, id, answer, expires FROM ringside_answers
+           WHERE id > ?1 AND expires > ?2 ORDER BY id LIMIT ?3)";
+    sqlite3_stmt* const query = statement(once, sql);
+    if (query == nullptr) return trouble();
+    const std::string behind = to_string(after);
+    bind(query, 1, behind);
+    sqlite()->sqlite3_bind_int64(query, 2, millis(now));
+    sqlite()->sqlite3_bind_int(query, 3, most);
+    std::vector<KeptFor> found;
+    int step = 0;
+    while ((step = sqlite()->sqlite3_step(query)) == SQLITE_ROW) found.push_back(kept_of(query));
+    if (step != SQLITE_DONE) return trouble();
+    return found;
+  }
+
+  Answer<void> add_answers(std::span<const KeptFor> all) override {
+    const auto hold = lock_->take();
+    if (!begin_writing()) return trouble();
+    if (std::ranges::all_of(all,
+                            [this](const KeptFor& each) { return keep(key_text(each.key), *each.answer); }) &&
+        commit())
+      return {};
+    auto why = trouble();
+    run("ROLLBACK");
+    return why;
+  }
+
   Answer<std::vector<Written>> write(std::span<const state::Write> writes, WallTime now) override {
     std::vector<Written> results;
     const auto hold = lock_->take();
-    if (!run("BEGIN IMMEDIATE")) return trouble();
+    if (!begin_writing()) return trouble();
     for (const auto& each : writes) {
       auto result = write_one(each, now);
       if (!result) {
@@ -138,7 +186,7 @@ class File final : public Store {
       }
       results.push_back(std::move(*result));
     }
-    if (run("COMMIT")) return results;
+    if (commit()) return results;
     auto why = trouble();
     run("ROLLBACK");
     return why;
@@ -146,11 +194,12 @@ class File final : public Store {
 
   Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                    WallTime now) override {
-    sqlite3_stmt* const query = statement(
-        list_,
-        "SELECT key, version, value, type, expires, alarm FROM ringside_state WHERE key > ?1 AND key >= ?2 "
-        "AND key < ?3 AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > ?4))) ORDER BY key "
-        "LIMIT ?5");
+    constexpr const char* sql =
+        R"(SELECT key, version, value, type, expires, alarm FROM ringside_state
+           WHERE key > ?1 AND key >= ?2 AND key < ?3
+             AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > ?4)))
+           ORDER BY key LIMIT ?5)";
+    sqlite3_stmt* const query = statement(list_, sql);
     if (query == nullptr) return trouble();
     const std::string begin = key_text(prefix), end = begin + "\x7f", behind = key_text(after);
     bind(query, 1, behind);
@@ -168,10 +217,11 @@ class File final : public Store {
   }
 
   Answer<std::vector<state::Alarm>> alarms(const state::Alarm& after, WallTime until, int most) override {
-    sqlite3_stmt* const query =
-        statement(alarms_,
-                  "SELECT key, alarm FROM ringside_state WHERE alarm > 0 AND (alarm, key) > (?1, ?2) AND "
-                  "alarm < ?3 ORDER BY alarm, key LIMIT ?4");
+    constexpr const char* sql =
+        R"(SELECT key, alarm FROM ringside_state
+           WHERE alarm > 0 AND (alarm, key) > (?1, ?2) AND alarm < ?3
+           ORDER BY alarm, key LIMIT ?4)";
+    sqlite3_stmt* const query = statement(alarms_, sql);
     if (query == nullptr) return trouble();
     const std::string behind = key_text(after.key);
     sqlite()->sqlite3_bind_int64(query, 1, millis(after.due));
@@ -242,6 +292,16 @@ class File final : public Store {
     return sqlite()->sqlite3_exec(db_.get(), sql, nullptr, nullptr, nullptr) == SQLITE_OK;
   }
 
+  bool begin_writing() { return run(begin_, "BEGIN IMMEDIATE"); }
+  bool commit() { return run(commit_, "COMMIT"); }
+  // Once compiled, it is kept.
+  bool run(Statement& kept, const char* sql) const {
+    sqlite3_stmt* const made = statement(kept, sql);
+    if (made == nullptr) return false;
+    sqlite()->sqlite3_step(made);
+    return sqlite()->sqlite3_reset(made) == SQLITE_OK;
+  }
+
   sqlite3_stmt* statement(Statement& kept, const char* sql) const {
     if (kept) return kept.get();
     sqlite3_stmt* made = nullptr;
@@ -288,13 +348,14 @@ class File final : public Store {
   }
 
   Answer<Written> write_one(const state::Write& write, WallTime now) {
-    sqlite3_stmt* const change = statement(
-        write_,
-        "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm) VALUES (?1, "
-        "?2, "
-        "?3, ?4, ?5, ?6, ?7, ?8) ON CONFLICT (key) DO UPDATE SET version = excluded.version, was = "
-        "excluded.was, value = excluded.value, type = excluded.type, expires = excluded.expires, changed = "
-        "excluded.changed, alarm = excluded.alarm WHERE ringside_state.version = excluded.was");
+    constexpr const char* sql =
+        R"(INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm)
+           VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)
+           ON CONFLICT (key) DO UPDATE
+           SET version = excluded.version, was = excluded.was, value = excluded.value,
+               type = excluded.type, expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm
+           WHERE ringside_state.version = excluded.was)";
+    sqlite3_stmt* const change = statement(write_, sql);
     if (change == nullptr) return trouble();
     const std::string encoded = key_text(write.key);
     const state::ValuePtr& value = write.row.value;
@@ -316,21 +377,59 @@ class File final : public Store {
     sqlite()->sqlite3_reset(change);
     if (step != SQLITE_DONE) return trouble();
     // RETURNING, as PostgreSQL needs it, makes a temporary table for each row here.
-    if (sqlite()->sqlite3_changes(db_.get()) > 0) return Written{.stored = true};
+    if (sqlite()->sqlite3_changes(db_.get()) > 0) {
+      for (const auto& answer : write.answers)
+        if (!keep(encoded, *answer)) return trouble();
+      return Written{.stored = true};
+    }
     auto now_there = read_one(write.key);
     if (!now_there) return std::move(now_there).error();
     return Written{false, std::move(*now_there)};
   }
 
-  // Some at a time, so that nobody waits long for the lock.
+  // key, id, answer, expires
+  static KeptFor kept_of(sqlite3_stmt* row) {
+    return {key_of(text(row, 0)),
+            std::make_shared<const state::KeptAnswer>(state::KeptAnswer{
+                state::parse_repeat_id(text(row, 1)).value_or(state::RepeatId{}), std::string(text(row, 2)),
+                WallTime(Millis(sqlite()->sqlite3_column_int64(row, 3)))})};
+  }
+
+  bool keep(const std::string& encoded, const state::KeptAnswer& answer) {
+    sqlite3_stmt* const add = statement(
+        keep_, "INSERT OR REPLACE INTO ringside_answers (id, key, answer, expires) VALUES (?1, ?2, ?3, ?4)");
+    if (add == nullptr) return false;
+    const std::string id = to_string(answer.id);
+    bind(add, 1, id);
+    bind(add, 2, encoded);
+    sqlite()->sqlite3_bind_blob(add, 3, answer.response.data(), static_cast<int>(answer.response.size()),
+                                SQLITE_STATIC);
+    sqlite()->sqlite3_bind_int64(add, 4, millis(answer.expires));
+    const int step = sqlite()->sqlite3_step(add);
+    sqlite()->sqlite3_reset(add);
+    return step == SQLITE_DONE;
+  }
+
   Answer<void> sweep(WallTime now) {
+    auto swept = remove_all(
+        R"(DELETE FROM ringside_state
+           WHERE rowid IN (SELECT rowid FROM ringside_state
+             WHERE expires > 0 AND expires < ?1 AND alarm = 0 LIMIT 1000))",
+        now - tombstone_time);
+    if (!swept) return swept;
+    return remove_all(
+        R"(DELETE FROM ringside_answers
+           WHERE rowid IN (SELECT rowid FROM ringside_answers
+             WHERE expires < ?1 LIMIT 1000))",
+        now);
+  }
+
+  // Some at a time, so that nobody waits long for the lock.
+  Answer<void> remove_all(const char* sql, WallTime before) {
     Statement old;
-    sqlite3_stmt* const remove =
-        statement(old,
-                  "DELETE FROM ringside_state WHERE rowid IN (SELECT rowid FROM "
-                  "ringside_state WHERE expires > 0 AND expires < ?1 AND alarm = 0 LIMIT 1000)");
+    sqlite3_stmt* const remove = statement(old, sql);
     if (remove == nullptr) return trouble();
-    sqlite()->sqlite3_bind_int64(remove, 1, millis(now - tombstone_time));
+    sqlite()->sqlite3_bind_int64(remove, 1, millis(before));
     do {
       const auto hold = lock_->take();
       if (sqlite()->sqlite3_step(remove) != SQLITE_DONE) return trouble();
@@ -350,19 +449,23 @@ class File final : public Store {
 
   Answer<void> prepare_table() {
     const std::string made =
-        "BEGIN IMMEDIATE;"
-        "CREATE TABLE IF NOT EXISTS ringside_store (id TEXT NOT NULL, format INTEGER NOT NULL, app TEXT NOT "
-        "NULL);"
-        "CREATE TABLE IF NOT EXISTS ringside_state (key TEXT PRIMARY KEY, version INTEGER NOT NULL, was "
-        "INTEGER NOT NULL, value BLOB, type TEXT NOT NULL, expires INTEGER NOT NULL, changed INTEGER NOT "
-        "NULL, "
-        "alarm INTEGER NOT NULL DEFAULT 0);" +
+        R"(BEGIN IMMEDIATE;
+           CREATE TABLE IF NOT EXISTS ringside_store (id TEXT NOT NULL, format INTEGER NOT NULL, app
+             TEXT NOT NULL);
+           CREATE TABLE IF NOT EXISTS ringside_state (key TEXT PRIMARY KEY, version INTEGER NOT NULL,
+             was INTEGER NOT NULL, value BLOB, type TEXT NOT NULL, expires INTEGER NOT NULL, changed
+             INTEGER NOT NULL, alarm INTEGER NOT NULL DEFAULT 0);)" +
         std::string(has_no_alarms()
                         ? "ALTER TABLE ringside_state ADD COLUMN alarm INTEGER NOT NULL DEFAULT 0;"
                         : "") +
-        "CREATE INDEX IF NOT EXISTS ringside_state_expires ON ringside_state (expires) WHERE expires > 0;"
-        "CREATE INDEX IF NOT EXISTS ringside_state_alarm ON ringside_state (alarm, key) WHERE alarm > 0;"
-        "INSERT INTO ringside_store SELECT '" +
+        R"(CREATE TABLE IF NOT EXISTS ringside_answers (id TEXT PRIMARY KEY, key TEXT NOT NULL, answer
+             BLOB NOT NULL, expires INTEGER NOT NULL);
+           CREATE INDEX IF NOT EXISTS ringside_answers_expires ON ringside_answers (expires);
+           CREATE INDEX IF NOT EXISTS ringside_state_expires ON ringside_state (expires)
+           WHERE expires > 0;
+           CREATE INDEX IF NOT EXISTS ringside_state_alarm ON ringside_state (alarm, key)
+           WHERE alarm > 0;
+           INSERT INTO ringside_store SELECT ')" +
         new_id() + "', " + std::to_string(format) + ", '" + options_.app +
         "' WHERE NOT EXISTS (SELECT 1 FROM ringside_store);"
         "COMMIT";
@@ -382,7 +485,8 @@ class File final : public Store {
   Options options_;
   std::optional<LockFile> lock_;
   std::unique_ptr<sqlite3, CloseDb> db_;
-  Statement read_, write_, list_, alarms_;  // after db_: finalized before it is closed
+  // After db_: finalized before it is closed.
+  Statement begin_, commit_, read_, write_, list_, alarms_, answers_, keep_;
   std::string id_;
   WallTime sweep_at_{};
 };

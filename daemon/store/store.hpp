@@ -11,6 +11,7 @@
 //                   expires  bigint   milliseconds since 1970; 0: never
 //                   changed  bigint   the same
 //                   alarm    bigint   the same: when the app gets a request for the key
+//   ringside_answers  id, key, answer, expires   what repeated requests get (state::KeptAnswer)
 //   ringside_store  id, format, app   one row: a random name of the store, the version of the table, and whose it is
 #pragma once
 
@@ -43,6 +44,11 @@ struct Listed {
   state::Row row;
 };
 
+struct KeptFor {
+  std::string key;  // decoded
+  state::KeptAnswerPtr answer;
+};
+
 // One connection, for one thread.
 class Store {
  public:
@@ -50,7 +56,10 @@ class Store {
 
   // The rows of these keys, in their order. A key without a row has version 0.
   virtual Answer<std::vector<state::Row>> read(std::span<const std::string_view> keys) = 0;
-  // In one transaction, each row for itself. The keys are in ascending order, and none is there twice. After a
+  // The answers that these requests have had, in their order; null: none, or it has expired.
+  virtual Answer<std::vector<state::KeptAnswerPtr>> answers(std::span<const state::RepeatId>,
+                                                            WallTime now) = 0;
+  // In one transaction, each row with its answers for itself. The keys are in ascending order, and none is there twice. After a
   // failure nobody knows whether anything was stored.
   virtual Answer<std::vector<state::Written>> write(std::span<const state::Write>, WallTime now) = 0;
   // Up to `most` keys with a value or an alarm, in ascending order of their encoded text, behind `after`.
@@ -58,8 +67,12 @@ class Store {
                                            WallTime now) = 0;
   // Up to `most` alarms that are due before `until`, in the order of time and encoded key, behind `after`.
   virtual Answer<std::vector<state::Alarm>> alarms(const state::Alarm& after, WallTime until, int most) = 0;
-  // What has to be done now and then: makes what was written safe from a power cut, and forgets rows that have had no
-  // value for a day. Returns when to call it again.
+  // Up to `most` answers that have not expired, in ascending order of their ids, behind `after`.
+  virtual Answer<std::vector<KeptFor>> list_answers(state::RepeatId after, int most, WallTime now) = 0;
+  // Adds answers, whatever the rows of their keys are. Each replaces an earlier one to the same request.
+  virtual Answer<void> add_answers(std::span<const KeptFor>) = 0;
+  // What has to be done now and then: makes what was written safe from a power cut, and forgets expired answers and rows
+  // that have had no value for a day. Returns when to call it again.
   virtual Answer<Millis> maintain(WallTime now) = 0;
   // The random name that the store got when it was made.
   [[nodiscard]] virtual const std::string& id() const = 0;

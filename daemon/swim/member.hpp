@@ -66,6 +66,9 @@ inline constexpr const char* life_label = "__life";
 // The label that names the store of the member's state (Config::store).
 inline constexpr const char* store_label = "__store";
 
+// The label that names the actor types of the member's app (Config::actor_types).
+inline constexpr const char* actors_label = "__actors";
+
 // The label of a member with another weight than 1: a number in digits. Anything else counts as 1.
 inline constexpr const char* weight_label = "__weight";
 [[nodiscard]] inline int weight_of(const ringpop::Labels& labels) {

@@ -357,6 +357,12 @@ void Node::set_store(Now now, std::string store, Outbox& out) {
   state_->update_self(now, out);
 }
 
+void Node::set_actor_types(Now now, std::string types, Outbox& out) {
+  state_->config.actor_types = std::move(types);
+  state_->own.labels = State::OwnLabels(state_->config);
+  state_->update_self(now, out);
+}
+
 void Node::set_words(Now now, ringpop::Labels labels, int weight, Outbox& out) {
   state_->config.labels = std::move(labels);
   state_->config.weight = weight;

@@ -37,6 +37,7 @@ struct Config : Settings {
   int weight = 1;              // times the ring's points; another weight than 1 needs a name
   App app_state = App::ready;  // at the start
   std::string store{};         // names the store of the keys' state; empty: there is none
+  std::string actor_types{};   // of the app, as a label has them; empty: none
   std::string app_life{};      // another text for each life of the app; empty: the others are not told
   Millis join_timeout{1000};
   int join_size = 3;  // answers wanted from a join round
@@ -132,8 +133,9 @@ class Node {  // not thread-safe, no hidden inputs, never calls out
   // within app_pause of the last one waits for its end.
   void set_app(Now, App, Outbox&);
 
-  void set_app_life(Now, std::string life, Outbox&);  // Config::app_life
-  void set_store(Now, std::string store, Outbox&);    // Config::store
+  void set_app_life(Now, std::string life, Outbox&);      // Config::app_life
+  void set_store(Now, std::string store, Outbox&);        // Config::store
+  void set_actor_types(Now, std::string types, Outbox&);  // Config::actor_types
   // Replaces Config::labels and weight. The others learn it by a new incarnation, if something has changed.
   void set_words(Now, ringpop::Labels labels, int weight, Outbox&);
 

@@ -20,6 +20,7 @@ ringpop::Labels own_labels(const Config& config, const char* reason) {
   if (labels.empty()) return labels;
   if (config.weight != 1) labels.emplace_back(weight_label, std::to_string(config.weight));
   if (!config.store.empty()) labels.emplace_back(store_label, config.store);
+  if (!config.actor_types.empty()) labels.emplace_back(actors_label, config.actor_types);
   if (!config.app_life.empty()) labels.emplace_back(life_label, config.app_life);
   if (reason != nullptr) labels.emplace_back(app_label, reason);
   std::sort(labels.begin(), labels.end());

@@ -69,6 +69,8 @@ inline constexpr http2::Settings app_settings{.streams_max = 100,
                                               .stream_window = limits::stream_window_bytes,
                                               .trailer_bytes_max = limits::h2_trailer_bytes};
 
+class ActorService;
+class OtherApps;
 class Admission;
 class AppLinks;
 class AppPool;
@@ -107,6 +109,8 @@ struct Parts {
   Watches* watches = nullptr;             // requests of the API that wait for news
   HeldKeys* held_keys = nullptr;          // members that hold keys; shared by all workers
   StateClient* state = nullptr;  // the state of keys; stays null without state.store and app.key_concurrency
+  ActorService* actors = nullptr;        // actors of Dapr at the app; stays null without listen.dapr
+  OtherApps* other_apps = nullptr;       // ringsides of other apps; likewise
   DetachedRequests* detached = nullptr;  // requests without a client
   UpstreamHeads* upstream_heads = nullptr;
   Load* load = nullptr;  // which owners and keys are asked for

@@ -11,6 +11,8 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/net/connect.hpp"
 #include "daemon/net/io_thread.hpp"
+#include "daemon/worker/dapr/actor_callbacks.hpp"
+#include "daemon/worker/dapr/actor_service.hpp"
 #include "daemon/worker/downstream/client_session.hpp"
 #include "daemon/worker/downstream/http2_server.hpp"
 #include "daemon/worker/downstream/tls_acceptor.hpp"
@@ -30,6 +32,7 @@
 #include "daemon/worker/upstream/app_links.hpp"
 #include "daemon/worker/upstream/app_pool.hpp"
 #include "daemon/worker/upstream/breakers.hpp"
+#include "daemon/worker/upstream/other_apps.hpp"
 #include "daemon/worker/upstream/peer_links.hpp"
 
 namespace ringside::worker {
@@ -61,7 +64,12 @@ struct Worker::State {
       state_service = shared.state;
       state_client.emplace(context, *state_service, static_cast<std::size_t>(index));
       context.state = &*state_client;
-      if (index == 0 && state_service->has_store()) alarms.emplace(context, *state_service);
+      actors = shared.actors;
+      context.actors = actors.get();
+      if (actors) context.other_apps = &other_apps.emplace(context);
+      if (index == 0 && actors) callbacks.emplace(context, *actors);
+      if (index == 0 && state_service->has_store())
+        alarms.emplace(context, *state_service, callbacks ? &*callbacks : nullptr);
     }
     context.app = &app;
     context.app_links = &app_links;
@@ -201,6 +209,7 @@ struct Worker::State {
     for (const auto* servers : {&http2_clients, &peers})
       for (const auto& entry : *servers) entry.first->cut(what);
     if (alarms) alarms->cut(what);
+    if (callbacks) callbacks->cut(what);
   }
 
   // A peer's link ends when its requests are answered and the GOAWAY has been written: the peer must know
@@ -227,9 +236,12 @@ struct Worker::State {
   std::shared_ptr<HeldKeys> held_keys;
   std::shared_ptr<StateService> state_service;
   std::optional<StateClient> state_client;
-  std::optional<AlarmCalls> alarms;  // at the first worker
+  std::shared_ptr<ActorService> actors;
+  std::optional<OtherApps> other_apps;
+  std::optional<ActorCallbacks> callbacks;  // at the first worker, as are the alarms
+  std::optional<AlarmCalls> alarms;
   TlsAcceptor door;
-  std::vector<std::unique_ptr<const WebGuard>> guards;  // one for each API listener
+  std::vector<std::unique_ptr<const WebGuard>> guards;  // one for each listener of the API and of Dapr's
   std::vector<std::unique_ptr<ApiAccess>> accesses;     // the same
   std::vector<std::unique_ptr<net::Acceptor>> acceptors;
   std::unordered_map<ClientSession*, std::unique_ptr<ClientSession>> clients;
@@ -255,7 +267,7 @@ Worker::~Worker() {
   state_->thread.stop_and_join();
 }
 
-void Worker::start(const Listeners& listeners) {
+void Worker::start(const Listeners& listeners, std::unique_ptr<net::Uring> uring) {
   State* state = state_.get();
   const auto serve = [state](const net::ListeningSocket& listener, net::Acceptor::OnAccept on_accept) {
     state->acceptors.push_back(
@@ -290,8 +302,18 @@ void Worker::start(const Listeners& listeners) {
       state->accept(std::move(socket),
                     Client{.listener = Listener::telemetry, .address = std::move(remote), .secured = tls});
     });
+  for (const auto& listener : listeners.dapr) {
+    state->guards.push_back(std::make_unique<const WebGuard>(state->context.config, listener.address(),
+                                                             state->context.view->address));
+    serve(listener, [state, tls = listener.address().tls, guard = state->guards.back().get()](
+                        net::Socket socket, std::string remote) {
+      state->accept(
+          std::move(socket),
+          Client{.listener = Listener::dapr, .address = std::move(remote), .secured = tls, .guard = guard});
+    });
+  }
   if (state_->alarms) state_->alarms->start();
-  state_->thread.start();
+  state_->thread.start(std::move(uring));
 }
 
 void Worker::set_view(api::ViewPtr view) {

@@ -1,4 +1,4 @@
-// One data thread: accepts clients on every API, ingress, TChannel and telemetry listener, takes over peers'
+// One data thread: accepts clients on every listener but that of peers, takes over peers'
 // links from the control thread, and forwards. It shares nothing: a new View comes by post, counters are read
 // by others and written here alone.
 #pragma once
@@ -16,6 +16,7 @@
 #include "daemon/net/listener.hpp"
 #include "daemon/net/proxy.hpp"
 #include "daemon/net/tchannel_tunnel.hpp"
+#include "daemon/net/uring.hpp"
 #include "daemon/obs/catalog.hpp"
 #include "daemon/security/tls.hpp"
 #include "daemon/security/tokens.hpp"
@@ -36,9 +37,9 @@ class Worker {
   Worker& operator=(const Worker&) = delete;
 
   struct Listeners {
-    std::span<const net::ListeningSocket> api{}, ingress{}, tchannel{}, telemetry{};
+    std::span<const net::ListeningSocket> api{}, ingress{}, tchannel{}, telemetry{}, dapr{};
   };
-  void start(const Listeners&);
+  void start(const Listeners&, std::unique_ptr<net::Uring>);  // nullptr: with epoll alone
 
   // From any thread.
   void set_view(api::ViewPtr);

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "daemon/net/poller.hpp"
+#include "daemon/net/stream.hpp"
 
 namespace ringside::worker {
 
@@ -23,6 +24,8 @@ class Deletable {
 class Flushable {
  public:
   virtual void flush() = 0;
+  // The stream whose output may be sent just before flush(), together with that of others.
+  [[nodiscard]] virtual net::Stream* stream_to_flush() { return nullptr; }
 
  protected:
   virtual ~Flushable() = default;
@@ -73,6 +76,7 @@ class WriteBatch {
 
   void run() {
     for (auto* list : {&links_, &sessions_}) {
+      send_together(*list);
       for (std::size_t i = 0; i < list->size(); ++i) {  // flushing may schedule more
         Flushable* item = (*list)[i];
         if (item == nullptr) continue;
@@ -85,10 +89,17 @@ class WriteBatch {
     finished_.clear();
   }
 
+  void send_together(const std::vector<Flushable*>& list) {
+    for (Flushable* item : list)
+      if (net::Stream* stream = item != nullptr ? item->stream_to_flush() : nullptr) sends_.add(*stream);
+    sends_.send();
+  }
+
   boost::asio::io_context& io_;
   net::Poller& poller_;
   std::vector<Flushable*> links_, sessions_;
   std::vector<std::unique_ptr<Deletable>> finished_;
+  net::SendBatch sends_;
   bool posted_ = false;
 };
 

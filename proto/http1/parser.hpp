@@ -99,6 +99,11 @@ class BodyReader {
   [[nodiscard]] std::uint64_t announced() const noexcept {
     return state_ == State::data || state_ == State::length ? left_ : 0;
   }
+  // So many of the announced bytes, but not all, have been passed on without next().
+  void skip(std::uint64_t bytes) noexcept {
+    left_ -= bytes;
+    payload_ += bytes;
+  }
   // After the end of a chunked body; views into the reader.
   [[nodiscard]] http::Trailers trailers() const;
 

@@ -129,6 +129,17 @@ std::size_t Session::queued(StreamId id) const {
   return stream == nullptr ? 0 : stream->queue.size();
 }
 
+std::size_t Session::send_window(StreamId id) const {
+  const Stream* stream = state_->find(id);
+  if (stream == nullptr) return 0;
+  return static_cast<std::size_t>(
+      std::max<std::int64_t>(0, std::min(stream->send_window, state_->send_window)));
+}
+
+void Session::report_empty_queue(StreamId id) {
+  if (Stream* stream = state_->live(id)) stream->reports_empty = true;
+}
+
 void Session::consume(StreamId id, std::size_t bytes) {
   Stream* stream = state_->live(id);
   if (stream != nullptr && !stream->remote_closed) state_->return_window(*stream, bytes);

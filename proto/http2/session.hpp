@@ -112,11 +112,26 @@ class Session {
   void submit_interim(StreamId, const http::ResponseHead&);  // another one; not 101
   // Queues a copy of body bytes; `end` ends our half. Ignored for a closed stream.
   void send_data(StreamId, std::string_view data, bool end);
+  // For `size` bytes of a body that are to be written without a copy: appends the header of a DATA frame to
+  // `out` and returns how many of them must follow there. 0: a frame of a useful size cannot leave now; use
+  // send_data().
+  [[nodiscard]] std::size_t open_frame(StreamId, std::size_t size, std::string& out);
+  [[nodiscard]] std::size_t send_window(StreamId) const;  // bytes of a body that flow control allows now
+  // From now on, on_writable() also comes whenever the queue has become empty.
+  void report_empty_queue(StreamId);
   void send_end(StreamId, const http::Trailers&);  // ends our half after the queued bytes
   void tell_client_ended(StreamId);                // client: to another ringside only
   // Bytes given to send_data and not yet handed out by take_output.
   [[nodiscard]] std::size_t queued(StreamId) const;
   void consume(StreamId, std::size_t bytes);  // received bytes have been passed on
+  // The bytes that must come next: the rest of a DATA frame of which receive() has seen the beginning.
+  struct Incoming {
+    StreamId stream = 0;
+    std::size_t bytes = 0;  // 0: none, or of no open stream
+  };
+  [[nodiscard]] Incoming incoming() const;
+  // So many of them, but not all, have been passed on without receive() and on_data().
+  void skip(std::size_t bytes);
   // Drops what has been submitted and not yet taken. The only event that follows is on_close, from the
   // take_output() that sends the reset.
   void reset(StreamId, Code);

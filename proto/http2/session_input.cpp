@@ -1,6 +1,7 @@
 // Processes received frames. An error that RFC 9113 limits to a stream resets the stream; the others close
 // the connection.
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 #include "proto/http2/session_state.hpp"
@@ -145,6 +146,22 @@ void Session::State::data_piece(std::string_view piece) {
     *stream->body_left -= piece.size();
   }
   events.on_data(data.stream, piece);
+}
+
+Session::Incoming Session::incoming() const {
+  const State& state = *state_;
+  if (state.failed || state.padding_unknown || state.data_left <= state.padding_left) return {};
+  const Stream* stream = state_->live(state.data.stream);
+  if (stream == nullptr) return {};
+  const std::uint64_t left = state.data_left - state.padding_left;
+  return {stream->id, static_cast<std::size_t>(std::min(left, stream->body_left.value_or(left)))};
+}
+
+void Session::skip(std::size_t bytes) {
+  Stream* stream = state_->live(state_->data.stream);
+  assert(stream != nullptr && bytes < incoming().bytes);
+  state_->data_left -= bytes;
+  if (stream->body_left) *stream->body_left -= bytes;
 }
 
 void Session::State::end_data() {

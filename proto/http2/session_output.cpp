@@ -8,6 +8,7 @@
 namespace ringside::http2 {
 namespace {
 
+constexpr std::size_t turn_bytes = 64 * 1024;  // of one stream before others get their turn
 constexpr std::size_t ready_slack = 1024;  // served entries at the front of the list before it is compacted
 
 void append_setting(std::string& out, Setting setting, std::uint32_t value) {
@@ -85,6 +86,19 @@ void Session::take_output(std::string& out, std::size_t limit) {
   } while (out.size() < enough && wants_write());
 }
 
+std::size_t Session::open_frame(StreamId id, std::size_t size, std::string& out) {
+  State& state = *state_;
+  Stream* stream = state.live(id);
+  if (stream == nullptr || state.failed || !stream->head_sent || stream->ended || stream->queue.size() > 0)
+    return 0;
+  const std::size_t now = std::min({size, std::size_t{state.peer_frame_bytes}, send_window(id)});
+  if (now < std::min(size, std::size_t{frame_bytes_min})) return 0;
+  append_frame_header(out, {now, FrameType::data, 0, id});
+  stream->send_window -= static_cast<std::int64_t>(now);
+  state.send_window -= static_cast<std::int64_t>(now);
+  return now;
+}
+
 // If no HEADERS were sent, the stream is closed without RST_STREAM.
 void Session::State::send_resets(std::string& out) {
   for (std::size_t i = 0; i < resets_queued.size(); ++i) {  // closing may add more
@@ -119,7 +133,8 @@ void Session::State::send_some(Stream& stream, std::string& out) {
   if (stream.head_sent && !stream.local_closed) {
     const std::size_t window =
         static_cast<std::size_t>(std::max<std::int64_t>(0, std::min(stream.send_window, send_window)));
-    const std::size_t size = std::min({stream.queue.size(), window, std::size_t{peer_frame_bytes}});
+    const std::size_t size =
+        std::min({stream.queue.size(), window, std::size_t{peer_frame_bytes}, turn_bytes});
     const bool last = stream.ended && size == stream.queue.size();
     const bool trailers = !stream.trailers.get().empty();
     if (size > 0 || (last && !trailers)) {
@@ -139,7 +154,8 @@ void Session::State::send_some(Stream& stream, std::string& out) {
   }
   if (stream.local_closed) return on_half_sent(stream, out);
   schedule(stream);
-  if (stream.above_mark && stream.queue.size() < low_mark) {
+  if ((stream.above_mark && stream.queue.size() < low_mark) ||
+      (stream.reports_empty && stream.queue.size() == 0)) {
     stream.above_mark = false;
     events.on_writable(stream.id);
   }

@@ -76,6 +76,7 @@ struct Stream {
   bool ended = false;          // the last bytes of our half are queued
   bool local_closed = false;   // ... and sent
   bool remote_closed = false;  // the last bytes of the other half have arrived
+  bool reports_empty = false;  // see Session::report_empty_queue
   bool above_mark = false;     // the queue was above low_mark
 
   void recycle() {

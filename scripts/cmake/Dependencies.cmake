@@ -4,8 +4,11 @@ find_package(Boost 1.81 REQUIRED COMPONENTS program_options)
 find_package(spdlog REQUIRED)
 find_package(nlohmann_json REQUIRED)
 find_package(yaml-cpp REQUIRED)
+find_path(PROTOZERO_INCLUDE_DIR protozero/version.hpp REQUIRED)  # headers only, for daemon/dapr
 find_package(ZLIB REQUIRED)
 find_package(OpenSSL REQUIRED)
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(liburing REQUIRED IMPORTED_TARGET liburing>=2.3)
 
 # FarmHash comes without a CMake or pkg-config file. Only util::Fingerprint32 of it is used (daemon/ring/hash.cpp).
 find_library(FARMHASH_LIBRARY farmhash REQUIRED)
@@ -35,6 +38,5 @@ endif()
 
 if(RINGSIDE_TESTS)
   find_package(Catch2 REQUIRED)
-  find_package(PkgConfig REQUIRED)
   pkg_check_modules(nghttp2 REQUIRED IMPORTED_TARGET libnghttp2)  # an independent HTTP/2 implementation, to test ours
 endif()

@@ -1,14 +1,19 @@
-# ringside_library(NAME [SMALL] LINK a b c): the static library of the folder it stands in. A library sees only what it
+# ringside_library(NAME [SMALL|RARE] [WITHOUT folder] LINK a b c): the static library of the folder it stands in. A library sees only what it
 # links, so a core cannot reach Asio because it never asks for it; scripts/check_layers.py checks the includes too.
 #
 # Headers, and templates that every file instantiates, take most of the compiler's time. So files are compiled together:
 # those of a folder, or with RINGSIDE_UNITY_ACROSS_FOLDERS those of many folders. In the latter case ringside_joined has the
 # code, and NAME is an almost empty library that links it.
 function(ringside_library name)
-  cmake_parse_arguments(ARG "SMALL" "" "LINK" ${ARGN})
+  cmake_parse_arguments(ARG "SMALL;RARE" "WITHOUT" "LINK" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cpp)
+  if(ARG_WITHOUT) # it has a library of its own
+    list(FILTER sources EXCLUDE REGEX "^${CMAKE_CURRENT_SOURCE_DIR}/${ARG_WITHOUT}/")
+  endif()
   if(RINGSIDE_UNITY_ACROSS_FOLDERS)
-    if(ARG_SMALL)
+    if(ARG_RARE)
+      set_property(GLOBAL APPEND PROPERTY ringside_rare_folders ${name})
+    elseif(ARG_SMALL)
       set_property(GLOBAL APPEND PROPERTY ringside_small_folders ${name})
     else()
       set_property(GLOBAL APPEND PROPERTY ringside_fast_folders ${name})
@@ -23,7 +28,7 @@ function(ringside_library name)
     target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR})
     target_link_libraries(${name} PUBLIC ${ARG_LINK} PRIVATE ringside_warnings)
     set_target_properties(${name} PROPERTIES UNITY_BUILD ${RINGSIDE_UNITY} UNITY_BUILD_BATCH_SIZE 16)
-    if(ARG_SMALL) # runs once, or for one person: its code is to take little memory beside the daemon's
+    if(ARG_SMALL OR ARG_RARE) # runs once, or for one person: its code is to take little memory beside the daemon's
       target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-Os>)
     endif()
   else()
@@ -37,7 +42,7 @@ endfunction()
 # until a file has enough: with a few of them two cores are busy to the end, and none needs 2 GB of memory.
 function(ringside_joined)
   set(files "")
-  foreach(speed fast small)
+  foreach(speed fast small rare) # the last is code that most daemons never run: its pages stay out of memory together
     get_property(folders GLOBAL PROPERTY ringside_${speed}_folders)
     set(number 0)
     set(size_0 0)
@@ -69,7 +74,9 @@ function(ringside_joined)
       set(file ${CMAKE_BINARY_DIR}/joined/${speed}_${i}.cpp)
       file(CONFIGURE OUTPUT ${file} CONTENT "${text_${i}}" @ONLY)
       list(APPEND files ${file})
-      if(speed STREQUAL "small")
+      if(RINGSIDE_PGO AND NOT speed STREQUAL "small")
+        set_source_files_properties(${file} PROPERTIES COMPILE_OPTIONS "${RINGSIDE_PGO_OPTIONS}")
+      elseif(NOT speed STREQUAL "fast")
         set_source_files_properties(${file} PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release>:-Os>)
       elseif(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND text_${i} MATCHES "daemon/worker/|proto/http1/")
         # GCC limits by how much inlining may enlarge a file. At the default of 40 % the strings of such a large file are no
@@ -81,10 +88,11 @@ function(ringside_joined)
   endforeach()
   get_property(fast GLOBAL PROPERTY ringside_fast_folders)
   get_property(small GLOBAL PROPERTY ringside_small_folders)
+  get_property(rare GLOBAL PROPERTY ringside_rare_folders)
   add_library(ringside_joined STATIC ${files})
   target_compile_definitions(ringside_joined PRIVATE RINGSIDE_VERSION="${PROJECT_VERSION}")
   # Static libraries may depend on each other in a circle; so the code gets the outside libraries of all folders.
-  target_link_libraries(ringside_joined PUBLIC ${fast} ${small} PRIVATE ringside_warnings)
+  target_link_libraries(ringside_joined PUBLIC ${fast} ${small} ${rare} PRIVATE ringside_warnings)
 endfunction()
 
 # ringside_test(NAME DIRS unit/swim ... LINK ...): one Catch2 binary, and one CTest, of all *_test.cpp below the

@@ -1,6 +1,6 @@
 # Compiler options: warnings, sanitizers, and two optional tools that speed up rebuilds.
 find_program(RINGSIDE_CCACHE ccache)
-if(RINGSIDE_CCACHE)
+if(RINGSIDE_CCACHE AND NOT RINGSIDE_PGO) # ccache would rewrite the paths in one step only, and the profile would not fit
   # Paths in the checkout are treated as relative, so that a clone elsewhere can use the cache.
   set(launcher ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${RINGSIDE_CCACHE})
   set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
@@ -26,6 +26,14 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release")
   # For executables only, so that functions can be inlined: CMake's own option compiles libraries as if they were shared.
   add_compile_options(-fPIE -ffunction-sections -fdata-sections)
   add_link_options(-pie -Wl,-z,relro,-z,now,--gc-sections)
+endif()
+if(RINGSIDE_PGO STREQUAL "generate")
+  set(RINGSIDE_PGO_OPTIONS -fprofile-generate)
+  add_link_options(-fprofile-generate)
+elseif(RINGSIDE_PGO STREQUAL "use")
+  # Threads count without locks, so counts need correction. Code that the training has not run is optimised as usual.
+  set(RINGSIDE_PGO_OPTIONS -fprofile-use -fprofile-correction -fprofile-partial-training -Werror=missing-profile -flto)
+  add_link_options(-flto=auto)
 endif()
 if(RINGSIDE_SANITIZE)
   add_compile_options(-fsanitize=${RINGSIDE_SANITIZE} -fno-sanitize-recover=all)

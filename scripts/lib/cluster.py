@@ -47,8 +47,9 @@ def route(key, path="/"):
 
 
 def clean_environment():
-    """Our environment, without variables that would change the daemon's settings."""
-    return {name: value for name, value in os.environ.items() if not name.startswith("RINGSIDE_")}
+    """Our environment, without variables that would change the daemon's settings. RINGSIDE_NET_IO stays: it lets any
+    test run on epoll or on io_uring."""
+    return {name: value for name, value in os.environ.items() if not name.startswith("RINGSIDE_") or name == "RINGSIDE_NET_IO"}
 
 
 class Host:

@@ -22,14 +22,21 @@ UNIT_TESTS = ["test_proto", "test_core", "test_state", "test_service", "test_net
 UNDER = {"test_state": [sys.executable, "scripts/lib/postgres.py"]}  # what starts it
 FUZZ_SECONDS = 60  # for each target, two at a time
 FUZZ_SEED = "1"  # a change is judged by what it does, not by luck; the nightly verb draws its seeds
-BENCH_PROGRAMS = ["bench_app", "bench_load", "bench_open_load", "bench_relay", "bench_ring", "bench_tchannel_app",
+BENCH_PROGRAMS = ["bench_actor_app", "bench_app", "bench_load", "bench_open_load", "bench_relay", "bench_ring", "bench_tchannel_app",
                   "bench_tchannel_load"]
 SIMULATOR = BUILDS / "release" / "ringside_sim"
 PROCESS_TESTS = ["tests/cluster", "tests/interop", "tests/packaging", "tests/docs", "tests/browser",
                  "tests/scenarios"]
 LONG = {"tests/interop/test_app_servers.py": "24 set-ups of app servers beside HAProxy",  # file -> what it is
         "tests/interop/test_frameworks.py": "stateful frameworks while hosts come and go"}
-ONLY_ALL = [*LONG.values(), "the unit tests compiled by clang, with AddressSanitizer and UBSan", "threads under ThreadSanitizer",
+# The files that test the data plane. They run a second time, without io_uring.
+DATA_PLANE = [*(f"tests/cluster/test_{name}.py" for name in (
+    "app_connections", "clients", "dapr", "drain", "event_streams", "forwarding", "held", "hostile_peers", "http2", "http_cases",
+    "http_replies", "http_rules", "https", "ingress", "keys", "killed_owner", "leaving_clients", "next_owner", "proxy_protocol", "redirects", "rolling",
+    "scatter", "security", "sessions", "slow_readers", "state", "streams", "tchannel")),
+    *(f"tests/interop/test_{name}.py" for name in ("grpc", "relay", "websocket")), "tests/scenarios/test_requests.py"]
+ON_EPOLL = {"RINGSIDE_NET_IO": "epoll"}
+ONLY_ALL = [*LONG.values(), "real processes on epoll as well as on io_uring", "the unit tests compiled by clang, with AddressSanitizer and UBSan", "threads under ThreadSanitizer",
             "fuzzing"]
 SANITIZED = {"asan": [*UNIT_TESTS, "fuzzers"], "tsan": ["test_net"]}
 UNSTEADY_MAX = 3
@@ -123,15 +130,20 @@ def build(preset, targets, patient=False):
     return code == 0
 
 
+def io_of(environment):
+    return " on epoll" if ON_EPOLL.items() <= environment.items() else ""
+
+
 def units(preset, *commands):
     """Catch2 binaries, two at a time; their test cases are counted one by one. Only test_net waits for real clocks."""
     section = Section(f"{', '.join(' '.join(command) for command in commands)} ({preset})")
+    runs = [(command, {}) for command in commands] + [(command, ON_EPOLL) for command in commands if command[0] == "test_net"]
     with ThreadPoolExecutor(2) as pool:
-        done = list(pool.map(lambda command: run([*UNDER.get(command[0], []), BUILDS / preset / command[0], *command[1:]],
-                                                     patient=command[0] != "test_net"),
-                             commands))
-    for command, (code, output) in zip(commands, done):
-        count_unit(section, command[0], code, output)
+        done = [pool.submit(run, [*UNDER.get(name, []), BUILDS / preset / name, *arguments], more_environment=environment,
+                            patient=name != "test_net")
+                for (name, *arguments), environment in runs]
+    for (command, environment), result in zip(runs, done):
+        count_unit(section, command[0] + io_of(environment), *result.result())
     section.end("all of them")
 
 
@@ -165,7 +177,7 @@ def run_file(file, environment, *options):
 
 def process_tests(file, environment):
     """The tests of one file that start real processes, as a run of their own: one that hangs costs no result of others."""
-    section = Section(f"{file.relative_to(ROOT)} (release)")
+    section = Section(f"{file.relative_to(ROOT)}{io_of(environment)} (release)")
     code, output = run_file(file, environment)
     ran = re.search(r"^Ran (\d+) tests?", output, re.MULTILINE)
     skipped = re.findall(r"^(.*) \.\.\. skipped ['\"](.*)['\"]$", output, re.MULTILINE)
@@ -246,7 +258,7 @@ def optimised():
 
 def alone():
     """What measures, and so wants the machine for itself."""
-    for name, candidates, more in (("forward", "direct,relay,ringside,ringside_unix,ringside_tls", ["--connections", "16,1", "--body", "16"]),
+    for name, candidates, more in (("forward", "direct,relay,ringside,ringside_epoll,ringside_unix,ringside_tls", ["--connections", "16,1", "--body", "16"]),
                                    ("tchannel", "direct,relay,tchannel,http", []), ("state", "hot,cold", [])):
         one(f"benchmark {name}: still runs",
             [sys.executable, f"tests/bench/{name}.py", "--build", BUILDS / "release", "--rounds", "1", "--seconds", "0.3",
@@ -277,9 +289,10 @@ def main():
                      for preset, targets in SANITIZED.items() if options.all}
         if released:
             # Two files at a time, the largest first, so that none of the long ones is left for the end.
-            files.sort(key=lambda file: file.stat().st_size, reverse=True)
+            runs = [(file, {}) for file in sorted(files, key=lambda file: file.stat().st_size, reverse=True)]
+            runs += [(ROOT / file, ON_EPOLL) for file in DATA_PLANE if options.all]
             with ThreadPoolExecutor(2) as pool:
-                list(pool.map(lambda file: process_tests(file, environment.result()), files))
+                list(pool.map(lambda each: process_tests(each[0], {**environment.result(), **each[1]}), runs))
         for other in others:
             other.result()
     # The second compiler: above all, the simulator's trace hashes are those of g++.

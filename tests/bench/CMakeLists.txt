@@ -1,6 +1,6 @@
 # What `scripts/dev bench` measures with: plain epoll programs, so that they cost little beside the proxies; and ring,
 # which measures the ring's own functions.
-foreach(name load open_load app relay tchannel_load tchannel_app ring)
+foreach(name load open_load app actor_app relay tchannel_load tchannel_app ring)
   add_executable(bench_${name} ${name}.cpp)
   target_include_directories(bench_${name} PRIVATE ${CMAKE_SOURCE_DIR})
   target_compile_options(bench_${name} PRIVATE -O2)

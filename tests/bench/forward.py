@@ -2,7 +2,7 @@
 """The forwarding benchmark: `scripts/dev bench forward`.
 
 HTTP through two ringsides, also with TLS between them, beside HAProxy, nginx and a bare relay in the clear: the same load
-generator (a closed loop), the same two apps, one thread per proxy process. Small requests over 64, 16 and 1 connections, then one long body. measure.py says how
+generator (a closed loop), the same two apps, one thread per proxy process. Small requests over 256, 64, 16 and 1 connections, then one long body. measure.py says how
 the candidates are compared.
 """
 import argparse
@@ -101,8 +101,8 @@ def long_bodies(bench, options, only):
 def main():
     parser = argparse.ArgumentParser(prog="scripts/dev bench forward", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    measure.add_options(parser, only="direct,relay,haproxy,nginx,ringside,ringside_unix,ringside_tls")
-    parser.add_argument("--connections", default=f"64,{FEW},1", help=f"comma-separated (default 64,{FEW},1)")
+    measure.add_options(parser, only="direct,relay,haproxy,nginx,ringside,ringside_epoll,ringside_unix,ringside_tls")
+    parser.add_argument("--connections", default=f"256,64,{FEW},1", help=f"comma-separated (default 256,64,{FEW},1)")
     parser.add_argument("--body", type=float, default=1024, help="MiB of the long body; 0: none (default 1024)")
     options = parser.parse_args()
     only = options.only.split(",")

@@ -17,7 +17,7 @@ from cluster import Cluster  # noqa: E402
 from processes import free_port, resident_bytes  # noqa: E402
 from proxies import Bench  # noqa: E402
 
-LIMIT = 8 * 1024  # bytes that one may cost in a ringside
+LIMIT = 6 * 1024  # bytes that one may cost in a ringside
 WARM = 200  # connections before the first measurement: tables and pools that any work needs
 REQUEST = (b"GET /cart?items=all HTTP/1.1\r\nHost: localhost\r\nUser-Agent: Mozilla/5.0 (X11; Linux x86_64) Gecko/20100101\r\n"
            b"Accept: text/html,application/xhtml+xml\r\nAccept-Language: en\r\nCookie: session=0123456789abcdef0123456789abcdef\r\n"
@@ -36,11 +36,14 @@ class Daemons:
         self.number += 1
         return getattr(self, kind)(f"{kind}-{self.number}", free_port())
 
-    def ringside(self, name, _):
+    def ringside(self, name, _, *flags):
         cluster = Cluster(self.bench.build / "ringside", self.bench.folder)
-        host = cluster.add(name, app_address=f"127.0.0.1:{self.bench.app['a']}", flags=["--workers", "1"])
+        host = cluster.add(name, app_address=f"127.0.0.1:{self.bench.app['a']}", flags=["--workers", "1", *flags])
         cluster.start()
         return host.daemon, host.api_port
+
+    def ringside_epoll(self, name, port):
+        return self.ringside(name, port, "--net-io", "epoll")
 
     def haproxy(self, name, port):
         return self.bench.start_haproxy(name, port, self.servers), port
@@ -98,7 +101,7 @@ def main():
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", default="build/release", help="folder of the release build")
     parser.add_argument("--connections", type=int, default=10_000)
-    parser.add_argument("--only", default="haproxy,nginx,ringside", help="comma-separated candidates (default all)")
+    parser.add_argument("--only", default="haproxy,nginx,ringside,ringside_epoll", help="comma-separated candidates (default all)")
     options = parser.parse_args()
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))  # for the daemons, too
@@ -106,7 +109,7 @@ def main():
         sys.exit(f"bench: {options.connections} connections need {options.connections + 1000} descriptors, the hard limit is {hard}")
 
     print(f"{options.connections} connections, one thread per daemon; KiB of the daemon's memory for each\n")
-    print(f"{'':<12}{'after a request':>16}{'x ringside':>12}{'never used':>16}{'x ringside':>12}")
+    print(f"{'':<16}{'after a request':>16}{'x ringside':>12}{'never used':>16}{'x ringside':>12}")
     costs = {}
     with tempfile.TemporaryDirectory(prefix="ringside-bench-") as folder, Bench(options.build, folder) as bench:
         daemons = Daemons(bench)
@@ -119,8 +122,8 @@ def main():
     ours = costs.get("ringside")
     for kind, both in costs.items():
         cells = (f"{each / 1024:>16.2f}{f'{each / own:.2f}' if own else '-':>12}" for each, own in zip(both, ours or (0, 0)))
-        print(f"{kind:<12}{''.join(cells)}")
-    if ours and max(ours) > LIMIT:
+        print(f"{kind:<16}{''.join(cells)}")
+    if any(max(both) > LIMIT for kind, both in costs.items() if kind.startswith("ringside")):
         sys.exit(f"\na ringside's idle connection costs more than {LIMIT // 1024} KiB")
 
 

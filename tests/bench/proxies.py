@@ -164,6 +164,12 @@ class Bench:
         hosts = [self.cluster.add(n, app_address=f"127.0.0.1:{self.app[n]}", flags=["--workers", "1"]) for n in "ab"]
         return self.ringsides("ringside", self.cluster, hosts[0].api_port)
 
+    def ringside_epoll(self):
+        """The same without io_uring, as in a container."""
+        cluster = self.other_cluster("epoll")
+        hosts = [cluster.add(n, app_address=f"127.0.0.1:{self.app[n]}", flags=["--workers", "1", "--net-io", "epoll"]) for n in "ab"]
+        return self.ringsides("ringside, epoll", cluster, hosts[0].api_port)[1:]
+
     def ringside_unix(self):
         """The same with the apps on unix sockets."""
         cluster = self.other_cluster("unix")

@@ -104,6 +104,13 @@ class Shared(SharedClusterTest):
             return document.querySelector("#members").innerText;"""))
         self.assertEqual(page.run("return document.querySelectorAll('img, i, #owner b, #keys b').length"), 0)
 
+    def test_the_next_alarms_are_listed(self):
+        put = {"method": "PUT", "body": b"v", "timeout": PATIENCE}
+        self.assertEqual(self.a.get("/v1/state/auction:7", headers={"Ringside-Alarm": "1h"}, **put).status, 204)
+        page = Page(self, self.a)
+        page.shows("#alarms", "auction:7")
+        self.assertEqual(self.a.get("/v1/state/auction:7", method="DELETE").status, 204)
+
     def test_the_page_asks_nobody_else_and_breaks_no_rule(self):
         page = Page(self, self.a)
         page.find_owner("user:42")

@@ -19,6 +19,7 @@ from processes import cpu_seconds, free_port, resident_bytes, wait_until  # noqa
 
 BINARY = pathlib.Path(os.environ.get("RINGSIDE_BINARY", ROOT / "build" / "release" / "ringside")).resolve()
 ECHO = ["python3", ROOT / "tests" / "apps" / "echo.py"]
+ACTORS = ["python3", ROOT / "tests" / "apps" / "actors.py"]
 
 
 def run(*arguments, timeout=10, env=None):
@@ -94,6 +95,11 @@ class ClusterTest(unittest.TestCase):
         host.start_daemon()
         wait_until(lambda: host.answers("/v1/livez"), 15, f"{name} answers", [host.daemon])
         return host
+
+    def assert_logs(self, process, text):
+        """The log has a thread of its own, so a line may appear later than the event that it reports."""
+        wait_until(lambda: not process.running() or text in process.log(), 10, f"{process.name} logs {text!r}")
+        self.assertIn(text, process.log())
 
     def _callTestMethod(self, method):
         try:

@@ -35,8 +35,8 @@ class Addresses(ClusterTest):
         self.cluster.wait_agreed()
         c = self.start_host("c", "--advertise", a.peer, "--gossip-suspect-timeout", "500ms", seeds=[b.peer])
         wait_until(lambda: "answers at the address" in c.get("/v1/readyz").body.decode(), 10, "c says so", [c.daemon])
-        self.assertIn("address_shared", c.daemon.log())
-        self.assertIn("address_claimed", a.daemon.log())
+        self.assert_logs(c.daemon, "address_shared")
+        self.assert_logs(a.daemon, "address_claimed")
         self.cluster.wait_agreed(hosts=[a, b])
         # Meanwhile no member answers it, and later it suspects none of them for that.
         a.kill()

@@ -178,7 +178,7 @@ class AppHealth(ClusterTest):
         self.assertEqual(b.get(route(keys[0]))["Ringside-Served-By"], "a")  # b still accepts requests
         _, listed, _ = run("members", "--addr", f"http://127.0.0.1:{a.api_port}")
         self.assertRegex(listed, r"(?m)^b +alive +down ")
-        self.assertIn("app_down", b.daemon.log())
+        self.assert_logs(b.daemon, "app_down")
 
         b.start_app()
         wait_until(lambda: all(a.get(route(k))["Ringside-Served-By"] == "b" for k in keys), 10, "b answers again", [b.daemon])
@@ -254,7 +254,7 @@ class AppHealth(ClusterTest):
             a = self.cluster.add("a", flags=["--app-port", other.getsockname()[1]])
             a.start_daemon()
             wait_until(lambda: "app_not_up_yet" in a.daemon.log(), 10, "it says that this is no app", [a.daemon])
-            self.assertIn("malformed answer", a.daemon.log())
+            self.assert_logs(a.daemon, "malformed answer")
             self.assertEqual((a.get("/v1/app").json()["state"], a.answers("/v1/readyz")), ("starting", 503))
 
     def test_apps_that_fail_at_their_root_or_never_answer_it_are_healthy(self):

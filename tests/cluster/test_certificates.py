@@ -76,7 +76,7 @@ class Ends(CertificateTest):
             self.assertAlmostEqual(left / 86400, days, delta=1.1)
             self.assertEqual("certificate_" in host.daemon.log(), bool(event))
             if event:
-                self.assertIn(event, host.daemon.log())
+                self.assert_logs(host.daemon, event)
             host.kill()
 
 
@@ -131,7 +131,7 @@ class Members(CertificateTest):
         b = self.member("b", certificate="a")
         b.start_daemon()
         self.assertEqual(b.daemon.wait(10), 1)
-        self.assertIn("ringside cert node b", b.daemon.log())
+        self.assert_logs(b.daemon, "ringside cert node b")
 
 
 class Impostor(CertificateTest):

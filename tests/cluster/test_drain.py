@@ -87,7 +87,7 @@ class Drain(ClusterTest):
         self.assertEqual((answers[0].status, problem["code"], problem["executed"]), (504, "timeout", "maybe"))
         wait_until(lambda: self.state(b) == "drained", 5, "b is drained", [b.daemon])
         self.assertEqual(metric(b, "ringside_drain_cut_total"), 1)
-        self.assertIn("drain_timed_out", b.daemon.log())
+        self.assert_logs(b.daemon, "drain_timed_out")
 
     def test_a_leaving_member_serves_its_apps_calls_until_the_last_request_is_done(self):
         a, b = self.app_of_last(self.two())
@@ -105,7 +105,7 @@ class Drain(ClusterTest):
                 break
         self.assertEqual(answers[0].status, 200)
         self.assertEqual(b.daemon.wait(10), 0, b.daemon.tail())
-        self.assertIn("still_leaving", b.daemon.log())
+        self.assert_logs(b.daemon, "still_leaving")
 
     def test_a_member_whose_drain_and_leave_do_not_fit_says_so(self):
         a, b = self.app_of_last(self.two())
@@ -163,7 +163,7 @@ class Drain(ClusterTest):
         _, b, _ = self.with_app_that_is_told(lambda _: ended.wait(30), "--drain-app-timeout", "300ms")
         b.daemon.kill(signal.SIGTERM)
         self.assertEqual(b.daemon.wait(10), 0, b.daemon.tail())
-        self.assertIn("app_not_prepared", b.daemon.log())
+        self.assert_logs(b.daemon, "app_not_prepared")
 
     def test_a_second_ctrl_c_ends_the_wait(self):
         a = self.cluster.add("a", app_command=ECHO)

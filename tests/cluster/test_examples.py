@@ -1,17 +1,19 @@
 """The apps in config/examples, with real clients, on clusters of three members of which one is killed.
 
-These variables make the presence test longer. This is 40,000 players, 2,000 heartbeats per second and 10 minutes, with a restart of
-each member and then a kill:
+These variables make the presence test longer. This is 40,000 players, 2,000 heartbeats per second, offline after 30 seconds (by default
+after three missed heartbeats), for 10 minutes, with a restart of each member and then a kill:
 
-    EXAMPLES_PLAYERS=40000 EXAMPLES_RATE=2000 EXAMPLES_MINUTES=10 python3 -m unittest discover -s tests/cluster -p test_examples.py -k players
+    EXAMPLES_PLAYERS=40000 EXAMPLES_RATE=2000 EXAMPLES_OFFLINE=30 EXAMPLES_MINUTES=10 python3 -m unittest discover -s tests/cluster -p test_examples.py -k players
 """
 import http.client
 import itertools
 import json
 import os
 import random
+import re
 import shutil
 import signal
+import socket
 import threading
 import time
 import unittest
@@ -21,6 +23,8 @@ from support import ROOT, ClusterTest, route, wait_until
 PATIENCE = 30  # seconds: a bound, not an expectation
 PLAYERS = int(os.environ.get("EXAMPLES_PLAYERS", 300))
 RATE = float(os.environ.get("EXAMPLES_RATE", 300))  # heartbeats per second, of all players
+OFFLINE_AFTER = int(os.environ.get("EXAMPLES_OFFLINE", 3 * PLAYERS / RATE))  # seconds
+LATE = 5  # seconds after that until everybody sees it
 MINUTES = float(os.environ.get("EXAMPLES_MINUTES", 0))
 CONNECTIONS = max(12, int(RATE / 40))
 
@@ -38,6 +42,12 @@ class Client:
             self.connection.close()
         self.connection = http.client.HTTPConnection("127.0.0.1", next(self.entries).api_port, timeout=PATIENCE)
 
+    def ask(self, method, key, path, body):
+        """The status and the body of the response."""
+        self.connection.request(method, path, body=body, headers={"Ringside-Key": key})
+        response = self.connection.getresponse()
+        return response.status, response.read().decode()
+
     def request(self, method, key, path, body=None, wanted=range(200, 500)):
         """Repeats the request until the status is one of those wanted. Returns the status, the body, and when the last attempt
         began."""
@@ -45,12 +55,10 @@ class Client:
         while True:
             began = time.time()
             try:
-                self.connection.request(method, path, body=body, headers={"Ringside-Key": key})
-                response = self.connection.getresponse()
-                text = response.read().decode()
-                if response.status in wanted:
-                    return response.status, text, began
-                problem = f"{response.status} {text}"
+                status, text = self.ask(method, key, path, body)
+                if status in wanted:
+                    return status, text, began
+                problem = f"{status} {text}"
             except (OSError, http.client.HTTPException) as error:
                 problem = repr(error)
             if time.time() > deadline:
@@ -59,11 +67,39 @@ class Client:
             time.sleep(0.01)
 
 
+class Game(Client):
+    """The same for short responses, with less processor time, of which the members and their apps need most here."""
+
+    def move(self):
+        if self.connection:
+            self.connection.close()
+        self.connection, self.port = None, next(self.entries).api_port
+
+    def ask(self, method, key, path, body):
+        if not self.connection:
+            self.connection = socket.create_connection(("127.0.0.1", self.port), PATIENCE)
+            self.connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.connection.sendall(f"{method} {path} HTTP/1.1\r\nHost: localhost\r\nRingside-Key: {key}\r\nContent-Length: 0\r\n\r\n".encode())
+        response = b""
+        while b"\r\n\r\n" not in response:
+            response += self.receive()
+        head, _, body = response.partition(b"\r\n\r\n")
+        length = re.search(rb"(?i)\r\ncontent-length: *(\d+)", head)
+        while length and len(body) < int(length[1]):
+            body += self.receive()
+        return int(head[9:12]), body.decode()
+
+    def receive(self):
+        if data := self.connection.recv(65536):
+            return data
+        raise ConnectionError("the connection was closed")
+
+
 class Players:
     """Players that send heartbeats through all members, and a visitor who looks at one after the other."""
 
-    def __init__(self, hosts, offline_after):
-        self.hosts, self.offline_after, self.began = hosts, offline_after, time.time()
+    def __init__(self, hosts):
+        self.hosts, self.began = hosts, time.time()
         self.playing = set(range(PLAYERS))
         self.heard = {}  # player: when the last heartbeat that was accepted had been sent
         self.late = set()  # players who can have been offline, since this computer was slow
@@ -75,7 +111,7 @@ class Players:
 
     def guard(self, work, number):
         try:
-            work(Client(self.hosts, number), number)
+            work(Game(self.hosts, number), number)
         except Exception as error:  # pylint: disable=broad-except
             self.errors.append(repr(error))
 
@@ -85,12 +121,12 @@ class Players:
         for player in itertools.cycle(range(number, PLAYERS, CONNECTIONS)):
             if self.ended.wait(max(0, due - time.time())):
                 return
-            due += CONNECTIONS / RATE
             if player in self.playing:
+                due += CONNECTIONS / RATE
                 before = self.heard.get(player)
-                self.heard[player] = client.request("POST", f"player:{player}", "/heartbeat", wanted=[204])[2]
+                self.heard[player] = client.request("POST", f"player:{player}", "/heartbeat", wanted=[200])[2]
                 self.beats[number] += 1
-                if before and time.time() >= before + self.offline_after:
+                if before and time.time() >= before + OFFLINE_AFTER:
                     self.late.add(player)
 
     def look(self, client, _):
@@ -100,10 +136,13 @@ class Players:
                 self.status(client, player)
 
     def status(self, client, player):
-        """What is shown about the player. It must be `online` until the time after the last heartbeat is over."""
-        heard = self.heard[player]
+        """What is shown about the player. It must be `online` until the time after the last heartbeat is over, and `offline` soon
+        after."""
+        heard, asked = self.heard[player], time.time()
         shown = client.request("GET", f"player:{player}", "/status", wanted=[200])[1]
-        if shown == "offline\n" and time.time() < heard + self.offline_after:
+        if shown != "offline\n" and player not in self.playing and asked > heard + OFFLINE_AFTER + LATE:
+            self.errors.append(f"player:{player} is shown online {asked - heard:.3f} s after the last heartbeat")
+        if shown == "offline\n" and time.time() < heard + OFFLINE_AFTER:
             self.errors.append(f"player:{player} is shown offline {time.time() - heard:.3f} s after a heartbeat")
         self.looks += 1
         return shown
@@ -126,13 +165,13 @@ class Players:
 
 
 class Examples(ClusterTest):
-    def start(self, *command, **environment):
-        """Three members with this app, which finds its port in PORT, as with `ringside run`."""
+    def start(self, *command, only=False, **environment):
+        """Three members with this app, which finds its port in PORT, as with `ringside run`. `only`: state.only."""
         file = ROOT / "config" / "examples" / command[-1]
         settings = [f"{name}={value}" for name, value in environment.items()]
         for name in "abc":
             self.cluster.add(name, app_command=["env", *settings, "sh", "-c", f"PORT=$1 exec {' '.join(command[:-1])} '{file}'"],
-                             flags=["--state-store", f"file:{self.folder}/state.db"])
+                             flags=["--state-store", f"file:{self.folder}/state.db", "--state-only", str(only).lower()])
         self.cluster.start()
         self.cluster.wait_agreed()
         return self.cluster.hosts
@@ -150,8 +189,8 @@ class Examples(ClusterTest):
 
     def test_players_are_online_while_they_send_heartbeats(self):
         interval = PLAYERS / RATE
-        hosts = self.start("python3", "presence.py", OFFLINE_AFTER=f"{3 * interval:.0f}s")
-        players = Players(hosts, round(3 * interval))
+        hosts = self.start("python3", "presence.py", only=True, OFFLINE_AFTER=f"{OFFLINE_AFTER}s")
+        players = Players(hosts)
         self.addCleanup(players.end)
         players.wait_round(PATIENCE + 3 * interval)
         client = Client(hosts)

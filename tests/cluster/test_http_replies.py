@@ -228,6 +228,28 @@ class Timing(HttpCaseTest):
                         for daemon, bytes_before in zip(daemons, before):
                             self.assertLess(resident_bytes(daemon.pid) - bytes_before, 4 * 1024 * 1024)
 
+    def test_a_long_reply_is_whole_or_visibly_broken(self):
+        body = b"".join(b"%07d," % number for number in range(1_000_000))  # no two parts are alike
+        for way, port in self.each_way():
+            for sent in (len(body), len(body) - 1, len(body) // 2):
+                with self.subTest(**way, sent=sent), Client(port) as client:
+                    def answer(message, connection, sent=sent):
+                        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % len(body) + body[:sent])
+                        return sent == len(body)
+
+                    self.app.reset(answer)
+                    client.send(self.one)
+                    if sent == len(body):
+                        status, _, got = client.reply()
+                        self.assertTrue(status == 200 and got == body)
+                        self.app.reset()
+                        client.send(self.one)
+                        self.assertEqual(client.reply()[::2], (200, b"ok"))
+                    else:
+                        client.until(b"\r\n\r\n")
+                        got = client.rest()
+                        self.assertTrue(client.was_reset and len(got) < len(body) and body.startswith(got))
+
     def test_behind_a_refused_request_nothing_is_served(self):
         bad = keyed(b"GET / HTTP/1.1\r\nHost: a\r\nX : v\r\n\r\n")
         for way, port in self.each_way():

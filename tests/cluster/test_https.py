@@ -97,7 +97,7 @@ class Https(CertificateTest):
             with socket.create_connection(("127.0.0.1", port), timeout=10) as raw:
                 ssl.create_default_context().wrap_socket(raw, server_hostname="localhost")
         wait_until(lambda: metric(a, "ringside_client_tls_refused_total") == 2, 5, "both are counted", [a.daemon])
-        self.assertIn("client_tls_refused", a.daemon.log())  # and logged, at most once a second
+        self.assert_logs(a.daemon, "client_tls_refused")  # and logged, at most once a second
 
     def test_a_hello_in_single_bytes_is_understood(self):
         a, _ = self.two()

@@ -60,7 +60,7 @@ class Lifecycle(ClusterTest):
         host.start_daemon()
         self.assertEqual(host.daemon.wait(10), 1, host.daemon.tail())
         for piece in ("gave_up", "join.timeout", "none of the 1 seeds", "remedy"):
-            self.assertIn(piece, host.daemon.log())
+            self.assert_logs(host.daemon, piece)
 
     def test_seeds_that_lead_nowhere_and_missing_members_count_as_not_joined(self):
         for flags, cause in ((["--join", f"file:{self.folder}/nobody"], "none of the 1 seeds"),
@@ -69,7 +69,7 @@ class Lifecycle(ClusterTest):
             host.start_app()
             host.start_daemon()
             self.assertEqual(host.daemon.wait(10), 1, host.daemon.tail())
-            self.assertIn(cause, host.daemon.log())
+            self.assert_logs(host.daemon, cause)
 
     def test_a_daemon_that_needs_more_members_ends_too_and_one_that_has_joined_stays(self):
         a = self.cluster.add("a", app_command=ECHO)
@@ -81,7 +81,7 @@ class Lifecycle(ClusterTest):
             host.start_app()
             host.start_daemon()
         self.assertEqual(c.daemon.wait(10), 1, c.daemon.tail())
-        self.assertIn("3 of 9 members", c.daemon.log())
+        self.assert_logs(c.daemon, "3 of 9 members")
         self.assertTrue(b.ready())
         self.assertNotIn("gave_up", b.daemon.log())
 
@@ -132,7 +132,7 @@ class Lifecycle(ClusterTest):
         other = self.cluster.add("b", flags=["--listen-api", f"unix:{path}"])
         other.start_daemon()
         self.assertEqual(other.daemon.wait(10), 1)
-        self.assertIn(str(path), other.daemon.log())
+        self.assert_logs(other.daemon, str(path))
         self.assertTrue(host.ready())
 
     def test_a_daemon_that_was_killed_can_start_again_at_once(self):

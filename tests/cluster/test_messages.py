@@ -81,7 +81,7 @@ class Messages(ClusterTest):
                    [host.daemon])
         line = next(line for line in host.daemon.log().splitlines() if seed in line)
         self.assertRegex(line, "refused")
-        self.assertIn("join.seeds", host.daemon.log())
+        self.assert_logs(host.daemon, "join.seeds")
 
     def test_an_app_that_is_dead(self):
         for name in "ab":  # no request waits for it, and its keys stay

@@ -48,7 +48,7 @@ class Remembered(ClusterTest):
                 for host in hosts:
                     host.daemon.wait()
                 self.start_again(hosts, seeds)
-                self.assertIn("members_remembered", hosts[0].daemon.log())
+                self.assert_logs(hosts[0].daemon, "members_remembered")
 
     def test_faulty_members_are_remembered_since_after_a_total_outage_all_others_are_faulty(self):
         a, b, c = hosts = self.together("abc")
@@ -107,6 +107,7 @@ class Remembered(ClusterTest):
         self.cluster.wait_agreed()
         wait_until(lambda: metric(a, 'ringside_members_file_writes_total{result="failed"}') >= 1, 10, "a write failed", [a.daemon])
         for event in ("members_file_unreadable", "members_not_kept"):
+            wait_until(lambda event=event: event in a.daemon.log(), 10, f"the log has {event}", [a.daemon])
             self.assertEqual(a.daemon.log().count(event), 1)
         self.assertFalse((a.data / "members.new").exists())
 
@@ -115,8 +116,8 @@ class Remembered(ClusterTest):
         c = self.cluster.add("c", flags=["--node-data-dir", str(a.data)])
         c.start_daemon()
         self.assertEqual(c.daemon.wait(10), 1)
-        self.assertIn("another ringside uses", c.daemon.log())
-        self.assertIn("node.data_dir", c.daemon.log())
+        self.assert_logs(c.daemon, "another ringside uses")
+        self.assert_logs(c.daemon, "node.data_dir")
         self.cluster.hosts.remove(c)
         self.assertTrue(a.ready())
 

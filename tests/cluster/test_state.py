@@ -1,14 +1,17 @@
 """The state that ringside keeps for an app: what the app sees and may answer, /v1/state, and a store that is away."""
 import concurrent.futures
+import contextlib
 import http.server
 import json
 import pathlib
 import re
 import signal
 import shutil
+import sqlite3
 import subprocess
 import tempfile
 import threading
+import time
 import unittest
 from urllib.parse import quote
 
@@ -32,15 +35,16 @@ def state(host, key, method="GET", body=None, **headers):
 
 
 class App:
-    """An app in this process: `answer(method, headers, body)` returns the headers and the body of its answer."""
+    """An app in this process: `answer(method, headers, body)` returns the headers, the body and perhaps the status of its
+    answer."""
 
     def __init__(self, test, answer):
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
 
             def do_GET(self):
-                headers, body = answer(self.command, self.headers, self.rfile.read(int(self.headers.get("Content-Length", 0))))
-                self.send_response(200)
+                headers, body, *status = answer(self.command, self.headers, self.rfile.read(int(self.headers.get("Content-Length", 0))))
+                self.send_response(*status or [200])
                 for name, value in {**headers, "Content-Length": len(body)}.items():
                     self.send_header(name, str(value))
                 self.end_headers()
@@ -237,6 +241,96 @@ class AppsView(ClusterTest):
         self.assertEqual(state(host, "k").body, b"v" * 4096)
 
 
+class TwoHosts(ClusterTest):
+    """Two hosts, and an app for both that the test plays."""
+
+    def start(self, answer, *flags):
+        address = App(self, answer).address
+        for name in "ab":
+            self.cluster.add(name, app_address=address, flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1", *flags])
+        self.cluster.start()
+        self.cluster.wait_agreed()
+        return self.cluster.hosts
+
+    def owner(self, key):
+        name = self.cluster.hosts[0].owner(key)
+        return next(host for host in self.cluster.hosts if host.name == name)
+
+
+class Repeats(TwoHosts):
+    """Requests with an Idempotency-Key run once."""
+
+    @staticmethod
+    def send(host, body, name="1", path="/pay"):
+        reply = host.get(route("k") + path, method="POST", body=body, headers={"Idempotency-Key": name}, timeout=PATIENCE)
+        return reply.status, reply.body, reply["Ringside-Repeat"] or reply["Ringside-Error"]
+
+    def test_a_repeat_gets_the_first_answer_at_every_member_and_after_the_death_of_the_owner(self):
+        runs = []
+
+        def answer(_, headers, body):
+            runs.append(body)
+            count = int(headers.get("Ringside-State", 0)) + 1
+            return {"Ringside-State": count, "X-Count": count}, b"paid " + body
+
+        hosts = self.start(answer)
+        self.assertEqual(self.send(hosts[0], b"1"), (200, b"paid 1", None))
+        self.assertEqual([self.send(host, b"2") for host in hosts], [(200, b"paid 1", "replayed")] * 2)
+        owner = self.owner("k")
+        other = next(host for host in hosts if host is not owner)
+        owner.daemon.stop()
+        self.assertEqual(self.send(other, b"3"), (200, b"paid 1", "replayed"))
+        self.assertEqual(self.send(other, b"4", name="2"), (200, b"paid 4", None))
+        self.assertEqual(self.send(other, b"5", path="/refund"), (200, b"paid 5", None))
+        self.assertEqual((runs, state(other, "k").body), ([b"1", b"4", b"5"], b"3"))
+
+    def test_an_answer_that_is_too_large_is_given_once_and_an_unfinished_one_runs_again(self):
+        runs = []
+
+        def answer(_, __, body):
+            runs.append(body)
+            if body == b"busy":
+                return {}, b"", 503
+            return {}, b"x" * int(body)
+
+        host = self.start(answer, "--state-answer-max", "1000")[0]
+        self.assertEqual(self.send(host, b"1000")[2], None)
+        self.assertEqual(self.send(host, b"1000")[1:], (b"x" * 1000, "replayed"))
+        self.assertEqual(self.send(host, b"300000", name="2"), (200, b"x" * 300000, "too-large"))
+        self.assertEqual(self.send(host, b"300000", name="2")[::2], (409, "answer_not_kept"))
+        self.assertEqual([self.send(host, b"busy", name="3")[0] for _ in range(2)], [503] * 2)
+        self.assertEqual(runs, [b"1000", b"300000", b"busy", b"busy"])
+
+
+class Deadlock(TwoHosts):
+    def test_two_keys_that_call_each_other_are_told_at_once_and_one_of_them_goes_on(self):
+        both = threading.Barrier(2, timeout=PATIENCE)
+
+        def answer(_, headers, body):
+            if not body:
+                return {}, b"called"
+            both.wait()
+            chain = {"Ringside-Call-Chain": headers["Ringside-Call-Chain"]}
+            began = time.monotonic()
+            called = self.owner(headers["Ringside-Key"]).get(route(body.decode()), method="POST", headers=chain, timeout=PATIENCE)
+            answers.append((called["Ringside-Error"], called.body, time.monotonic() - began))
+            return {}, b""
+
+        hosts = self.start(answer)
+        keys = {self.owner(f"key{i}").name: f"key{i}" for i in range(50)}
+        for first, second in (tuple(keys.values()), (keys["a"], "other")):
+            answers = []
+            with concurrent.futures.ThreadPoolExecutor(2) as pool:
+                sent = [pool.submit(hosts[0].get, route(one), method="POST", body=other.encode(), timeout=PATIENCE)
+                        for one, other in ((first, second), (second, first))]
+                self.assertEqual([each.result().status for each in sent], [200, 200])
+            answers.sort(key=lambda each: each[0] is not None)
+            (none, called, _), (error, text, took) = answers
+            self.assertEqual((none, called, error), (None, b"called", "deadlock"))
+            self.assertTrue(first.encode() in text and second.encode() in text, text)
+            print(f"the deadlock was answered after {took * 1000:.0f} ms")
+
+
 class Api(SharedClusterTest):
     """/v1/state at any member."""
 
@@ -334,6 +428,52 @@ class Stores(ClusterTest):
         self.assertRegex(self.refusal(f"file:{self.folder}/file/state.db"), f"{self.folder}/file.* cannot be made: Not a directory")
         (self.folder / "text.db").write_text("no database" * 1000, encoding="ascii")
         self.assertIn("text.db: file is not a database", self.refusal(f"file:{self.folder}/text.db"))
+
+
+class StateOnly(ClusterTest):
+    def test_posts_that_change_only_the_state_share_connections_to_the_app(self):
+        """state.only: without it each POST gets a new connection, because it must not run twice."""
+        connections = []
+
+        class App(http.server.BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+
+            def do_POST(self):
+                connections.append(self.client_address)
+                self.send_response(200)
+                self.send_header("Ringside-State", str(len(connections)))
+                self.send_header("Content-Length", "0")
+                self.end_headers()
+
+            def log_message(self, *_):
+                pass
+
+        address, requests, opened = serve(self, App), 20, {}
+        for name, only in ("a", "true"), ("b", "false"):
+            host = self.cluster.add(name, app_address=address, flags=["--state-store", f"file:{self.folder}/{name}.db", "--workers", "1",
+                                                                      "--state-only", only])
+            host.start_daemon()
+            self.cluster.wait_ready(host)
+            connections.clear()
+            for _ in range(requests):
+                self.assertEqual(host.get(route("k", "/"), method="POST").status, 200)
+            opened[only] = len(set(connections))
+        self.assertEqual(opened["false"], requests)
+        self.assertLess(opened["true"], requests // 2)
+
+
+class FailingReads(ClusterTest):
+    def test_a_member_serves_again_when_only_reads_had_failed(self):
+        host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1"])
+        self.cluster.start()
+        self.assertEqual(count(host, "known"), 1)
+        with contextlib.closing(sqlite3.connect(self.folder / "state.db")) as store:
+            store.execute("ALTER TABLE ringside_state RENAME TO away")
+            self.assertEqual(state(host, "new")["Ringside-Error"], "store_unreachable")
+            self.assertEqual(metric(host, "ringside_state_store_up"), 0)
+            store.execute("ALTER TABLE away RENAME TO ringside_state")
+        wait_until(lambda: metric(host, "ringside_state_store_up") == 1, PATIENCE, "the store counts as working", [host.daemon])
+        wait_until(lambda: count(host, "new") == 1, PATIENCE, "the member serves again", [host.daemon])
 
 
 class Run(unittest.TestCase):

@@ -6,6 +6,7 @@
 #include <fstream>
 #include <iterator>
 
+#include "tests/fuzz/second_reader.hpp"
 #include "tests/fuzz/targets.hpp"
 
 namespace ringside::fuzz::corpora_test {
@@ -50,6 +51,14 @@ TEST_CASE("inputs of no bytes, one byte and nothing but piece sizes are inputs l
     }
     CHECK_NOTHROW(target.run(Input("")));
   }
+}
+
+TEST_CASE("the second reader ignores whitespace behind a field's value, and keeps it elsewhere") {
+  const auto read =
+      read_by_second("HTTP/1.1 200 OK\r\nA: b\tc\r\nContent-Length: 3\t \r\n\r\n\t\r\n", Kind::reply, false);
+  REQUIRE(read.messages.size() == 1);
+  CHECK(read.messages[0].fields == Pairs{{"A", "b\tc"}, {"Content-Length", "3"}});
+  CHECK(read.messages[0].body == "\t\r\n");
 }
 
 TEST_CASE("the pieces of an input make up its payload") {

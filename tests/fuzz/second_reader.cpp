@@ -79,6 +79,12 @@ llhttp_settings_t settings() {
   return s;
 }
 
+// Whitespace at the end of a line is no part of a field's value (RFC 9112 5.1). llhttp knows that only of spaces.
+bool is_trailing_whitespace(std::string_view bytes, std::size_t at) {
+  const auto end = bytes.find_first_not_of(" \t", at);
+  return end != at && end != bytes.npos && bytes[end] == '\r';
+}
+
 }  // namespace
 
 // Byte by byte: it does not say where in what it was given a message has ended.
@@ -91,8 +97,10 @@ SecondReading read_by_second(std::string_view bytes, Kind kind, bool eof) {
   parser.data = &reader;
   auto code = HPE_OK;
   for (; code == HPE_OK && reader.at < bytes.size();) {
-    const char* byte = bytes.data() + reader.at++;
-    code = llhttp_execute(&parser, byte, 1);
+    const bool in_head = reader.inside && !reader.behind_head;
+    const char byte = in_head && is_trailing_whitespace(bytes, reader.at) ? ' ' : bytes[reader.at];
+    ++reader.at;
+    code = llhttp_execute(&parser, &byte, 1);
   }
   if (code == HPE_OK && eof) code = llhttp_finish(&parser);
   if (code != HPE_OK)

@@ -119,6 +119,19 @@ class Files(EngineTest):
         first, second = ([self.call(service, f"user:{number}") for number in range(8)] for _ in range(2))
         self.assertEqual((len(set(first)), first), (2, second))
 
+    def check_state(self, service, apps=2):
+        """A repeated request, an alarm, a call that comes back to its key, and a question to all apps."""
+        def ringside(*words):
+            code, out = self.project.ask(service, "ringside", *words)
+            self.assertEqual(code, 0, out)
+            return out
+
+        for _ in range(2):
+            self.assertIn('"count": 1', ringside("call", "order:1", "/later", "-X", "POST", "-H", "Idempotency-Key: once"))
+        wait_until(lambda: ringside("state", "get", "order:1") == "2", 20, "the alarm has counted", [engine.process])
+        self.assertIn('"key": "order:1"', ringside("call", "order:1", "/ask/order:1"))
+        self.assertIn(f"{apps}/{apps}", ringside("ask", "--", "GET", "/cart"))
+
     def call(self, service, key):
         """The app that has answered."""
         code, out = self.project.ask(service, "ringside", "call", key, "/cart")
@@ -128,6 +141,7 @@ class Files(EngineTest):
     def test_pairs_apps_start_after_their_ringside_and_call_each_other_through_it(self):
         self.up("pairs", TWO)
         self.check_two_apps("ring-a")
+        self.check_state("ring-a")
         self.assertIn(self.cart("user:1")["app"], ("app-a", "app-b"))
         ask = "import urllib.request as r; print(r.urlopen('http://localhost:5000/ask/user:1').status)"
         self.assertEqual(self.project.ask("app-b", "python3", "-c", ask), (0, "200"))
@@ -138,6 +152,7 @@ class Files(EngineTest):
     def test_socket_the_api_is_on_no_port(self):
         self.up("socket", TWO)
         self.check_two_apps("ring-b")
+        self.check_state("ring-b")
         self.assertIn(self.cart("user:1")["app"], ("app-a", "app-b"))
         self.assertEqual(self.get("localhost:8080/v1/members")[0], 400)
         self.assertNotEqual(self.project.ask("ring-a", "ringside", "health", "--addr", "127.0.0.1:7600")[0], 0)
@@ -145,6 +160,7 @@ class Files(EngineTest):
     def test_shared_network_app_and_ringside_are_replaced_one_by_one(self):
         self.up("shared-network", TWO)
         self.check_two_apps("ring-a")
+        self.check_state("ring-a")
         for service in ("ring-a", "app-a"):
             self.project.up("--force-recreate", "--no-deps", service)
             self.check_two_apps("ring-a")
@@ -159,6 +175,7 @@ class Files(EngineTest):
         self.project.scale(app=3)
         self.wait_members("gateway", 3)
         self.assertEqual(len({self.call(service, f"user:{number}") for service in ("gateway", "app") for number in range(20)}), 3)
+        self.check_state("app", 3)
 
     @unittest.skipUnless((NPM / "installed").exists(), "ringpop-node is not installed (scripts/dev interop does it)")
     def test_ringpop_one_ringside_among_two_ringpop_nodes(self):

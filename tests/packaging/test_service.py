@@ -79,6 +79,7 @@ class Confinement(TempFolderTest):
             used |= set(re.findall(r"^\d+ +(\w+)\(", text, re.MULTILINE))
             families |= set(re.findall(r"\bsocket\((AF_\w+)", text))
         self.assertIn("epoll_wait", used)
+        self.assertLessEqual({"io_uring_setup", "io_uring_register", "io_uring_enter"}, allowed)
         self.assertEqual(used - allowed, set())
         self.assertLessEqual(families, set(settings["RestrictAddressFamilies"].split()))
 

@@ -4,15 +4,17 @@ healthy at the end as at the beginning. SoakTest.FAULTS has the possible faults.
 They are drawn from a seed (RINGSIDE_SOAK_SEED, else the time), which is printed.
 """
 import collections
+import contextlib
 import http.client
 import os
 import random
 import signal
+import socket
 import threading
 import time
 
 from scenario import ScenarioTest, names, wait_until
-from support import ECHO, resident_bytes, route
+from support import ECHO, resident_bytes, route, sanitized
 
 SEED = int(os.environ.get("RINGSIDE_SOAK_SEED") or time.time())
 CALM = "calm"
@@ -26,7 +28,7 @@ FILES_GROWTH = 10  # descriptors: connections come and go with the members
 
 class Load:
     """Two clients that request new keys from all hosts in turn. Outcomes are counted by the phase in which the request
-    started."""
+    started. A third client leaves in the middle of its requests."""
 
     def __init__(self, hosts):
         self.hosts, self.victim = hosts, None
@@ -35,6 +37,7 @@ class Load:
         self.hung = []  # (phase, entry, seconds), where the entry was not the victim
         self.over = threading.Event()
         self.threads = [threading.Thread(target=self.run, args=[number]) for number in range(2)]
+        self.threads.append(threading.Thread(target=self.leave))
 
     def __enter__(self):
         for thread in self.threads:
@@ -60,6 +63,17 @@ class Load:
                 self.hung.append((phase[0], entry.name, took))
             if phase == self.phase:  # no phase changed meanwhile
                 self.outcomes[phase[0], outcome] += 1
+
+    def leave(self):
+        chance = random.Random(SEED)
+        while not self.over.wait(PAUSE):
+            method, path, length = chance.choice([("GET", "/bytes/1000000", 0), ("GET", "/slow/1", 0), ("PUT", "/echo", 200_000)])
+            head = f"{method} {route(str(chance.random()), path)} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}\r\n\r\n"
+            with socket.socket(socket.AF_UNIX) as client, contextlib.suppress(OSError):  # a host that is down, or no answer yet
+                client.settimeout(PAUSE / 2)
+                client.connect(str(chance.choice(self.hosts).api_socket))
+                client.sendall(head.encode() + bytes(chance.randint(0, length)))
+                client.recv(1000)
 
 
 def files(pid):
@@ -100,8 +114,12 @@ class SoakTest(ScenarioTest):
         self.tell(f"{minutes} faults {dict(done)}, {sum(load.outcomes.values())} requests; "
                   f"memory {first[0] / 1e6:.1f} to {last[0] / 1e6:.1f} MB, descriptors {first[1]} to {last[1]}")
         for pid, (first, last) in sizes.items():
-            self.assertLessEqual(last[0], first[0] + MEMORY_GROWTH, f"the memory of {pid} grew")
+            if not sanitized():  # a sanitizer keeps freed memory, and reports leaks by the exit code
+                self.assertLessEqual(last[0], first[0] + MEMORY_GROWTH, f"the memory of {pid} grew")
             self.assertLessEqual(last[1], first[1] + FILES_GROWTH, f"the descriptors of {pid} grew in number")
+        for host in hosts:
+            host.daemon.kill(signal.SIGTERM)
+            self.assertEqual(host.daemon.wait(35), 0, host.daemon.tail())
 
     def look_at_sizes(self, hosts, sizes):
         for host in hosts:

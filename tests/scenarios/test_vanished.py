@@ -3,8 +3,8 @@ import concurrent.futures
 import itertools
 import time
 
-from scenario import ScenarioTest, names, wait_until
-from support import ECHO, metric, route
+from scenario import ScenarioTest, fetch_unix, names, wait_until
+from support import ACTORS, ECHO, metric, route
 
 KEYS = [f"user:{i}" for i in range(60)]
 
@@ -31,6 +31,31 @@ class Vanished(ScenarioTest):
         self.assertEqual({status for status, _ in answers}, {200})
         self.assertEqual({change.name for change in self.timeline.removals(observers=names([a, b]))}, {c.name})
         self.tell(f"{len(answers)} requests, the slowest took {max(seconds for _, seconds in answers):.1f} s")
+
+    def test_its_actors_go_on_with_their_state_and_reminders(self):
+        a, _, c = hosts = self.network_of(3, app_command=ACTORS, flags=["--state-store", f"file:{self.folder}/state.db"])
+        for host in hosts:
+            host.app_command = ["env", f"DAPR_HTTP_PORT={self.folder}/{host.name}.dapr", *ACTORS]
+            host.flags += ["--listen-dapr", f"unix:{self.folder}/{host.name}.dapr"]
+        self.cluster.start()
+        self.cluster.wait_agreed()
+        actor = next(key for key in range(100) if a.owner(f"dapr/counter/{key}") == c.name)
+
+        def ask(method, path, body=None):
+            return fetch_unix(self.folder / f"{a.name}.dapr", f"/v1.0/actors/counter/{actor}/{path}", method, body=body, timeout=40)
+
+        wait_until(lambda: ask("POST", "method/add")["Ringside-Served-By"] == c.name, 10, "c hosts the actor", [a.daemon])
+        confirmed = int(ask("POST", "method/add").body)
+        self.assertEqual(ask("POST", "reminders/r", '{"dueTime": "3s"}').status, 204)
+        self.network.part([2], range(2))
+        c.kill()  # it would still reach the file
+        began, failed = time.monotonic(), 0
+        while (answer := ask("POST", "method/add")).status != 200:
+            failed += 1
+            self.assertEqual(failed, 1, "only the call that was sent to c may fail")
+        self.tell(f"the actor answered after {time.monotonic() - began:.1f} s; calls that failed: {failed}")
+        self.assertEqual(int(answer.body), confirmed + 1)
+        wait_until(lambda: ask("GET", "state/reminded").body == b"1", 20, "the reminder comes", [a.daemon])
 
     def test_two_members_that_are_cut_off_from_each_other_are_served_through_the_third(self):
         a, b, _ = self.agreed_network_of(3, app_command=ECHO)

@@ -125,7 +125,10 @@ void AppWatch::on_probe(Probed probed) {
 void AppWatch::note(AppState before) {
   const AppState state = app().state;
   metrics_.control.app_up.set(state == AppState::up ? 1 : 0);
-  if (state == AppState::up && before != AppState::up && before != AppState::restarting) life_ = find_life();
+  if (state == AppState::up && before != AppState::up) {
+    process_ = find_life();
+    if (before != AppState::restarting) life_ = process_;
+  }
   if (state != before) {
     metrics_.control.app_changes.add();
     switch (state) {

@@ -28,6 +28,7 @@ class AppWatch {
   void move(config::AppSettings);  // the app is another one from now on; its address empty: there is none
   void refused();                  // a request found nobody listening
   void use_token(security::AppTokenPtr token) { token_ = std::move(token); }  // in probes; null: none
+  [[nodiscard]] const security::AppTokenPtr& token() const { return token_; }
   [[nodiscard]] const api::AppView& app() const { return health_.app(); }
   // Where the app is dialled, the address that answered last first (api::View::app_at).
   [[nodiscard]] const std::vector<Address>& addresses() const { return host_.addresses(); }
@@ -36,6 +37,8 @@ class AppWatch {
   // Another text after each restart of the app that took longer than app.grace. It survives a restart of
   // ringside. Empty: not known, because the app is on another machine or in another network namespace.
   [[nodiscard]] const std::string& life() const { return life_; }
+  // Another text for each process that listens there, as far as it is known (life()).
+  [[nodiscard]] const std::string& process() const { return process_; }
 
  private:
   void go_on();
@@ -54,7 +57,7 @@ class AppWatch {
   net::Timer timer_;
   net::HostWatch host_;
   AppHealth health_;
-  std::string life_;
+  std::string life_, process_;
   std::unique_ptr<AppProbe> probe_, spent_;  // a probe tells its end from inside of itself
   AppHealth::Tally counted_;                 // in the metrics
   std::set<std::string> told_;               // why it is not up yet

@@ -92,6 +92,7 @@ void AccessRecord::write_json(End end, WallTime time, Instant now, std::string& 
   line += R"(","listener":)";
   line += listener_ == Listener::api       ? R"("api")"
           : listener_ == Listener::ingress ? R"("ingress")"
+          : listener_ == Listener::dapr    ? R"("dapr")"
                                            : R"("telemetry")";
   add_text(line, "client", client_);
   add_text(line, "http", version_);

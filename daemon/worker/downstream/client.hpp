@@ -16,6 +16,7 @@ enum class Listener : std::uint8_t {
   api,        // listen.api: the API, and requests for the apps
   ingress,    // listen.ingress: only requests for the apps
   telemetry,  // listen.telemetry: only health pages and metrics
+  dapr,       // listen.dapr: the API of Dapr
 };
 
 struct Client {

@@ -44,16 +44,20 @@ void ClientRequest::begin(const http::RequestHead& head, const Client& client, b
   if (head.framing.kind == http::BodyKind::length && head.framing.length > body_max)
     return refuse(too_large(context_, "has " + std::to_string(head.framing.length) + " bytes"));
   if (ends_here(head)) return answer({.status = 200, .content_type = {}, .body = {}, .headers = {}});
+  if (client.listener == Listener::dapr) return begin_dapr(head, client, end);
   Route& wanted = context_.route;
   route_of(head, client, context_.config, context_.routes.back(), wanted);
   if (wanted.kind == Route::Kind::refused) return refuse(wanted.problem);
   if (wanted.kind == Route::Kind::api) return begin_api(head, client, end);
-  // A gRPC stream may rest for as long as its two ends like: what it holds here is bounded.
-  if (!end && !grpc_) {
-    body_since_ = Clock::now();
-    timer_.after(context_.client_limits.body_grace);
-  }
+  if (!end) await_body();
   exchange_->start_from_client(head, wanted, client, end);
+}
+
+void ClientRequest::begin_dapr(const http::RequestHead& head, const Client& client, bool end) {
+  kind_ = Kind::dapr;
+  if (!dapr_) dapr_ = std::make_unique<DaprRequest>(context_, connection_);
+  if (!end) await_body();
+  dapr_->begin(head, client, end);
 }
 
 void ClientRequest::begin_for_peer(const http::RequestHead& head, bool end) {
@@ -72,11 +76,19 @@ void ClientRequest::refuse_unread(const Client& client, const api::Problem& prob
 
 // --- the body
 
+// A gRPC stream may rest for as long as its two ends like: what it holds here is bounded.
+void ClientRequest::await_body() {
+  if (grpc_) return;
+  body_since_ = Clock::now();
+  timer_.after(context_.client_limits.body_grace);
+}
+
 bool ClientRequest::count_body(std::size_t bytes, std::uint64_t announced) {
   body_bytes_ += bytes;
   if (record_) record_->request_body(bytes);
   const auto most = static_cast<std::uint64_t>(context_.config.forward.body_max);
-  if (tunnel_ || from_peer_ || !is_exchange() || (body_bytes_ <= most && announced <= most - body_bytes_))
+  const bool limited = is_exchange() || kind_ == Kind::dapr;
+  if (tunnel_ || from_peer_ || !limited || (body_bytes_ <= most && announced <= most - body_bytes_))
     return true;
   fail(too_large(context_, "is too long"));
   return false;
@@ -84,11 +96,13 @@ bool ClientRequest::count_body(std::size_t bytes, std::uint64_t announced) {
 
 std::size_t ClientRequest::body_room() const {
   if (kind_ == Kind::api) return limits::stream_window_bytes;
+  if (kind_ == Kind::dapr) return dapr_->body_room();
   return kind_ == Kind::exchange ? exchange_->body_room() : 0;
 }
 
 void ClientRequest::body(std::string_view data) {
   if (kind_ == Kind::exchange) return exchange_->body(data);
+  if (kind_ == Kind::dapr) return dapr_->body(data);
   if (kind_ == Kind::api && !api_->add(data)) refuse(api_body_too_large());
 }
 
@@ -96,11 +110,12 @@ void ClientRequest::body_end(const http::Trailers& trailers) {
   timer_.cancel();
   body_ended_ = true;
   if (kind_ == Kind::exchange) return exchange_->body_end(trailers);
+  if (kind_ == Kind::dapr) return dapr_->body_end(trailers);
   if (kind_ == Kind::api) answer_api();
 }
 
 void ClientRequest::continue_sent() {
-  if (kind_ != Kind::exchange || !timer_.pending()) return;
+  if ((kind_ != Kind::exchange && kind_ != Kind::dapr) || !timer_.pending()) return;
   body_since_ = Clock::now();  // until now the client waited, not we
   timer_.after(context_.client_limits.body_grace);
 }
@@ -108,8 +123,8 @@ void ClientRequest::continue_sent() {
 // A body that comes too slowly holds a place for a request here and a connection to the app.
 void ClientRequest::check_body() {
   if (kind_ == Kind::api) return fail(too_slow("the request's body took too long"));
-  if (!is_exchange()) return;
-  const bool app_is_slow = exchange_->body_room() == 0 || exchange_->expects_continue();
+  if (!is_exchange() && kind_ != Kind::dapr) return;
+  const bool app_is_slow = body_room() == 0 || (is_exchange() && exchange_->expects_continue());
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(Clock::now() - body_since_).count();
   if (!app_is_slow && body_bytes_ < static_cast<std::uint64_t>(seconds) * limits::body_bytes_a_second)
     return fail(too_slow("the request's body came at less than " +
@@ -119,6 +134,7 @@ void ClientRequest::check_body() {
 
 void ClientRequest::fail(const api::Problem& problem) {
   exchange_->cancel();
+  if (kind_ == Kind::dapr) dapr_->cancel();
   if (response_began_) return connection_.abort_reply();
   refuse(problem);
 }
@@ -195,6 +211,7 @@ void ClientRequest::drained() {
   if (kind_ == Kind::exchange) return exchange_->reply_drained();
   if (kind_ == Kind::watch) watch_->drained();
   if (kind_ == Kind::scatter) scatter_->drained();
+  if (kind_ == Kind::dapr) dapr_->drained();
 }
 
 // --- the end
@@ -203,6 +220,7 @@ bool ClientRequest::client_ended() {
   switch (kind_) {
     case Kind::exchange: return exchange_->client_ended();
     case Kind::command: return true;
+    case Kind::dapr: return dapr_->client_ended();
     case Kind::none:
     case Kind::api:
     case Kind::scatter:
@@ -225,6 +243,7 @@ void ClientRequest::client_ended_and_waits() {
 
 // The client is gone.
 void ClientRequest::leave_exchange() {
+  if (kind_ == Kind::dapr) dapr_->cancel();
   if (!exchange_->outlives_client()) return exchange_->cancel();
   context_.detached->take(std::move(exchange_));
   exchange_ = std::make_unique<HttpExchange>(context_, connection_);

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "daemon/net/timers.hpp"
+#include "daemon/worker/dapr/dapr_request.hpp"
 #include "daemon/worker/downstream/api_request.hpp"
 #include "daemon/worker/downstream/scatter_call.hpp"
 #include "daemon/worker/downstream/watch.hpp"
@@ -46,6 +47,7 @@ class ClientRequest {
   void cut(Cut what) {
     if (kind_ == Kind::exchange) exchange_->cut(what);
     if (kind_ == Kind::scatter) scatter_->cut(what);
+    if (kind_ == Kind::dapr) dapr_->cut(what);
   }
 
   // --- what the connection has sent
@@ -75,9 +77,12 @@ class ClientRequest {
     command,   // the control thread has it
     watch,     // an API request that waits, or a stream of events
     scatter,   // an API request that asks many apps
+    dapr,      // a request for Dapr's API
   };
 
   void begin_api(const http::RequestHead&, const Client&, bool end);
+  void begin_dapr(const http::RequestHead&, const Client&, bool end);
+  void await_body();
   void answer_api();
   void refuse(const api::Problem&);
   void answer(const api::Response&);
@@ -97,6 +102,7 @@ class ClientRequest {
   PendingCommand command_;
   std::unique_ptr<Watch> watch_;            // until the next request
   std::unique_ptr<ScatterCall> scatter_;    // likewise
+  std::unique_ptr<DaprRequest> dapr_;       // of the listener for it
   std::unique_ptr<AccessRecord> record_;    // none: the request gets no line in the access log
   net::Timer timer_;                        // of a body that comes too slowly
   std::unique_ptr<HttpExchange> exchange_;  // never null

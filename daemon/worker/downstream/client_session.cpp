@@ -225,12 +225,6 @@ void ClientSession::send_continue() {
   request_.continue_sent();
 }
 
-void ClientSession::send_interim(const http::ResponseHead& head) {
-  if (http10_) return;  // RFC 9110 15.2
-  http1::write(stream_.out(), head);
-  context_.batch.flush(*this);
-}
-
 // From here on the connection is a tunnel: its bytes are the bodies of a request and a reply that end when
 // the connection does.
 void ClientSession::send_switch(const http::ResponseHead& reply) {
@@ -262,7 +256,6 @@ void ClientSession::send_reply(const http::ResponseHead& reply, bool end) {
 }
 
 void ClientSession::send_reply_body(std::string_view data) {
-  reply_moved_ = true;
   if (chunked_reply_) {
     http1::write_chunk(stream_.out(), data);
   } else if (data.size() >= limits::long_piece_bytes) {
@@ -270,8 +263,20 @@ void ClientSession::send_reply_body(std::string_view data) {
   } else {
     stream_.out().append(data);
   }
-  context_.metrics.bytes_out.add(data.size());
-  request_.response_sent(data.size());
+  reply_body_sent(data.size());
+}
+
+void ClientSession::send_reply_body_of(net::Pipe& pipe) {
+  if (chunked_reply_) return Downstream::send_reply_body_of(pipe);
+  const std::size_t size = pipe.size();
+  stream_.send_through(pipe, size);
+  reply_body_sent(size);
+}
+
+void ClientSession::reply_body_sent(std::size_t bytes) {
+  reply_moved_ = true;
+  context_.metrics.bytes_out.add(bytes);
+  request_.response_sent(bytes);
   context_.batch.flush(*this);
 }
 

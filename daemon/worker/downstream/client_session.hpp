@@ -27,9 +27,11 @@ class ClientSession final : public Downstream, public net::StreamEvents, public 
   }
 
   void send_continue() override;
-  void send_interim(const http::ResponseHead&) override;
+  // Python's requests and others take a 102 or 103 for the answer. RFC 8297 3 leaves them out for such clients.
+  void send_interim(const http::ResponseHead&) override {}
   void send_reply(const http::ResponseHead&, bool end) override;
   void send_reply_body(std::string_view) override;
+  void send_reply_body_of(net::Pipe&) override;
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override;
   [[nodiscard]] std::size_t reply_backlog() const override;
@@ -42,6 +44,7 @@ class ClientSession final : public Downstream, public net::StreamEvents, public 
   void on_reset() override;
   void on_secured() override { secured_ = true; }
   void flush() override;
+  net::Stream* stream_to_flush() override { return state_ == State::closed ? nullptr : &stream_; }
 
  private:
   enum class State : unsigned char {
@@ -63,6 +66,7 @@ class ClientSession final : public Downstream, public net::StreamEvents, public 
   void read_body();
   void refuse_unread(const api::Problem&);
   void send_switch(const http::ResponseHead&);
+  void reply_body_sent(std::size_t bytes);
   void response_finished();
   void next_request();
   void linger();

@@ -6,12 +6,6 @@
 #include "daemon/base/limits.hpp"
 
 namespace ringside::worker {
-namespace {
-
-constexpr std::size_t kept_served_streams =
-    64;  // of one connection, with all their memory, that wait to be used again
-
-}  // namespace
 
 Http2Server::Http2Server(Context& context, net::Socket socket, std::string_view first_bytes,
                          OnClosed on_closed)
@@ -22,6 +16,7 @@ Http2Server::Http2Server(Context& context, net::Socket socket, std::string_view 
       stream_(std::move(socket), *this, limits::link_buffer_bytes),
       timer_(context.timers, [this] { rest(); }) {
   context_.metrics.peer_links.add(1);
+  stream_.close_with_process();
   stream_.feed(first_bytes);
   stream_.read();
 }
@@ -34,6 +29,7 @@ Http2Server::Http2Server(Context& context, net::Stream&& stream, OnClosed on_clo
       stream_(std::move(stream), *this, limits::link_buffer_bytes),
       timer_(context.timers, [this] { rest(); }) {
   context_.metrics.peer_links.add(1);
+  stream_.close_with_process();
   stream_.read();
 }
 
@@ -47,6 +43,7 @@ Http2Server::Http2Server(Context& context, net::Stream&& stream, Client client, 
       timer_(context.timers, [this] { rest(); }) {
   context_.metrics.connections_open.add(1);
   timer_.after(context.client_limits.idle_time);
+  stream_.close_with_process();
   stream_.read();
 }
 
@@ -83,9 +80,11 @@ void Http2Server::cut(Cut what) {
 }
 
 void Http2Server::flush() {
+  const std::size_t most = asker_ == Asker::peer ? limits::link_streams_kept : limits::client_streams_kept;
   for (auto& stream : closed_streams_)
-    if (spent_.size() < kept_served_streams) spent_.push_back(std::move(stream));
+    if (spent_.size() < most) spent_.push_back(std::move(stream));
   closed_streams_.clear();
+  if (!closed_ && stream_.backlog() > 0) stream_.flush();  // the rest of a long piece
   while (!closed_ && session_.wants_write() && stream_.backlog() == 0) {
     session_.take_output(stream_.out(), limits::link_buffer_bytes);
     if (stream_.out().empty()) break;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/worker/downstream/http2_server.hpp"
+#include "daemon/worker/send_body.hpp"
 
 namespace ringside::worker {
 
@@ -15,7 +16,7 @@ void ServedStream::begin(http2::StreamId id) {
   taken_ = 0;
   window_ = StreamWindow(link_.asker_ == Asker::peer ? StreamWindow::Grows::yes : StreamWindow::Grows::no);
   trailers_.clear();
-  body_ended_ = gone_ = false;
+  body_ended_ = gone_ = spliced_ = false;
   wants_continue_ = true;
 }
 
@@ -113,9 +114,21 @@ void ServedStream::send_reply(const http::ResponseHead& head, bool end) {
 
 void ServedStream::send_reply_body(std::string_view data) {
   if (gone_) return;
-  link_.session_.send_data(id_, data, false);
-  link_.count_out(data.size());
-  request_.response_sent(data.size());
+  send_body(link_.session_, link_.stream_, id_, data);
+  body_sent(data.size());
+}
+
+void ServedStream::send_reply_body_of(net::Pipe& pipe) {
+  if (gone_) return Downstream::send_reply_body_of(pipe);
+  if (link_.asker_ == Asker::peer && !std::exchange(spliced_, true)) link_.session_.report_empty_queue(id_);
+  const std::size_t size = pipe.size();
+  send_body(link_.session_, link_.stream_, id_, pipe);
+  body_sent(size);
+}
+
+void ServedStream::body_sent(std::size_t bytes) {
+  link_.count_out(bytes);
+  request_.response_sent(bytes);
   link_.wants_flush();
 }
 
@@ -138,6 +151,15 @@ void ServedStream::writable() {
 
 std::size_t ServedStream::reply_backlog() const {
   return gone_ ? 0 : link_.session_.queued(id_);
+}
+
+// What has to wait in the queue is copied three times. So a spliced body waits in the socket that it comes from, and
+// only a short piece is queued: when that has left, the link has room again.
+std::size_t ServedStream::reply_room() const {
+  if (!spliced_ || gone_) return Downstream::reply_room();
+  if (reply_backlog() > 0) return 0;
+  const std::size_t at_once = link_.stream_.backlog() > 0 ? 0 : link_.session_.send_window(id_);
+  return std::clamp(at_once, limits::long_piece_bytes, limits::stream_window_bytes);
 }
 
 }  // namespace ringside::worker

@@ -35,14 +35,17 @@ class ServedStream final : public Downstream {
   void send_interim(const http::ResponseHead&) override;
   void send_reply(const http::ResponseHead&, bool end) override;
   void send_reply_body(std::string_view) override;
+  void send_reply_body_of(net::Pipe&) override;
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override;
   [[nodiscard]] std::size_t reply_backlog() const override;
+  [[nodiscard]] std::size_t reply_room() const override;
   void more_body() override;
   [[nodiscard]] bool reads_answers() const override;
 
  private:
   void open_window();
+  void body_sent(std::size_t bytes);
 
   Http2Server& link_;
   http2::StreamId id_ = 0;
@@ -52,6 +55,7 @@ class ServedStream final : public Downstream {
   http::OwnedTrailers trailers_;  // follow `pending_`
   bool body_ended_ = false;       // the sender has sent all of it
   bool gone_ = false;
+  bool spliced_ = false;        // the reply passes from socket to socket, to a peer
   bool wants_continue_ = true;  // always for a peer: 100 tells it that the request was accepted
 
   ClientRequest request_;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <limits>
 
+#include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/worker/request/grpc.hpp"
@@ -176,8 +177,8 @@ OwnedReply::OwnedReply(const http::ResponseHead& head) : head_(head) {
   bytes_.reserve(size);  // views into bytes_ are taken while it is filled: it must not move
   const auto keep = [this](std::string_view& text) {
     const std::size_t start = bytes_.size();
-    bytes_.append(text);
-    text = std::string_view(bytes_).substr(start);
+    bytes_.insert(bytes_.end(), text.begin(), text.end());
+    text = {bytes_.data() + start, text.size()};
   };
   keep(head_.reason);
   keep(head_.upgrade);
@@ -366,11 +367,45 @@ ReplyNotes take_reply(http::ResponseHead& head) {
       case http::Name::ringside_state: notes.state = value; return true;
       case http::Name::ringside_state_ttl: notes.state_ttl = value; return true;
       case http::Name::ringside_alarm: notes.alarm = value; return true;
+      case http::Name::ringside:
+        if (http::equals_ignore_case(name, "ringside-repeat")) notes.repeat = value;
+        if (http::equals_ignore_case(name, "ringside-waits")) notes.waits = value;
+        return true;
       default: return http::is_of_one_connection(known) || http::is_ringside(known);
     }
   });
   if (nominated) http::remove_hop_by_hop(head.fields);
   return notes;
+}
+
+std::string write_waits(const state::WaitPaths& paths) {
+  std::string text;
+  for (const auto& path : paths) {
+    if (!text.empty()) text += ", ";
+    for (const auto& hold : path) {
+      if (&hold != &path.front()) text += ' ';
+      append_hex(text, hold.ticket, 16);
+      text.append("=").append(http::percent_encode(hold.key));
+    }
+  }
+  return text;
+}
+
+state::WaitPaths parse_waits(std::string_view text) {
+  state::WaitPaths paths;
+  while (!text.empty()) {
+    state::WaitPath path;
+    for (const auto& hold : split(http::next_element(text), ' ')) {
+      std::uint64_t ticket = 0;
+      const auto end = std::from_chars(hold.data(), hold.data() + hold.size(), ticket, 16).ptr;
+      auto key =
+          http::percent_decode(std::string_view(hold).substr(std::min(hold.find('=') + 1, hold.size())));
+      if (end == hold.data() + hold.size() || *end != '=' || !key) break;
+      path.push_back({ticket, std::move(*key)});
+    }
+    if (!path.empty()) paths.push_back(std::move(path));
+  }
+  return paths;
 }
 
 Result<WallTime, std::string> parse_alarm(std::string_view text, WallTime now) {

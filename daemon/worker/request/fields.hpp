@@ -10,6 +10,7 @@
 #include "daemon/config/config.hpp"
 #include "daemon/forward/routing.hpp"
 #include "daemon/routes/session.hpp"
+#include "daemon/state/call_waits.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::worker {
@@ -86,6 +87,10 @@ void remove_authorization(http::RequestHead&);
 // together. `hops` counts the one that this is.
 void write_passport(const Passport&, int hops, std::string_view version, std::string& out);
 
+// The value of Ringside-Waits: `<ticket>=<key> <ticket>=<key>, ...`, a list of paths. What cannot be read is left out.
+[[nodiscard]] std::string write_waits(const state::WaitPaths&);
+[[nodiscard]] state::WaitPaths parse_waits(std::string_view);
+
 // The value of Ringside-Check on a link, if it is not `key`: `none`, or `view <digest of our ring>`.
 void write_check(config::ForwardCheck, std::uint32_t ring, std::string& out);
 
@@ -106,6 +111,8 @@ struct ReplyNotes {
   // Of a ringside; an app's Ringside-* are nobody's business.
   std::string_view served_by, hops, error, executed;
   bool has_request_id = false;
+  std::string_view repeat{};                // Ringside-Repeat of a ringside
+  std::optional<std::string_view> waits{};  // Ringside-Waits of an interim response of a ringside
   // Of an app: the new state of the request's key, how long it is to be kept, and when its alarm is due.
   std::optional<std::string_view> state{}, state_ttl{}, alarm{};
 };
@@ -118,12 +125,14 @@ struct ReplyNotes {
 class OwnedReply {
  public:
   explicit OwnedReply(const http::ResponseHead&);
-  OwnedReply(const OwnedReply&) = delete;  // the head has views into the bytes
+  OwnedReply(const OwnedReply&) = delete;
   OwnedReply& operator=(const OwnedReply&) = delete;
+  OwnedReply(OwnedReply&&) = default;
+  OwnedReply& operator=(OwnedReply&&) = default;
   [[nodiscard]] http::ResponseHead& get() { return head_; }
 
  private:
-  std::string bytes_;
+  std::vector<char> bytes_;  // the head has views into it, which stay valid when it is moved
   http::ResponseHead head_;
 };
 

@@ -2,25 +2,14 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstdint>
 
 #include "daemon/base/limits.hpp"
 
 namespace ringside::worker {
 namespace {
 
-enum class Status : std::uint8_t {  // gRPC's numbers; those that a proxy gives
-  unknown = 2,
-  invalid_argument = 3,
-  deadline_exceeded = 4,
-  permission_denied = 7,
-  resource_exhausted = 8,
-  unavailable = 14,
-  unauthenticated = 16,
-};
-
 // UNAVAILABLE is what clients repeat on their own: only for what surely reached no app.
-Status status_of(api::Code code) {
+GrpcStatus status_of(api::Code code) {
   switch (code) {
     case api::Code::bad_request:
     case api::Code::bad_key:
@@ -28,18 +17,19 @@ Status status_of(api::Code code) {
     case api::Code::unknown_node:
     case api::Code::unknown_app:
     case api::Code::no_route:
-    case api::Code::wrong_host: return Status::invalid_argument;
+    case api::Code::wrong_host: return GrpcStatus::invalid_argument;
     case api::Code::wrong_origin:
-    case api::Code::forbidden: return Status::permission_denied;
-    case api::Code::unauthorized: return Status::unauthenticated;
+    case api::Code::forbidden: return GrpcStatus::permission_denied;
+    case api::Code::unauthorized: return GrpcStatus::unauthenticated;
     case api::Code::body_too_large:
     case api::Code::state_too_large:
     case api::Code::key_queue_full:
-    case api::Code::overloaded: return Status::resource_exhausted;
-    case api::Code::timeout: return Status::deadline_exceeded;
+    case api::Code::overloaded: return GrpcStatus::resource_exhausted;
+    case api::Code::timeout: return GrpcStatus::deadline_exceeded;
     case api::Code::no_state:
     case api::Code::state_differs:
     case api::Code::state_changed:
+    case api::Code::answer_not_kept:
     case api::Code::store_unreachable:
     case api::Code::state_unconfirmed:
     case api::Code::circuit_open:
@@ -58,16 +48,20 @@ Status status_of(api::Code code) {
     case api::Code::app_protocol:
     case api::Code::low_coverage:
     case api::Code::loop:
+    case api::Code::deadlock:
     case api::Code::conflict:
     case api::Code::bad_setting:
     case api::Code::keys_refused:
-    case api::Code::internal: return api::row(code).executed_maybe ? Status::unknown : Status::unavailable;
+    case api::Code::internal:
+      return api::row(code).executed_maybe ? GrpcStatus::unknown : GrpcStatus::unavailable;
   }
-  return Status::unknown;
+  return GrpcStatus::unknown;
 }
 
+}  // namespace
+
 // gRPC percent-encodes what is not printable ASCII, and '%'.
-std::string encode_message(std::string_view text) {
+std::string encode_grpc_message(std::string_view text) {
   static constexpr char hex[] = "0123456789ABCDEF";
   std::string out;
   for (const char c : text) {
@@ -82,8 +76,6 @@ std::string encode_message(std::string_view text) {
   }
   return out;
 }
-
-}  // namespace
 
 bool is_grpc_type(std::string_view content_type) noexcept {
   constexpr std::string_view type = "application/grpc";
@@ -127,7 +119,7 @@ api::Response render_for_grpc(const api::Problem& problem) {
                               (problem.detail.empty() ? std::string(row.title) : problem.detail) + ". " +
                               std::string(row.remedy);
   response.headers.emplace_back("grpc-status", std::to_string(static_cast<int>(status_of(problem.code))));
-  response.headers.emplace_back("grpc-message", encode_message(message));
+  response.headers.emplace_back("grpc-message", encode_grpc_message(message));
   return response;
 }
 

@@ -2,7 +2,9 @@
 // and the caller's time limit. Pure. See proto/spec/forwarding.md, section "gRPC".
 #pragma once
 
+#include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -12,9 +14,24 @@
 
 namespace ringside::worker {
 
+// The status codes of gRPC that ringside gives, by their official names and numbers.
+enum class GrpcStatus : std::uint8_t {
+  ok = 0,
+  unknown = 2,
+  invalid_argument = 3,
+  deadline_exceeded = 4,
+  permission_denied = 7,
+  resource_exhausted = 8,
+  unimplemented = 12,
+  internal = 13,
+  unavailable = 14,
+  unauthenticated = 16,
+};
+
 [[nodiscard]] bool is_grpc_type(std::string_view content_type) noexcept;
 [[nodiscard]] bool is_grpc(const std::vector<http::Field>&) noexcept;  // by the content type
 [[nodiscard]] std::optional<Millis> parse_grpc_timeout(std::string_view) noexcept;
+[[nodiscard]] std::string encode_grpc_message(std::string_view);  // for the field grpc-message
 [[nodiscard]] api::Response render_for_grpc(const api::Problem&);
 
 }  // namespace ringside::worker

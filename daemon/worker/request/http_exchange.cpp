@@ -10,9 +10,11 @@
 #include "daemon/worker/load.hpp"
 #include "daemon/worker/request/cluster.hpp"
 #include "daemon/worker/ringpop/ringpop_client.hpp"
+#include "daemon/worker/state/key_call.hpp"
 #include "daemon/worker/upstream/app_links.hpp"
 #include "daemon/worker/upstream/app_pool.hpp"
 #include "daemon/worker/upstream/breakers.hpp"
+#include "daemon/worker/upstream/other_apps.hpp"
 #include "daemon/worker/upstream/peer_links.hpp"
 
 namespace ringside::worker {
@@ -57,9 +59,9 @@ void HttpExchange::start_from_ringpop(const http::RequestHead& head, std::string
   start(end);
 }
 
-void HttpExchange::start_from_alarm(const state::Alarm& alarm) {
-  asked_.from_alarm(context_, alarm);
-  start(true);
+void HttpExchange::start_from_node(const OwnRequest& request) {
+  asked_.from_node(context_, request);
+  start(request.body == 0);
 }
 
 void HttpExchange::start(bool end) {
@@ -68,6 +70,7 @@ void HttpExchange::start(bool end) {
   upstream_head_ = context_.upstream_heads->take();
   last_failure_.clear();
   state_changed_ = false;
+  repeat_note_ = {};
   decide_anew(asked_.http().expect_continue && !end);
   const auto& config = context_.config.forward;
 
@@ -395,6 +398,7 @@ void HttpExchange::its_turn() {
 
 void HttpExchange::enter_app() {
   if (asked_.passport.of_state) return call_state();
+  if (!asked_.other_app.empty()) return ask_other_app();
   const auto& app = context_.view->app_settings;
   if (app.address.empty())
     return answer(problem(Code::app_down, "this node has no app (app.address is not set)"));
@@ -450,8 +454,19 @@ void HttpExchange::send_to_app() {
   send_to(*out);
 }
 
+void HttpExchange::ask_other_app() {
+  upstream_head_->compose(UpstreamHead::Towards::app, context_, asked_, request_, body_.ended(), false);
+  Upstream* const out = context_.other_apps->start(*this, asked_.other_app, without_body());
+  if (out == nullptr)
+    return answer(
+        problem(Code::overloaded, "the ringside of " + asked_.other_app + " takes no more streams"));
+  send_to(*out);
+}
+
 void HttpExchange::app_unreachable(const std::string& why, bool nobody_listens) {
   upstream_ = nullptr;
+  if (!asked_.other_app.empty())
+    return answer(problem(Code::peer_unreachable, "the ringside of " + asked_.other_app + ": " + why));
   last_failure_ = why;
   const bool busy = context_.view->app.state == api::AppState::up && !nobody_listens;
   const bool may_wait = body_.replayable() && context_.restart_queue->may_wait(*this, nobody_listens);
@@ -465,6 +480,7 @@ void HttpExchange::refused_by_app(const std::string& why) {
 }
 
 void HttpExchange::kept_connection_lost(std::string_view why) {
+  if (!may_run_twice()) return failed(Outcome::maybe_executed, why);
   assert(body_.replayable());
   upstream_ = nullptr;
   last_failure_ = why;

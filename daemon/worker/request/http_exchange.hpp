@@ -13,12 +13,16 @@
 #include <string_view>
 
 #include "daemon/api/problem.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/dapr/app_config.hpp"
 #include "daemon/forward/request.hpp"
+#include "daemon/net/pipe.hpp"
 #include "daemon/net/timers.hpp"
 #include "daemon/worker/context.hpp"
 #include "daemon/worker/downstream/client.hpp"
 #include "daemon/worker/request/admission.hpp"
 #include "daemon/worker/request/incoming_request.hpp"
+#include "daemon/worker/request/kept_answer.hpp"
 #include "daemon/worker/request/reply_links.hpp"
 #include "daemon/worker/request/request_body.hpp"
 #include "daemon/worker/request/restart_queue.hpp"
@@ -36,9 +40,11 @@ class Downstream {
   virtual void send_interim(const http::ResponseHead&) = 0;  // the app's 102 to 199
   virtual void send_reply(const http::ResponseHead&, bool end) = 0;
   virtual void send_reply_body(std::string_view) = 0;
+  virtual void send_reply_body_of(net::Pipe&);  // all that is in it
   virtual void send_reply_end(const http::Trailers&) = 0;
   virtual void abort_reply() = 0;  // the reply cannot be finished: the asker must not take it for whole
   [[nodiscard]] virtual std::size_t reply_backlog() const = 0;  // bytes not yet taken by the asker
+  [[nodiscard]] virtual std::size_t reply_room() const;         // bytes that it wants now
   virtual void more_body() = 0;                                 // body_room() has grown
   // False: too many answers of this node wait for the client, which does not read them.
   [[nodiscard]] virtual bool reads_answers() const { return true; }
@@ -66,7 +72,7 @@ class Upstream {
 // cost a frame or a chunk for each.
 std::size_t room_beside(std::size_t backlog);
 
-class StateCall;
+class KeyCall;
 
 class HttpExchange final : public RingWaiter,
                            public Admission::Request,
@@ -86,7 +92,7 @@ class HttpExchange final : public RingWaiter,
   // Forwarded by a ringpop-node at `from`: this node's app or nobody. `key` may be empty.
   void start_from_ringpop(const http::RequestHead&, std::string key, std::string from, Instant deadline,
                           bool end);
-  void start_from_alarm(const state::Alarm&);
+  void start_from_node(const OwnRequest&);
   [[nodiscard]] std::size_t body_room() const;  // bytes that body() takes now
   void body(std::string_view);                  // at most body_room() bytes
   void body_end(const http::Trailers&);
@@ -105,18 +111,20 @@ class HttpExchange final : public RingWaiter,
   // --- from the Upstream
   void accepted();                    // the request is being executed, or passed on and accepted there
   void interim(http::ResponseHead&);  // of the app, but no 101
-  void reply(http::ResponseHead&, bool end);  // the head is changed on its way
-  [[nodiscard]] std::size_t reply_room() const;
+  void reply(http::ResponseHead&, bool end);       // the head is changed on its way
+  [[nodiscard]] std::size_t reply_room() const;    // bytes to pass on now
+  [[nodiscard]] std::size_t reply_window() const;  // bytes that may be on their way; at least reply_room()
   void reply_body(std::string_view);
+  void reply_body_of(net::Pipe&);  // all that is in it, at most reply_room() bytes
   void reply_end(const http::Trailers&);
   void failed(forward::Outcome, std::string_view why);  // no reply head came
   void failed_for_good(api::Code, std::string why);     // no reply head came and another try would not help
-  void refuse_call(api::Problem);                       // by StateCall
+  void refuse_call(api::Problem);                       // by KeyCall
   // No connection to it can be had; `nobody_listens`: it was refused, the app is not there.
   void app_unreachable(const std::string& why, bool nobody_listens);
   void refused_by_app(const std::string& why);  // it surely did not run the request
   // The app closed a kept connection instead of answering on it, or had spoilt it before: only if
-  // may_run_twice().
+  // may_use_kept_connection().
   void kept_connection_lost(std::string_view why);
   void reply_broken();  // after the head: the body ends too early
   void body_drained();  // body_backlog() has fallen
@@ -144,6 +152,8 @@ class HttpExchange final : public RingWaiter,
   [[nodiscard]] http::RequestHead& head() { return upstream_head_->get(); }
   // The current attempt can be repeated, and the app may get it twice.
   [[nodiscard]] bool may_run_twice() const;
+  // An app for Dapr is used to that: daprd keeps its connections.
+  [[nodiscard]] bool may_use_kept_connection() const { return asked_.actor || may_run_twice(); }
   [[nodiscard]] const std::string& key() const { return asked_.key; }
   [[nodiscard]] Instant deadline() const { return request_.deadline(); }
   // The app is to say whether the body may come, and neither has it nor has any of the body come.
@@ -185,6 +195,7 @@ class HttpExchange final : public RingWaiter,
   void enter_app();
   void ask_app();
   void send_to_app();
+  void ask_other_app();
   void send_to_member(const std::string& address);
   [[nodiscard]] std::string way_to(const std::string& owner);
   void send_to(Upstream&);
@@ -200,10 +211,27 @@ class HttpExchange final : public RingWaiter,
   [[nodiscard]] bool take_state(state::Seen&&);
   [[nodiscard]] Result<std::optional<state::Change>, api::Problem> change_of(const http::ResponseHead&,
                                                                              const ReplyNotes&) const;
-  void leave_key_state();
   [[nodiscard]] bool settle(const http::ResponseHead&, const ReplyNotes&, bool end);
-  void release_reply();
+  void hold_back(const http::ResponseHead&, bool end);
+  void gather_answer(state::Change, const http::ResponseHead&, const ReplyNotes&, bool end);
+  void reply_body_waits();
+  void keep_answer();
+  void replay();
   void state_has_changed(state::Fate);
+  void leave_key_state();
+
+  // --- actors of Dapr (http_exchange_actors.cpp)
+  [[nodiscard]] const dapr::ActorType& actor_type() const;
+  void join_chain_of_actors();
+  [[nodiscard]] bool enter_actor(const state::Seen&);
+  void leave_actor();
+
+  // --- calls among keys, while they wait (http_exchange_calls.cpp)
+  void begin_call_wait();
+  void look_for_deadlock();
+  void take_waits(std::string_view text);
+  void tell_caller(std::string text);
+  void end_call_wait();
 
   // --- the response (http_exchange_response.cpp)
   void pass_on(http::ResponseHead&, const ReplyNotes&, bool end);
@@ -248,15 +276,26 @@ class HttpExchange final : public RingWaiter,
   std::optional<std::size_t> open_place_;        // in Context::open_ended
 
   // A response that may not leave before the store has what it has seen and changed.
-  struct WaitingReply {
-    OwnedReply head;
+  struct WaitingReply : WholeResponse {
     bool complete = false;  // it has no body
-    std::string body{};
-    std::optional<http::OwnedTrailers> trailers{};  // it has ended
     bool broken = false;
+    // What is to be stored once the whole response is here, because a repeat of the request is to get it. None: the
+    // store has been asked.
+    std::optional<state::Change> change{};
   };
   std::unique_ptr<WaitingReply> waiting_reply_;
-  std::unique_ptr<StateCall> state_call_;  // of the last call of /v1/state
+  // Of a call among keys that waits, here or at the owner of its key.
+  struct CallWait {
+    net::Timer next_look;
+    std::string told{};  // what the node of the caller knows: Ringside-Waits
+    int changes = 0;     // of what it was told
+    Duration pause = limits::deadlock_look;
+    bool is_in_deadlock = false;  // as the last look has found
+  };
+  std::unique_ptr<CallWait> call_wait_;
+  std::unique_ptr<KeyCall> key_call_;  // the last one that took the app's place here
+  bool key_call_of_actor_ = false;
+  bool at_actor_ = false;  // it is a call of an actor and has its turn
 
   std::string last_failure_;       // why the last attempt failed
   std::string delayed_to_;         // the address that a delayed attempt is for
@@ -264,6 +303,7 @@ class HttpExchange final : public RingWaiter,
   bool detour_ = false;            // the attempt goes to another member, which passes it on to the owner
   bool has_route_slot_ = false;    // it counts among the requests of its route
   bool counted_at_app_ = false, counted_stream_ = false;  // for a drain
+  std::string_view repeat_note_;                          // Ringside-Repeat of the response; empty: none
   bool state_changed_ = false;                            // under the last attempt
   bool holds_key_ = false;                                // HeldKeys::enter() was called
   Ending ending_ = Ending::none;

@@ -66,6 +66,8 @@ api::Problem HttpExchange::problem_of(const forward::GiveUp& end) const {
     case Failure::key_busy:
       return problem(Code::overloaded, "earlier requests for the key took all the request's time");
     case Failure::not_stored:
+      if (waiting_reply_ && waiting_reply_->change)
+        return problem(Code::timeout, "the app's answer was not complete within the request's time");
       return problem(Code::timeout, "the app has answered, and the store did not confirm the state in time");
     case Failure::app_down:
       return problem(Code::app_down, app + " does not accept connections: " + last_failure_);

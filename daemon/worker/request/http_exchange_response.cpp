@@ -36,7 +36,9 @@ void HttpExchange::interim(http::ResponseHead& head) {
     if (request_.awaits_continue()) carry_out(forward::AllowBody{});
     return;
   }
-  take_reply(head);
+  // Only another ringside tells what a call waits for: the same field from the app means nothing.
+  const ReplyNotes notes = take_reply(head);
+  if (notes.waits && !request_.at_app()) return take_waits(*notes.waits);
   if (reply_room() > 0) downstream_->send_interim(head);
 }
 
@@ -128,6 +130,8 @@ void HttpExchange::add_fields(http::ResponseHead& head, const ReplyNotes& notes,
     head.fields.push_back({"Ringside-Served-By", served_by, http::Name::ringside_served_by});
     head.fields.push_back({"Ringside-Hops", hops, http::Name::ringside_hops});
   }
+  if (const auto note = at_app ? repeat_note_ : notes.repeat; !note.empty())
+    head.fields.push_back({"Ringside-Repeat", note, http::Name::ringside});
   if (!at_app && !notes.error.empty()) {
     head.fields.push_back({"Ringside-Error", notes.error});
     head.fields.push_back({"Ringside-Executed", notes.executed.empty() ? "maybe" : notes.executed});
@@ -184,13 +188,42 @@ void HttpExchange::write_server_timing(Instant now) {
 }
 
 std::size_t HttpExchange::reply_room() const {
-  return room_beside(waiting_reply_ ? waiting_reply_->body.size() : downstream_->reply_backlog());
+  return waiting_reply_ ? reply_window() : downstream_->reply_room();
+}
+
+std::size_t HttpExchange::reply_window() const {
+  if (!waiting_reply_) return room_beside(downstream_->reply_backlog());
+  return room_beside(waiting_reply_->change ? 0 : waiting_reply_->body.size());
+}
+
+std::size_t Downstream::reply_room() const {
+  return room_beside(reply_backlog());
+}
+
+void Downstream::send_reply_body_of(net::Pipe& pipe) {
+  std::string bytes;
+  pipe.read(pipe.size(), bytes);
+  send_reply_body(bytes);
+}
+
+void HttpExchange::reply_body_of(net::Pipe& pipe) {
+  if (waiting_reply_) {
+    pipe.read(pipe.size(), waiting_reply_->body);
+    return reply_body_waits();
+  }
+  if (request_.piece_passed(Clock::now(), pipe.size())) set_timer();
+  downstream_->send_reply_body_of(pipe);
+}
+
+void HttpExchange::reply_body_waits() {
+  const auto most = static_cast<std::size_t>(context_.config.state.answer_max);
+  if (waiting_reply_->change && waiting_reply_->body.size() > most) keep_answer();
 }
 
 void HttpExchange::reply_body(std::string_view data) {
   if (waiting_reply_) {
     waiting_reply_->body.append(data);
-    return;
+    return reply_body_waits();
   }
   if (upgrade_ != nullptr) return upgraded_reply(data);
   if (request_.piece_passed(Clock::now(), data.size())) set_timer();
@@ -201,6 +234,7 @@ void HttpExchange::reply_end(const http::Trailers& trailers) {
   if (waiting_reply_) {
     upstream_ = nullptr;
     waiting_reply_->trailers.emplace().assign(trailers);
+    if (waiting_reply_->change) keep_answer();
     return;
   }
   if (upgrade_ != nullptr) return upgraded_reply_end();
@@ -211,6 +245,11 @@ void HttpExchange::reply_end(const http::Trailers& trailers) {
 
 void HttpExchange::reply_broken() {
   upstream_ = nullptr;
+  if (waiting_reply_ && waiting_reply_->change) {  // nothing is stored of half an answer
+    waiting_reply_.reset();
+    request_.response_settled();
+    return failed(forward::Outcome::maybe_executed, "the app's answer broke off");
+  }
   if (waiting_reply_) {
     waiting_reply_->broken = true;
     return;

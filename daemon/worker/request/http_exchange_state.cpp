@@ -4,7 +4,10 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/dapr/actor_name.hpp"
+#include "daemon/dapr/request.hpp"
 #include "daemon/net/clock.hpp"
+#include "daemon/worker/dapr/actor_call.hpp"
 #include "daemon/worker/request/http_exchange.hpp"
 #include "daemon/worker/state/state_call.hpp"
 
@@ -23,9 +26,16 @@ bool HttpExchange::key_is_too_long() {
 void HttpExchange::call_state() {
   if (key_is_too_long()) return;
   upstream_head_->count_hops(asked_);
-  if (!state_call_) state_call_ = std::make_unique<StateCall>(context_, *this);
-  upstream_ = &*state_call_;
-  state_call_->start(asked_, without_body());
+  const bool of_actor = context_.actors != nullptr && asked_.http().target.starts_with(dapr::actors_path);
+  if (!key_call_ || key_call_of_actor_ != of_actor) {
+    if (of_actor)
+      key_call_ = std::make_unique<ActorCall>(context_, *this);
+    else
+      key_call_ = std::make_unique<StateCall>(context_, *this);
+    key_call_of_actor_ = of_actor;
+  }
+  upstream_ = &*key_call_;
+  key_call_->start(asked_, without_body());
   if (upstream_ != nullptr) send_to(*upstream_);
   if (upstream_ != nullptr && !body_.ended())
     accepted();  // more of the body may come than is kept for another attempt
@@ -37,17 +47,24 @@ bool HttpExchange::enter_key() {
   if (context_.state->service().has_store() && key_is_too_long()) return false;
   const std::string_view method = asked_.http().method;
   asked_.ticket = context_.rng.next();
+  asked_.actor = context_.actors != nullptr && dapr::is_actor(asked_.key);
+  if (asked_.actor) join_chain_of_actors();
+  const bool keeps = !asked_.actor && context_.state->service().has_store() && !asked_.passport.held &&
+                     context_.config.state.answer_ttl > Millis::zero();
+  asked_.repeat = keeps ? repeat_id(asked_.http(), asked_.key) : state::RepeatId{};
   state::Seen seen;
   switch (context_.state->begin(*this, asked_.key,
                                 {.takes_turn = !asked_.passport.held,
                                  .reads_only = method == "GET" || method == "HEAD",
                                  .ticket = asked_.ticket,
-                                 .callers = asked_.passport.callers},
+                                 .callers = asked_.passport.callers,
+                                 .repeat = asked_.repeat},
                                 seen)) {
     case state::Begun::runs: return take_state(std::move(seen));
     case state::Begun::waits:
       request_.key_taken(Clock::now());
       set_timer();
+      begin_call_wait();
       return false;
     case state::Begun::queue_full:
       limit_reached(Code::key_queue_full, context_.metrics.full_key,
@@ -59,24 +76,34 @@ bool HttpExchange::enter_key() {
   return false;
 }
 
-// False: the request was for an alarm that is not due any more, and has been answered.
+// False: it has been answered, because it was for an alarm that is not due any more, or has run before.
 bool HttpExchange::take_state(state::Seen&& seen) {
   if (!context_.state->service().has_store()) return true;
+  if (asked_.actor) return enter_actor(seen);
   asked_.state = std::move(seen);
+  if (asked_.state->answer) {
+    replay();
+    return false;
+  }
   if (!asked_.alarm || *asked_.alarm == asked_.state->alarm) return true;
   answer(problem(Code::state_differs, "the key's alarm has been cancelled, or set to another time"));
   return false;
 }
 
 void HttpExchange::leave_key_state() {
+  leave_actor();
+  end_call_wait();
   if (uses_state()) context_.state->end(*this, asked_.key);
   waiting_reply_.reset();
 }
 
 void HttpExchange::state_is_here(state::Seen&& seen) {
-  if (!take_state(std::move(seen))) return;
+  end_call_wait();
   const auto next = request_.key_free(facts());
-  if (!std::holds_alternative<forward::Proceed>(next)) leave_key_state();
+  if (!std::holds_alternative<forward::Proceed>(next))
+    leave_key_state();
+  else if (!take_state(std::move(seen)))
+    return;
   act(next);
 }
 
@@ -128,10 +155,17 @@ Result<std::optional<state::Change>, api::Problem> HttpExchange::change_of(const
 
 // True: the response may leave. Otherwise it waits for the store, or the request goes another way.
 bool HttpExchange::settle(const http::ResponseHead& head, const ReplyNotes& notes, bool end) {
+  leave_actor();
   auto change = change_of(head, notes);
   if (!change) {
     cancel_attempt();
     answer(std::move(change).error());
+    return false;
+  }
+  // An answer that changes the state is kept in any case: the request would change it once more if it ran again.
+  if (asked_.repeat && (*change || is_final(head.status))) {
+    hold_back(head, end);
+    gather_answer(change->value_or(state::Change{.over = asked_.state->version}), head, notes, end);
     return false;
   }
   switch (context_.state->answer(*this, asked_.key, *change ? &**change : nullptr)) {
@@ -139,12 +173,63 @@ bool HttpExchange::settle(const http::ResponseHead& head, const ReplyNotes& note
     case state::Answered::changed: state_has_changed(state::Fate::refused); return false;
     case state::Answered::waits: break;
   }
-  waiting_reply_.reset(new WaitingReply{.head = OwnedReply(head), .complete = end});
+  hold_back(head, end);
+  return false;
+}
+
+void HttpExchange::hold_back(const http::ResponseHead& head, bool end) {
+  waiting_reply_.reset(new WaitingReply{{.head = OwnedReply(head)}, end});
   if (end) upstream_ = nullptr;
   context_.admission->leave_key(*this);
   request_.response_waits();
   set_timer();
-  return false;
+}
+
+// The change is stored with the whole answer, or at once if the answer will be too large.
+void HttpExchange::gather_answer(state::Change change, const http::ResponseHead& head,
+                                 const ReplyNotes& notes, bool end) {
+  waiting_reply_->change = std::move(change);
+  const auto most = static_cast<std::uint64_t>(context_.config.state.answer_max);
+  const bool is_endless = notes.content_type.starts_with("text/event-stream") || head.status == 101;
+  const bool is_long = head.framing.kind == http::BodyKind::length && head.framing.length > most;
+  if (end || is_endless || is_long) keep_answer();
+}
+
+// The whole response is here, or it will be too large. Now it can be stored with what it changes.
+void HttpExchange::keep_answer() {
+  auto& reply = *waiting_reply_;
+  auto change = *std::exchange(reply.change, std::nullopt);
+  const bool is_whole = reply.complete || reply.trailers;
+  std::string response;
+  if (is_whole)
+    response =
+        to_bytes(reply.head.get(), reply.body, reply.trailers ? reply.trailers->get() : http::Trailers());
+  else
+    repeat_note_ = "too-large";
+  change.answer = std::make_shared<const state::KeptAnswer>(state::KeptAnswer{
+      asked_.repeat, std::move(response), net::wall_now() + context_.config.state.answer_ttl});
+  if (context_.state->answer(*this, asked_.key, &change) == state::Answered::changed)
+    answer_settled(state::Fate::refused, {});
+}
+
+// The request has been answered before.
+void HttpExchange::replay() {
+  context_.metrics.replays.add();
+  auto response = parse_response(asked_.state->answer->response);
+  if (!response)
+    return answer(problem(Code::answer_not_kept, "the answer had more than " +
+                                                     std::to_string(context_.config.state.answer_max) +
+                                                     " bytes (state.answer_max)"));
+  repeat_note_ = "replayed";
+  const bool has_body = response->trailers.has_value();
+  waiting_reply_.reset(new WaitingReply{std::move(*response), !has_body});
+  request_.response_waits();
+  set_timer();
+  switch (context_.state->answer(*this, asked_.key, nullptr)) {
+    case state::Answered::stored: return answer_settled(state::Fate::stored, {});
+    case state::Answered::changed: return answer_settled(state::Fate::refused, {});
+    case state::Answered::waits: return;
+  }
 }
 
 void HttpExchange::answer_settled(state::Fate fate, state::Version) {
@@ -171,7 +256,8 @@ void HttpExchange::state_has_changed(state::Fate fate) {
   cancel_attempt();
   waiting_reply_.reset();
   state_changed_ = true;
-  if (fate == state::Fate::unsure)
+  // If it was stored, another attempt finds its answer.
+  if (fate == state::Fate::unsure && !asked_.repeat)
     return answer(
         problem(Code::state_changed, "the store lost a reply, and the key's state has changed meanwhile"));
   failed(forward::Outcome::maybe_executed, "the key's state had changed");

@@ -29,10 +29,12 @@ void IncomingRequest::clear() {
   from_member = here_only = false;
   node.clear();
   node_address.clear();
+  other_app.clear();
   route = nullptr;
   state.reset();
   alarm.reset();
-  ticket = 0;
+  ticket = due = 0;
+  actor = false;
   path_prefix.clear();
   session_host.clear();
   unknown_marks_.clear();
@@ -43,6 +45,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   clear();
   key = wanted.key;
   here_only = wanted.kind == Route::Kind::local;
+  other_app = wanted.other_app;
   head.assign(from);
   http::RequestHead& request = head.get();
   const bool replaces = client.forwarded == config::ForwardedFields::replace;
@@ -113,23 +116,26 @@ void IncomingRequest::from_ringpop(Context& context, const http::RequestHead& fr
   passport.timeout = std::clamp(left, Millis(1), std::max(most, Millis(1)));
 }
 
-// It may run twice, because the state changes only once.
-void IncomingRequest::from_alarm(Context& context, const state::Alarm& due) {
+// An alarm may run twice, because the state changes only once.
+void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   clear();
-  key = due.key;
-  alarm = due.due;
-  const config::AppSettings& app = context.view->app_settings;
-  http::RequestHead post;
-  post.method = "POST";
-  post.target = app.alarm_path;
-  post.authority = app.health.host;
-  post.framing.kind = http::BodyKind::length;
-  head.assign(post);
+  key = request.key;
+  alarm = request.alarm;
+  due = request.due;
+  here_only = request.pinned;
+  http::RequestHead own;
+  own.method = request.method;
+  own.target = request.target;
+  own.authority = context.view->app_settings.health.host;
+  own.framing = {http::BodyKind::length, request.body};
+  if (request.body > 0) own.fields.push_back({"Content-Type", "application/json", http::Name::content_type});
+  if (!request.chain.empty()) own.fields.push_back({"Dapr-Reentrancy-Id", request.chain});
+  head.assign(own);
   passport.clear();
   passport.from = context.view->name;
-  passport.repeatable = true;
+  passport.repeatable = alarm.has_value();
   make_request_id(context.rng, passport.request_id);
-  overrides.place = forward::Place::local_only;
+  if (!request.pinned) overrides.place = forward::Place::local_only;
 }
 
 // --- how it is to be served

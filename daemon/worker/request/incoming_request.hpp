@@ -9,11 +9,11 @@
 
 #include "daemon/api/problem.hpp"
 #include "daemon/forward/routing.hpp"
-#include "daemon/state/alarms.hpp"
 #include "daemon/state/table.hpp"
 #include "daemon/worker/context.hpp"
 #include "daemon/worker/request/fields.hpp"
 #include "daemon/worker/request/forwarded.hpp"
+#include "daemon/worker/request/own_request.hpp"
 #include "daemon/worker/request/route.hpp"
 
 namespace ringside::worker {
@@ -25,8 +25,7 @@ struct IncomingRequest {
   // Forwarded by a ringpop-node at `sender`, whose client's fields it has. `key_text` may be empty.
   void from_ringpop(Context&, const http::RequestHead&, std::string key_text, std::string sender,
                     Instant deadline);
-  // The alarm of a key that this node owns.
-  void from_alarm(Context&, const state::Alarm&);
+  void from_node(Context&, const OwnRequest&);
 
   // Until the response head has to come, counted from the last piece of the body.
   [[nodiscard]] Millis response_time(const Context&) const;
@@ -76,11 +75,15 @@ struct IncomingRequest {
   bool from_member = false;              // another ringside has sent it
   bool here_only = false;                // for this node's app, whoever owns the key
   std::string node, node_address;        // for the app of that other member; empty: no such
+  std::string other_app;                 // for the ringside of that app (dapr.apps); empty: no such
   const routes::Entry* route = nullptr;  // that it came by; null: none, or it came from another member
   std::string path_prefix;               // of the path that the client asked for and the app does not see
   std::optional<state::Seen> state;  // of its key, once it runs at this node's app; none: no state is kept
   std::uint64_t ticket = 0;          // state::Access, once it runs at this node's app; 0: there are no turns
+  state::RepeatId repeat;            // likewise; zero: its answer is not kept
   std::optional<WallTime> alarm;     // the request is the alarm that is due then
+  bool actor = false;                // its key is an actor of Dapr, once it runs at this node's app
+  std::uint64_t due = 0;             // OwnRequest
   std::string session_host, session_id;  // at the entry: the member of its session; empty: a new one
 
  private:

@@ -210,6 +210,7 @@ void route_of(const http::RequestHead& head, const Client& client, const config:
   switch (client.listener) {
     case Listener::ingress: return ingress_route(head, client, config, table, out);
     case Listener::telemetry: return telemetry_route(head, out);
+    case Listener::dapr:  // worker/dapr/dapr_request.hpp
     case Listener::api: break;
   }
   const auto verdict =

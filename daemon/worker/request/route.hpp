@@ -29,6 +29,7 @@ struct Route {
   Kind kind = Kind::api;
   std::string key;                       // bytes, decoded; with Kind::key
   std::string node;                      // name or address of a member, decoded; with Kind::node
+  std::string other_app;                 // of dapr.apps: for its ringside; with Kind::local
   std::string target;                    // what the app gets to see: path and query
   std::string prefix;                    // of the path, that the app does not see; usually empty
   const routes::Entry* entry = nullptr;  // of `routes` that it took, with its limits; none: the general ones

@@ -6,6 +6,7 @@
 
 #include "daemon/api/view.hpp"
 #include "daemon/ring/hash.hpp"
+#include "daemon/worker/held_keys.hpp"
 #include "daemon/worker/request/incoming_request.hpp"
 
 namespace ringside::worker {

@@ -5,15 +5,14 @@
 #include <string_view>
 #include <utility>
 
-#include "daemon/api/problem.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/dapr/actor_name.hpp"
 #include "daemon/net/clock.hpp"
 #include "daemon/obs/log.hpp"
+#include "daemon/worker/dapr/actor_callbacks.hpp"
 #include "daemon/worker/request/http_exchange.hpp"
 
 namespace ringside::worker {
-
-using End = state::Alarms::End;
 
 // One alarm at the app. Reused, because a request then needs no memory of its own.
 class AlarmCalls::Call final : public Downstream {
@@ -22,26 +21,21 @@ class AlarmCalls::Call final : public Downstream {
 
   void start(state::Alarm alarm) {
     alarm_ = std::move(alarm);
-    end_ = End::failed;
-    why_ = "the answer broke off";
-    exchange_.start_from_alarm(alarm_);
+    result_ = {};
+    exchange_.start_from_node({.key = alarm_.key,
+                               .method = "POST",
+                               .target = all_.context_.view->app_settings.alarm_path,
+                               .alarm = alarm_.due});
   }
   void cut(Cut what) { exchange_.cut(what); }
 
   [[nodiscard]] const std::string& key() const { return alarm_.key; }
-  [[nodiscard]] End end() const { return end_; }
-  [[nodiscard]] const std::string& why() const { return why_; }
+  [[nodiscard]] const OwnResult& result() const { return result_; }
 
   void send_continue() override {}
   void send_interim(const http::ResponseHead&) override {}
   void send_reply(const http::ResponseHead& head, bool end) override {
-    const auto error = http::find(head.fields, "ringside-error");
-    const api::CodeRow* const problem = error ? api::find_row(*error) : nullptr;
-    // Cancelled, or somebody else's.
-    const bool is_void = problem != nullptr &&
-                         (problem->code == api::Code::state_differs || problem->code == api::Code::not_owner);
-    if (is_void || head.status / 100 == 2) end_ = End::over;
-    if (end_ == End::failed) why_ = error ? std::string(*error) : "status " + std::to_string(head.status);
+    result_ = result_of(head);
     if (end) finish();
   }
   void send_reply_body(std::string_view) override {}
@@ -59,14 +53,14 @@ class AlarmCalls::Call final : public Downstream {
 
   AlarmCalls& all_;
   state::Alarm alarm_;
-  End end_ = End::failed;
-  std::string why_;
+  OwnResult result_;
   HttpExchange exchange_;
 };
 
-AlarmCalls::AlarmCalls(Context& context, StateService& service)
+AlarmCalls::AlarmCalls(Context& context, StateService& service, ActorCallbacks* actors)
     : context_(context),
       service_(service),
+      actors_(actors),
       alarms_(limits::alarms_at_once),
       next_look_(context.timers, [this] { look(); }),
       next_alarm_(context.timers, [this] { send(); }) {
@@ -88,6 +82,7 @@ void AlarmCalls::cut(Cut what) {
 
 void AlarmCalls::look() {
   next_look_.after(limits::alarm_look);
+  more_.reset();
   if (context_.view->app.state == api::AppState::up) ask({}, net::wall_now() + limits::alarm_ahead);
 }
 
@@ -98,15 +93,27 @@ void AlarmCalls::ask(state::Alarm after, WallTime until) {
                     boost::asio::post(io, [this, until, found = std::move(*found)] {
                       take(found);
                       send();
-                      if (found.size() == limits::alarm_page && alarms_.size() < limits::alarms_known)
-                        ask(found.back(), until);
+                      if (found.size() < limits::alarm_page) return;
+                      more_ = {found.back(), until};
+                      ask_for_more();
                     });
                   });
 }
 
+void AlarmCalls::ask_for_more() {
+  if (!more_ || alarms_.size() >= limits::alarms_known) return;
+  const auto [after, until] = *std::exchange(more_, std::nullopt);
+  ask(after, until);
+}
+
 void AlarmCalls::take(const std::vector<state::Alarm>& found) {
-  for (const auto& alarm : found)
-    if (is_ours(alarm.key)) alarms_.add(alarm.key, alarm.due);
+  for (const auto& alarm : found) {
+    if (actors_ != nullptr && dapr::is_actor(alarm.key))
+      actors_->remind(alarm);
+    else if (is_ours(alarm.key))
+      alarms_.add(alarm.key, alarm.due);
+  }
+  if (actors_ != nullptr) actors_->go_on();
 }
 
 bool AlarmCalls::is_ours(std::string_view key) const {
@@ -135,15 +142,17 @@ void AlarmCalls::send() {
 void AlarmCalls::end_calls() {
   const WallTime now = net::wall_now();
   for (Call* const call : std::exchange(ended_, {})) {
-    const bool failed = call->end() == End::failed;
-    (failed ? context_.metrics.alarms_failed : context_.metrics.alarms_sent).add();
+    const bool failed = call->result().end == OwnResult::End::failed;
+    if (call->result().end != OwnResult::End::is_void)  // else the app has not got it
+      (failed ? context_.metrics.alarms_failed : context_.metrics.alarms_sent).add();
     if (failed && failures_.due(Clock::now()))
       obs::log(obs::Level::warn, "alarm_failed",
-               {{"path", context_.view->app_settings.alarm_path}, {"cause", call->why()}});
-    alarms_.ended(call->key(), call->end(), now);
+               {{"path", context_.view->app_settings.alarm_path}, {"cause", call->result().cause}});
+    alarms_.ended(call->key(), failed ? state::Alarms::End::failed : state::Alarms::End::over, now);
     idle_.push_back(call);
   }
   send();
+  ask_for_more();
 }
 
 }  // namespace ringside::worker

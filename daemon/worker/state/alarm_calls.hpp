@@ -4,6 +4,8 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
+#include <utility>
 #include <vector>
 
 #include "daemon/net/timers.hpp"
@@ -15,9 +17,12 @@
 
 namespace ringside::worker {
 
+class ActorCallbacks;
+
 class AlarmCalls {
  public:
-  AlarmCalls(Context&, StateService&);
+  // `actors`: gets the alarms of actors, which are reminders. Null: there are none.
+  AlarmCalls(Context&, StateService&, ActorCallbacks* actors);
   ~AlarmCalls();
 
   void start() { look(); }
@@ -28,6 +33,7 @@ class AlarmCalls {
 
   void look();
   void ask(state::Alarm after, WallTime until);
+  void ask_for_more();
   void take(const std::vector<state::Alarm>&);
   [[nodiscard]] bool is_ours(std::string_view key) const;
   void send();
@@ -35,9 +41,11 @@ class AlarmCalls {
 
   Context& context_;
   StateService& service_;
+  ActorCallbacks* actors_;
   state::Alarms alarms_;
   std::vector<std::unique_ptr<Call>> calls_;  // as many as were ever under way
   std::vector<Call*> idle_, ended_;
+  std::optional<std::pair<state::Alarm, WallTime>> more_;  // ask() again when there is room for more
   obs::LogPace failures_;
   net::Timer next_look_, next_alarm_;
 };

@@ -33,9 +33,7 @@ bool names(std::string_view list, const state::Seen& seen) {
 }  // namespace
 
 void StateCall::start(const IncomingRequest& request, bool end) {
-  active_ = true;
-  replying_ = false;
-  sent_ = 0;
+  begin();
   body_.clear();
   value_.reset();
   key_ = request.key;
@@ -76,7 +74,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
 }
 
 void StateCall::send_body(std::string_view data) {
-  if (!active_) return;
+  if (!is_active()) return;
   const auto most = static_cast<std::size_t>(context_.config.state.value_max);
   if (method_ == Method::put && body_.size() + data.size() > most)
     return refuse({.code = Code::state_too_large,
@@ -85,7 +83,7 @@ void StateCall::send_body(std::string_view data) {
 }
 
 void StateCall::send_end(const http::Trailers&) {
-  if (active_ && !replying_) run(false);
+  if (is_active() && !is_replying()) run(false);
 }
 
 void StateCall::run(bool anew) {
@@ -124,14 +122,14 @@ void StateCall::state_is_here(state::Seen&& seen) {
   state::Change change{.value = value_, .lifetime = lifetime_, .alarm = alarm_};
   if (!if_match_.empty() || !if_none_match_.empty()) change.over = seen_.version;
   switch (context_.state->answer(*this, key_, changes_ ? &change : nullptr)) {
-    case state::Answered::stored: return reply(seen_.version);
+    case state::Answered::stored: return reply_settled(seen_.version);
     case state::Answered::waits: return;
     case state::Answered::changed: return run(true);
   }
 }
 
 void StateCall::answer_settled(state::Fate fate, Version version) {
-  if (fate == state::Fate::stored) return reply(version);
+  if (fate == state::Fate::stored) return reply_settled(version);
   if (fate == state::Fate::late)
     return refuse({.code = Code::state_unconfirmed, .detail = context_.state->service().trouble()});
   if (fate == state::Fate::refused || !changes_) return run(true);
@@ -141,7 +139,7 @@ void StateCall::answer_settled(state::Fate fate, Version version) {
 
 // --- the response
 
-void StateCall::reply(Version version) {
+void StateCall::reply_settled(Version version) {
   if (differs_)
     return refuse(
         {.code = Code::state_differs, .detail = "the key's state has the version " + to_string(version)});
@@ -155,47 +153,17 @@ void StateCall::reply(Version version) {
 }
 
 void StateCall::reply_with(int status, std::string body, std::string_view type, Version version) {
-  replying_ = true;
-  body_ = std::move(body);
   etag_ = '"' + to_string(version) + '"';
   http::ResponseHead head;
   head.status = status;
   if (version.number != 0) head.fields.push_back({"ETag", etag_, http::Name::etag});
   if (seen_.unchecked) head.fields.push_back({"Ringside-State-Unchecked", "1", http::Name::ringside});
-  if (status == 200) {
-    head.framing = {http::BodyKind::length, body_.size()};
-    head.fields.push_back({"Content-Type", type, http::Name::content_type});
-  }
-  const bool whole = status != 200 || body_.empty() || exchange_.to_head();
-  if (whole) {
-    if (exchange_.to_head()) head.framing.kind = http::BodyKind::none;
-    active_ = false;
-    return exchange_.reply(head, true);
-  }
-  exchange_.reply(head, false);
-  more_reply();
-}
-
-void StateCall::more_reply() {
-  while (active_ && replying_ && sent_ < body_.size()) {
-    const std::size_t count = std::min(exchange_.reply_room(), body_.size() - sent_);
-    if (count == 0) return;
-    const auto piece = std::string_view(body_).substr(sent_, count);
-    sent_ += count;
-    exchange_.reply_body(piece);
-  }
-  if (!active_ || !replying_) return;
-  active_ = false;
-  exchange_.reply_end({});
-}
-
-void StateCall::refuse(api::Problem problem) {
-  active_ = false;
-  exchange_.refuse_call(std::move(problem));
+  if (status == 200) head.fields.push_back({"Content-Type", type, http::Name::content_type});
+  KeyCall::reply(std::move(head), std::move(body));
 }
 
 void StateCall::cancel() {
-  active_ = false;
+  end();
   page_.reset();
   if (uses_state()) context_.state->end(*this, key_);
 }

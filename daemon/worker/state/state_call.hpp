@@ -1,6 +1,5 @@
-// A call of the API for the state of a key, /v1/state/{key}, at the node that owns the key. It takes the place of the
-// app: as an Upstream, so that it finds its way like any request. It takes no turn, because an app may call it for the
-// key that it is serving.
+// A call of the API for the state of a key, /v1/state/{key}, at the node that owns the key. It takes no turn, because an app
+// may call it for the key that it is serving.
 #pragma once
 
 #include <cstddef>
@@ -10,24 +9,21 @@
 #include <string_view>
 
 #include "daemon/store/store.hpp"
-#include "daemon/worker/request/http_exchange.hpp"
+#include "daemon/worker/state/key_call.hpp"
 #include "daemon/worker/state/state_client.hpp"
 
 namespace ringside::worker {
 
-class StateCall final : public Upstream, public StateClient::User {
+class StateCall final : public KeyCall, public StateClient::User {
  public:
-  StateCall(Context& context, HttpExchange& exchange) : context_(context), exchange_(exchange) {}
+  StateCall(Context& context, HttpExchange& exchange) : KeyCall(context, exchange) {}
   ~StateCall() override { cancel(); }
 
-  // `end`: the request has no body. Without a key the call lists the keys that have state.
-  void start(const IncomingRequest&, bool end);
+  // Without a key the call lists the keys that have state.
+  void start(const IncomingRequest&, bool end) override;
 
   void send_body(std::string_view) override;
   void send_end(const http::Trailers&) override;
-  [[nodiscard]] std::size_t body_backlog() const override { return 0; }
-  [[nodiscard]] bool sent() const override { return true; }
-  void more_reply() override;
   void cancel() override;
 
   void state_is_here(state::Seen&&) override;
@@ -43,25 +39,19 @@ class StateCall final : public Upstream, public StateClient::User {
   void run(bool anew);
   [[nodiscard]] bool writes() const { return method_ == Method::put || method_ == Method::remove; }
   [[nodiscard]] bool allowed(const state::Seen&) const;
-  void reply(state::Version);
+  void reply_settled(state::Version);
   void reply_with(int status, std::string body, std::string_view type, state::Version);
   void list(std::string_view target);
-  void refuse(api::Problem);
 
-  Context& context_;
-  HttpExchange& exchange_;
-  bool active_ = false;
   Method method_ = Method::get;
   std::string key_, type_, if_match_, if_none_match_;
   Millis lifetime_{};
   std::optional<WallTime> alarm_;
-  std::string body_;  // of the request, then of the response
+  std::string body_;
   state::ValuePtr value_;
   bool anew_ = false;     // the state was read for this call
   bool differs_ = false;  // from what the call's condition names
   bool changes_ = false;
-  std::size_t sent_ = 0;
-  bool replying_ = false;
   std::string etag_;
   state::Seen seen_;
   std::shared_ptr<OnPage> page_;

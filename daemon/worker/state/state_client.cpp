@@ -27,7 +27,8 @@ state::Begun StateClient::begin(User& user, std::string_view key, Wish wish, sta
                              .reads_only = wish.reads_only,
                              .tenure = since == 0 ? 0 : std::max(since, view.alone_since),
                              .ticket = wish.ticket,
-                             .callers = wish.callers};
+                             .callers = wish.callers,
+                             .repeat = wish.repeat};
   const auto begun = service_.begin(key, access, seen);
   if (begun == state::Begun::runs || begun == state::Begun::waits) user.access_ = access.id;
   if (begun == state::Begun::waits) waiting_.emplace(access.id.value, &user);

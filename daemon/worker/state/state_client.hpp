@@ -41,6 +41,7 @@ class StateClient {
     bool anew = false;                           // a value in memory does not count
     std::uint64_t ticket = 0;                    // state::Access
     std::string_view callers{};                  // likewise
+    state::RepeatId repeat{};                    // likewise
   };
   [[nodiscard]] state::Begun begin(User&, std::string_view key, Wish, state::Seen&);
   [[nodiscard]] state::Answered answer(User&, std::string_view key, const state::Change*);

@@ -37,7 +37,7 @@ Result<void, std::string> StateService::start(Told told) {
     else
       failed(opened.error());
   }
-  threads_.emplace_back([this] { read_rows(); });
+  threads_.emplace_back([this] { serve_reads(); });
   threads_.emplace_back([this] { write_rows(); });
   threads_.emplace_back([this] { maintain(); });
   return {};
@@ -55,7 +55,6 @@ state::Begun StateService::begin(std::string_view key, const state::Access& acce
   state::Access sure = access;
   if (now.steady - awake_ > limits::state_pause || now.steady < doubts_until_) sure.tenure = 0;
   const auto begun = table_.begin(key, sure, now, seen);
-  if (table_.has_reads()) reads_.notify_one();
   deliver(lock);
   return begun;
 }
@@ -63,7 +62,6 @@ state::Begun StateService::begin(std::string_view key, const state::Access& acce
 state::Answered StateService::answer(std::string_view key, state::AccessId id, const state::Change* change) {
   Lock lock(mutex_);
   const auto answered = table_.answer(key, id, change, net::now());
-  if (table_.has_writes()) writes_.notify_one();
   deliver(lock);
   return answered;
 }
@@ -72,6 +70,17 @@ void StateService::end(std::string_view key, state::AccessId id) {
   Lock lock(mutex_);
   table_.end(key, id, net::now());
   deliver(lock);
+}
+
+state::WaitPaths StateService::waits_for(const std::string& key) const {
+  const std::lock_guard lock(mutex_);
+  const std::uint64_t holder = table_.holder(key);
+  return holder == 0 ? state::WaitPaths() : call_waits_.from({holder, key});
+}
+
+void StateService::set_waits(std::uint64_t caller, std::uint64_t call, state::WaitPaths paths) {
+  const std::lock_guard lock(mutex_);
+  call_waits_.set(caller, call, std::move(paths));
 }
 
 void StateService::list(std::string prefix, std::string after, int most, OnList answer) {
@@ -100,16 +109,22 @@ std::vector<std::string> StateService::in_use(const std::function<bool(std::stri
 void StateService::set_in_use_elsewhere(std::vector<std::string> keys, bool wait) {
   Lock lock(mutex_);
   table_.set_in_use_elsewhere(std::move(keys), wait, net::now());
-  if (table_.has_reads()) reads_.notify_one();
   deliver(lock);
 }
 
-// To the workers whose requests they are about. They may call again at once, so nothing is locked by then.
+// Gives the store's threads their work, and the events to the workers whose requests they are about. Nothing is locked by
+// then: a thread that was woken earlier would wait for the lock, and a worker may call again at once.
 void StateService::deliver(Lock& lock) {
-  if (!table_.has_events()) return lock.unlock();
-  auto events = table_.take_events();
-  measure();
+  const bool reads = table_.has_reads() || table_.has_lookups(), writes = table_.has_writes();
+  std::vector<Event> events;
+  if (table_.has_events()) {
+    events = table_.take_events();
+    measure();
+  }
   lock.unlock();
+  if (reads) reads_.notify_one();
+  if (writes) writes_.notify_one();
+  if (events.empty()) return;
   std::vector<std::vector<Event>> all(workers_.size());
   for (auto& event : events) {
     const auto id = std::visit([](const auto& each) { return each.id; }, event);
@@ -134,33 +149,73 @@ store::Answer<store::Store*> StateService::Connection::get() {
   return store_.get();
 }
 
-void StateService::read_rows() {
+template <class Ask>
+auto StateService::ask(Connection& connection, Lock& lock, Ask ask) {
+  lock.unlock();
+  const auto store = connection.get();
+  decltype(ask(**store)) answer = store ? ask(**store) : store.error();
+  lock.lock();
+  return answer;
+}
+
+void StateService::serve_reads() {
   Connection connection(settings_.store);
   Lock lock(mutex_);
-  for (bool failing = false; !stopping_;) {
-    if (!failing) reads_.wait(lock, [this] { return stopping_ || table_.has_reads(); });
+  for (bool failing = false;;) {
+    if (!failing)
+      reads_.wait(lock, [this] { return stopping_ || table_.has_reads() || table_.has_lookups(); });
     if (stopping_) return;
-    std::vector<std::string_view> keys{""};  // only to see whether the store answers
-    if (!failing) keys = table_.take_reads(Clock::now());
-    lock.unlock();
-    const auto store = connection.get();
-    const auto rows = store ? (*store)->read(keys) : store::Answer<std::vector<state::Row>>(store.error());
-    lock.lock();
-    if (!rows) {
-      failed(rows.error());
-      if (!failing) table_.read_failed(net::now());
-    } else if (failing) {
-      table_.reads_work();
-      works(**store);
-    } else {
-      metrics_.reads.add(rows->size());
-      table_.read(*rows, net::now());
-    }
-    failing = !rows;
+    failing = failing ? !reads_again(connection, lock)
+                      : !read_rows(connection, lock) || !read_answers(connection, lock);
     deliver(lock);
     lock.lock();
     if (failing && stops_within(lock, limits::store_pause)) return;
   }
+}
+
+bool StateService::read_rows(Connection& connection, Lock& lock) {
+  if (!table_.has_reads()) return true;
+  const auto keys = table_.take_reads(Clock::now());
+  const auto rows = ask(connection, lock, [&](store::Store& store) { return store.read(keys); });
+  if (rows) {
+    metrics_.reads.add(rows->size());
+    table_.read(*rows, net::now());
+  } else {
+    failed(rows.error());
+    table_.read_failed(net::now());
+  }
+  return rows.has_value();
+}
+
+bool StateService::read_answers(Connection& connection, Lock& lock) {
+  if (!table_.has_lookups()) return true;
+  const auto ids = table_.take_lookups();
+  if (ids.empty()) return true;
+  const auto answers =
+      ask(connection, lock, [&](store::Store& store) { return store.answers(ids, net::wall_now()); });
+  if (answers) {
+    table_.looked_up(*answers, net::now());
+  } else {
+    failed(answers.error());
+    table_.lookups_failed(net::now());
+  }
+  return answers.has_value();
+}
+
+bool StateService::reads_again(Connection& connection, Lock& lock) {
+  constexpr std::string_view any_key;
+  const store::Store* asked = nullptr;
+  const auto answer = ask(connection, lock, [&](store::Store& store) {
+    asked = &store;
+    return store.read(std::span(&any_key, 1));
+  });
+  if (answer) {
+    table_.reads_work();
+    works(*asked);
+  } else {
+    failed(answer.error());
+  }
+  return answer.has_value();
 }
 
 void StateService::write_rows() {

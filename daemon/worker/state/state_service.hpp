@@ -15,6 +15,7 @@
 
 #include "daemon/base/result.hpp"
 #include "daemon/obs/catalog.hpp"
+#include "daemon/state/call_waits.hpp"
 #include "daemon/state/table.hpp"
 #include "daemon/store/store.hpp"
 
@@ -50,6 +51,10 @@ class StateService {
   [[nodiscard]] state::Answered answer(std::string_view key, state::AccessId, const state::Change*);
   void end(std::string_view key, state::AccessId);
 
+  // What a call waits for that waits for this key's turn; and what a call of this node's app waits for, as state::CallWaits.
+  [[nodiscard]] state::WaitPaths waits_for(const std::string& key) const;
+  void set_waits(std::uint64_t caller, std::uint64_t call, state::WaitPaths);
+
   // Keys that have a value in the store, as Store::list(). `answer` is called on another thread.
   using OnList = std::function<void(store::Answer<std::vector<store::Listed>>)>;
   void list(std::string prefix, std::string after, int most, OnList answer);
@@ -81,7 +86,12 @@ class StateService {
   };
   using Lock = std::unique_lock<std::mutex>;
 
-  void read_rows();
+  void serve_reads();
+  [[nodiscard]] bool read_rows(Connection&, Lock&);     // false: the store does not answer
+  [[nodiscard]] bool read_answers(Connection&, Lock&);  // likewise
+  [[nodiscard]] bool reads_again(Connection&, Lock&);   // likewise
+  template <class Ask>
+  static auto ask(Connection&, Lock&, Ask);  // unlocked
   void write_rows();
   void maintain();
   [[nodiscard]] std::vector<state::Alarm> alarms_soon(std::span<const state::Write>) const;
@@ -97,6 +107,7 @@ class StateService {
   std::vector<Take> workers_;
   mutable std::mutex mutex_;
   state::Table table_;
+  state::CallWaits call_waits_;
   std::condition_variable reads_, writes_, end_;
   std::deque<std::function<void(store::Answer<store::Store*>)>>
       questions_;  // for the thread that maintains the store

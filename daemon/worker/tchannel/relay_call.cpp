@@ -55,6 +55,7 @@ ErrorCode error_code(api::Code code) {
     case api::Code::no_state:
     case api::Code::state_differs:
     case api::Code::state_changed:
+    case api::Code::answer_not_kept:
     case api::Code::state_too_large:
     case api::Code::store_unreachable:
     case api::Code::state_unconfirmed:
@@ -70,6 +71,7 @@ ErrorCode error_code(api::Code code) {
     case api::Code::peer_has_no_http:
     case api::Code::low_coverage:
     case api::Code::loop:
+    case api::Code::deadlock:
     case api::Code::unknown_node:
     case api::Code::unknown_app:
     case api::Code::no_route:

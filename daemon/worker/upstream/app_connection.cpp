@@ -146,13 +146,28 @@ std::size_t AppConnection::body_backlog() const {
 void AppConnection::more_reply() {
   if (exchange_ == nullptr || (phase_ != Phase::body && phase_ != Phase::tunnel)) return;
   read_reply();
-  if (phase_ != Phase::closed) stream_->read();
+  // Without room it stays paused: a reset must not be read before the buffered bytes are passed on.
+  if (phase_ != Phase::closed && (exchange_ == nullptr || exchange_->reply_room() > 0)) stream_->read();
 }
 
 void AppConnection::cancel() {
   exchange_ = nullptr;
   if (phase_ == Phase::tunnel) stream_->flush();  // the app still gets what the client sent before it left
   close();                                        // nobody awaits the rest of the reply
+}
+
+void AppConnection::head_leaves() {
+  if (request_ != Request::written) return;
+  request_ = Request::sent;
+  if (kept_) return;
+  trial_ = pool_.trial();
+  timer_.after(pool_.patience());
+}
+
+net::Stream* AppConnection::stream_to_flush() {
+  if (!stream_ || phase_ == Phase::closed || exchange_ == nullptr) return nullptr;
+  head_leaves();
+  return &*stream_;
 }
 
 void AppConnection::flush() {
@@ -164,10 +179,7 @@ void AppConnection::flush() {
   stream_->flush();
   if (phase_ == Phase::tunnel && exchange_ == nullptr) return end_tunnel();
   if (phase_ == Phase::closed || exchange_ == nullptr) return;
-  if (request_ == Request::written) {
-    request_ = Request::sent;
-    if (!kept_) timer_.after(pool_.patience());
-  }
+  head_leaves();
   if (request_ended_) return;
   exchange_
       ->accepted();  // the app has the head: from here on it may be running. The body that follows may end
@@ -201,7 +213,7 @@ void AppConnection::answer_begins() {
   phase_ = Phase::heading;
   if (kept_) return pool_.served_again(std::exchange(since_.asked, std::nullopt));
   timer_.cancel();
-  pool_.served_new(std::exchange(since_.claimed, std::nullopt));
+  pool_.served_new(std::exchange(since_.claimed, std::nullopt), trial_);
 }
 
 void AppConnection::read_reply() {
@@ -301,12 +313,26 @@ bool AppConnection::read_body() {
     return false;
   }
   if (!piece->data.empty()) exchange_->reply_body(piece->data);
+  if (phase_ == Phase::closed) return false;
   stream_->consume(piece->consumed);
   if (!piece->finished) return piece->consumed > 0;
   HttpExchange& exchange = detach();
   finished();
   exchange.reply_end(body_.trailers());
   return false;
+}
+
+// The last byte is always read: then read_body() finds the end.
+std::size_t AppConnection::passes_on() const {
+  if (phase_ != Phase::body || exchange_ == nullptr || body_.announced() == 0) return 0;
+  return static_cast<std::size_t>(std::min<std::uint64_t>(exchange_->reply_room(), body_.announced() - 1));
+}
+
+void AppConnection::on_piped(net::Pipe& pipe) {
+  context_.metrics.app_reads.add();
+  body_.skip(pipe.size());
+  exchange_->reply_body_of(pipe);
+  if (phase_ != Phase::closed) stream_->expect_more();
 }
 
 // --- between requests, and closing

@@ -41,10 +41,13 @@ class AppConnection final : public Upstream, public net::StreamEvents, public Fl
   void cancel() override;
 
   void on_bytes() override;
+  [[nodiscard]] std::size_t passes_on() const override;
+  void on_piped(net::Pipe&) override;
   void on_eof() override;
   void on_drained() override;
   void on_broken(boost::system::error_code) override;
   void flush() override;
+  net::Stream* stream_to_flush() override;
 
  private:
   enum class Phase : unsigned char {
@@ -67,6 +70,7 @@ class AppConnection final : public Upstream, public net::StreamEvents, public Fl
   void send_gathered();
   void append_body(std::string_view);
   [[nodiscard]] std::string& out() { return stream_ ? stream_->out() : waiting_output_; }
+  void head_leaves();
   void wants_flush();
   void read_reply();
   bool read_head();
@@ -111,6 +115,7 @@ class AppConnection final : public Upstream, public net::StreamEvents, public Fl
   // until the request claims room for this new connection; and in the phase `parting`.
   net::Timer timer_;
   Duration idle_time_{};
+  int trial_ = 0;        // see KeepAlive::trial
   bool rested_ = false;  // idle since the timer was last set
   struct {
     std::optional<Instant> asked;    // a request that is measured

@@ -17,8 +17,8 @@ AppPool::~AppPool() {
 }
 
 Upstream* AppPool::start(HttpExchange& exchange, bool end, bool fresh) {
-  const bool repeatable = exchange.may_run_twice();
-  if (repeatable && !fresh && !idle_.empty()) {
+  const bool keeps = exchange.may_use_kept_connection();
+  if (keeps && !fresh && !idle_.empty()) {
     AppConnection* connection = idle_.back();
     idle_.pop_back();
     count();
@@ -31,7 +31,7 @@ Upstream* AppPool::start(HttpExchange& exchange, bool end, bool fresh) {
   context_.metrics.app_connections.set(static_cast<std::int64_t>(connections_.size()));
   count();
   connection->connect(context_.view->app_at);
-  connection->start(exchange, end, !repeatable || exchange.to_head() || room_->paused());
+  connection->start(exchange, end, !keeps || exchange.to_head() || room_->paused());
   room_->opened();
   return connection;
 }
@@ -73,11 +73,11 @@ void AppPool::served_again(std::optional<Instant> asked_at) {
   keep_alive_.served(Clock::now() - *asked_at);
 }
 
-void AppPool::served_new(std::optional<Instant> claimed_at) {
+void AppPool::served_new(std::optional<Instant> claimed_at, int trial) {
   if (!claimed_at && !room_->any_idle()) return;  // says nothing about kept connections
   std::optional<Duration> waited;
   if (claimed_at) waited = room_->take_claim() ? Duration::max() : Clock::now() - *claimed_at;
-  if (keep_alive_.served_beside(waited)) pause();
+  if (keep_alive_.served_beside(waited, trial)) pause();
 }
 
 void AppPool::found_spoilt() {

@@ -41,9 +41,11 @@ class AppPool {
   // --- measurements for KeepAlive
   [[nodiscard]] bool measures() { return ++measured_ % limits::app_measured == 0; }
   [[nodiscard]] Duration patience() const { return keep_alive_.patience(); }
+  [[nodiscard]] int trial() const { return keep_alive_.trial(); }
   void served_again(std::optional<Instant> asked_at);  // over a kept connection; nullopt: not measured
-  void served_new(std::optional<Instant> claimed_at);  // over a new one; nullopt: it claimed no room
-  void found_spoilt();                                 // a request found a kept connection unusable
+  // Over a new one. nullopt: it claimed no room.
+  void served_new(std::optional<Instant> claimed_at, int trial);
+  void found_spoilt();  // a request found a kept connection unusable
   void claim_room(bool again) {
     if (!again || !room_->claimed()) room_->claim();
   }

@@ -5,14 +5,10 @@
 
 #include "daemon/base/error.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/worker/send_body.hpp"
 #include "daemon/worker/upstream/breakers.hpp"
 
 namespace ringside::worker {
-namespace {
-
-constexpr std::size_t kept_streams = 256;  // of one link, that wait to be used again
-
-}  // namespace
 
 // --- one stream
 
@@ -32,7 +28,11 @@ void LinkStream::begin(http2::StreamId id, HttpExchange& exchange, bool end) {
 }
 
 void LinkStream::send_body(std::string_view data) {
-  link_.session_.send_data(id_, data, false);
+  if (link_.stream_) {
+    worker::send_body(link_.session_, *link_.stream_, id_, data);
+  } else {
+    link_.session_.send_data(id_, data, false);
+  }
   link_.wants_flush();
 }
 
@@ -53,7 +53,7 @@ std::size_t LinkStream::body_backlog() const {
 
 // Gives the sender window for the bytes that the receiver of the reply has taken.
 void LinkStream::more_reply() {
-  const std::size_t more = window_.give_back(limits::stream_window_bytes - exchange_->reply_room());
+  const std::size_t more = window_.give_back(limits::stream_window_bytes - exchange_->reply_window());
   if (more == 0) return;
   link_.session_.consume(id_, more);
   link_.wants_flush();
@@ -199,7 +199,7 @@ void Http2Link::start_waiting() {
   }
 }
 
-LinkStream* Http2Link::find(http2::StreamId id) {
+LinkStream* Http2Link::find(http2::StreamId id) const {
   const auto found = streams_.find(id);
   return found == streams_.end() || found->second->exchange_ == nullptr ? nullptr : found->second.get();
 }
@@ -218,6 +218,7 @@ void Http2Link::flush() {
 }
 
 void Http2Link::write() {
+  if (stream_->backlog() > 0) stream_->flush();  // the rest of a long piece
   while (!closed_ && session_.wants_write() && stream_->backlog() == 0) {
     session_.take_output(stream_->out(), limits::link_buffer_bytes);
     if (stream_->out().empty()) break;
@@ -251,6 +252,23 @@ void Http2Link::on_bytes() {
     return lost(name() + " does not speak HTTP/2 as it should");
   }
   wants_flush();
+}
+
+// The last byte of a frame is always read, so that the session finds its end.
+std::size_t Http2Link::passes_on() const {
+  const auto incoming = session_.incoming();
+  const LinkStream* stream = incoming.bytes > 0 ? find(incoming.stream) : nullptr;
+  if (stream == nullptr || !stream->replying_ || stream->upgraded_) return 0;
+  return std::min(incoming.bytes - 1, stream->exchange_->reply_room());
+}
+
+void Http2Link::on_piped(net::Pipe& pipe) {
+  watch_.heard();
+  LinkStream& stream = *find(session_.incoming().stream);
+  session_.skip(pipe.size());
+  stream.window_.received(pipe.size());
+  stream.exchange_->reply_body_of(pipe);
+  if (stream.exchange_ != nullptr) stream.more_reply();
 }
 
 void Http2Link::on_eof() {
@@ -396,7 +414,7 @@ void Http2Link::on_close(http2::StreamId id, http2::Code code, bool unprocessed)
   HttpExchange* exchange = std::exchange(found->second->exchange_, nullptr);
   const bool replying = found->second->replying_;
   count_answer(*found->second);
-  if (spent_.size() < kept_streams) spent_.push_back(std::move(found->second));
+  if (spent_.size() < limits::link_streams_kept) spent_.push_back(std::move(found->second));
   streams_.erase(found);
   if (exchange == nullptr) return;
   if (replying) return exchange->reply_broken();

@@ -93,6 +93,8 @@ class Http2Link final : public net::StreamEvents,
   void on_eof() override;
   void on_drained() override;
   void on_broken(boost::system::error_code) override;
+  [[nodiscard]] std::size_t passes_on() const override;
+  void on_piped(net::Pipe&) override;
   void flush() override;
 
   void on_request(http2::StreamId, const http::RequestHead&, bool end) override;
@@ -122,7 +124,7 @@ class Http2Link final : public net::StreamEvents,
   std::vector<std::unique_ptr<LinkStream>> take_all();
   [[nodiscard]] std::string name() const { return to_ == To::peer ? "the peer" : "the app"; }
   void wants_flush() { context_.batch.flush_link(*this); }
-  LinkStream* find(http2::StreamId id);
+  [[nodiscard]] LinkStream* find(http2::StreamId id) const;
   void count_answer(LinkStream& stream) {
     if (std::exchange(stream.unanswered_, false)) --unanswered_;
     if (std::exchange(stream.held_, false)) --held_;

@@ -10,6 +10,7 @@
 
 namespace ringside::worker {
 
+class ActorService;
 class StateService;
 
 struct SharedApp {
@@ -22,7 +23,8 @@ struct SharedApp {
   std::shared_ptr<AppSlots> slots;  // nullptr without app.max_concurrency
   std::shared_ptr<AppRoom> room;
   std::shared_ptr<HeldKeys> held_keys;
-  std::shared_ptr<StateService> state{};  // nullptr without state.store and app.key_concurrency
+  std::shared_ptr<StateService> state{};   // nullptr without state.store and app.key_concurrency
+  std::shared_ptr<ActorService> actors{};  // nullptr without listen.dapr
 };
 
 }  // namespace ringside::worker

@@ -123,11 +123,15 @@ TEST_CASE("base64 decodes to the original bytes, with or without padding; invali
   for (int i = 0; i < 256; ++i) {
     const std::string encoded = encode_base64(bytes);
     CHECK(decode_base64(encoded) == bytes);
-    CHECK(decode_base64(encoded + std::string((4 - encoded.size() % 4) % 4, '=')) == bytes);
+    CHECK(decode_base64(encode_padded_base64(bytes)) == bytes);
     bytes += static_cast<char>(i);
   }
   CHECK(encode_base64("f") == "Zg");  // RFC 4648 section 10
   CHECK(encode_base64("foobar") == "Zm9vYmFy");
+  CHECK(encode_padded_base64("") == "");
+  CHECK(encode_padded_base64("f") == "Zg==");
+  CHECK(encode_padded_base64("fo") == "Zm8=");
+  CHECK(encode_padded_base64("foo") == "Zm9v");
   for (const char* bad : {"Z", "Zg=", "Zg===", "=Zg=", "Zg ", "Z-9_", "Zg==Zg=="}) {
     INFO(bad);
     CHECK_FALSE(decode_base64(bad));

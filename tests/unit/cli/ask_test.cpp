@@ -50,4 +50,13 @@ TEST_CASE("ask sends what its flags say") {
   CHECK_THAT(seen, EndsWith(R"("min_coverage":2,"keys":["user%3A1"],"key_encoding":"percent"})"));
 }
 
+TEST_CASE("ask takes a method in front of the path") {
+  const std::string lines = "{\"coverage\":\"1/1\",\"answered\":1,\"asked\":1}\n";
+  std::string seen;
+  CHECK(ask({"--", "DELETE", "/online"}, lines, seen).exit == 0);
+  CHECK_THAT(seen, Contains(R"({"path":"/online","method":"DELETE")"));
+  CHECK_THAT(test::run_cli({"ask", "-X", "PUT", "GET", "/online"}).err,
+             Contains("the method is given twice"));
+}
+
 }  // namespace ask_test

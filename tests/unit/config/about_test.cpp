@@ -88,9 +88,10 @@ TEST_CASE("the list of features names what is enabled") {
   CHECK(features_of(config).at("metrics") == "on");
   config.listen.tls.cert = "api.pem";
   config.listen.telemetry = {"127.0.0.1:9600"};
+  config.listen.dapr = {"127.0.0.1:3500"};
   config.ingress.proxy_protocol = true;
   config.observability.metrics = false;
-  for (const char* feature : {"https", "telemetry", "proxy_protocol"})
+  for (const char* feature : {"https", "telemetry", "dapr", "proxy_protocol"})
     CHECK(features_of(config).at(feature) == "on");
   CHECK(features_of(config).at("metrics") == "off");
   config.security.tls.mode = TlsMode::off;

@@ -46,27 +46,27 @@ TEST_CASE("a request on a new connection waits longer for its answer where answe
 TEST_CASE("nothing is kept for a while when new connections are served only once a kept one was closed") {
   KeepAlive app;
   for (int round = 0; round < 2; ++round) {
-    CHECK_FALSE(app.served_beside(1ms));
+    CHECK_FALSE(app.served_beside(1ms, app.trial()));
     CHECK(app.patience() == 2 * limits::app_room_time);
-    CHECK_FALSE(app.served_beside(1ms));
+    CHECK_FALSE(app.served_beside(1ms, app.trial()));
     CHECK(app.patience() == 4 * limits::app_room_time);
-    CHECK_FALSE(app.served_beside({}));  // there was room after all
+    CHECK_FALSE(app.served_beside({}, app.trial()));  // there was room after all
     CHECK(app.patience() == limits::app_room_time);
   }
-  CHECK_FALSE(app.served_beside(1ms));
-  CHECK_FALSE(app.served_beside(1ms));
-  CHECK_FALSE(app.served_beside(1s));  // it took its time anyway
+  CHECK_FALSE(app.served_beside(1ms, app.trial()));
+  CHECK_FALSE(app.served_beside(1ms, app.trial()));
+  CHECK_FALSE(app.served_beside(1s, app.trial()));  // it took its time anyway
   CHECK(app.patience() == 2 * limits::app_room_time);
-  for (int i = 0; i < 9; ++i) CHECK_FALSE(app.served_beside(1s));
+  for (int i = 0; i < 9; ++i) CHECK_FALSE(app.served_beside(1s, app.trial()));
   CHECK(app.patience() == 8 * limits::app_room_time);
-  CHECK_FALSE(app.served_beside({}));
+  CHECK_FALSE(app.served_beside({}, app.trial()));
   CHECK(app.patience() == 8 * limits::app_room_time);
-  CHECK_FALSE(app.served_beside(1ms));
+  CHECK_FALSE(app.served_beside(1ms, app.trial()));
   CHECK(app.patience() == 2 * limits::app_room_time);
-  for (int i = 0; i < 3; ++i) CHECK_FALSE(app.served_beside(1ms));
+  for (int i = 0; i < 3; ++i) CHECK_FALSE(app.served_beside(1ms, app.trial()));
   CHECK(app.patience() == 16 * limits::app_room_time);
-  CHECK(app.served_beside(1ms));
-  CHECK(app.served_beside(1ms));  // after the pause one more time is enough
+  CHECK(app.served_beside(1ms, app.trial()));
+  CHECK(app.served_beside(1ms, app.trial()));  // after the pause one more time is enough
 }
 
 TEST_CASE(
@@ -78,6 +78,13 @@ TEST_CASE(
   CHECK_FALSE(app.found_closed());
   CHECK_FALSE(app.found_closed());
   CHECK(app.found_closed());
+}
+
+TEST_CASE("connections are still kept after one short stall of the app under many new connections") {
+  KeepAlive app;
+  const int trial = app.trial();
+  for (int i = 0; i < 64; ++i) CHECK_FALSE(app.served_beside(1ms, trial));
+  CHECK(app.patience() == 2 * limits::app_room_time);
 }
 
 }  // namespace keep_alive_test

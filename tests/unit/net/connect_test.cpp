@@ -183,5 +183,20 @@ TEST_CASE("localhost is listened on where tools look first") {
   CHECK(dial({{"127.0.0.1", listening.address().port, {}}}).result->has_value());
 }
 
+TEST_CASE("only sockets for the loopback get another congestion control than the host's") {
+  const auto congestion_control = [](int fd) {
+    std::array<char, 32> name{};
+    socklen_t size = name.size() - 1;
+    REQUIRE(::getsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name.data(), &size) == 0);
+    ::close(fd);
+    return std::string(name.data());
+  };
+  const auto of_listener = [&](const char* host) {
+    return congestion_control(ListeningSocket::open({host, 0, {}}, "listen.api")->duplicate());
+  };
+  CHECK(of_listener("127.0.0.2") == "reno");
+  CHECK(of_listener("0.0.0.0") == congestion_control(::socket(AF_INET, SOCK_STREAM, 0)));
+}
+
 }  // namespace
 }  // namespace ringside::net::test::connect_test

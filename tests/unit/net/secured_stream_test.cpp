@@ -5,6 +5,7 @@
 #include <catch2/catch.hpp>
 
 #include "daemon/net/stream.hpp"
+#include "tests/support/net_io.hpp"
 #include "tests/unit/net/tchannel_support.hpp"
 
 namespace secured_stream_test {
@@ -50,7 +51,7 @@ struct Two {
     server->stream.read();
   }
   bool until(const std::function<bool()>& condition) { return net::test::run_until(io, condition); }
-  boost::asio::io_context io{1};
+  ringside::test::WorkerLoop io;
   std::optional<End> client, server;
 };
 
@@ -138,7 +139,7 @@ TEST_CASE("a stream can be handed over with what is unread, in the middle of a c
 }
 
 TEST_CASE("members with one key call each other over TChannel, and calls wait for the handshake") {
-  boost::asio::io_context io{1};
+  ringside::test::WorkerLoop io;
   net::test::TestHost caller(io);
   std::array<security::TlsPtr, 2> tls{tls_of('1'), tls_of('1')};
   caller.peers->set_security({.tls = tls[0], .takes_plain = false, .dials_plain = false});
@@ -163,7 +164,7 @@ TEST_CASE("members with one key call each other over TChannel, and calls wait fo
 
 TEST_CASE("once only TLS may be spoken, plain connections say goodbye, whichever side has changed") {
   const bool at_the_caller = GENERATE(true, false);
-  boost::asio::io_context io{1};
+  ringside::test::WorkerLoop io;
   net::test::TestHost caller(io), callee(io);
   const auto outcome = caller.call(callee.address, "x");
   REQUIRE(net::test::run_until(io, [&] { return outcome->times == 1; }));
@@ -178,7 +179,7 @@ TEST_CASE("once only TLS may be spoken, plain connections say goodbye, whichever
 }
 
 TEST_CASE("a plain connection that was still being opened then does what it was opened for, and goes too") {
-  boost::asio::io_context io{1};
+  ringside::test::WorkerLoop io;
   net::test::TestHost caller(io), callee(io);
   const auto outcome = caller.call(callee.address, "x");
   caller.peers->set_security({.tls = tls_of('1'), .takes_plain = true, .dials_plain = false});
@@ -188,7 +189,7 @@ TEST_CASE("a plain connection that was still being opened then does what it was 
 }
 
 TEST_CASE("a member that dials TLS where none is spoken says so and what to do") {
-  boost::asio::io_context io{1};
+  ringside::test::WorkerLoop io;
   net::test::TestHost caller(io), plain(io);
   caller.peers->set_security({.tls = tls_of('1'), .takes_plain = false, .dials_plain = false});
   const auto outcome = caller.call(plain.address, "x");

@@ -5,9 +5,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <catch2/catch.hpp>
+#include <iterator>
 
+#include "tests/support/net_io.hpp"
 #include "tests/unit/net/tchannel_support.hpp"
 
 namespace stream_test {
@@ -23,7 +26,7 @@ struct Reader final : StreamEvents {
       : stream(Socket(io.get_executor(), {AF_UNIX, 0}, fd), *this, 64 * 1024) {}
   void on_bytes() override {
     pieces.push_back(stream.buffered().size());
-    stream.consume(pieces.back());
+    stream.consume(std::min(takes, pieces.back()));
   }
   void on_eof() override { ended = true; }
   void on_drained() override {}
@@ -31,13 +34,14 @@ struct Reader final : StreamEvents {
   void on_reset() override { reset = true; }
   Stream stream;
   std::vector<std::size_t> pieces;
+  std::size_t takes = std::string::npos;  // of what is there, each time
   bool ended = false, broken = false, reset = false;
 };
 
 }  // namespace
 
 TEST_CASE("what another has read already does not make later reads narrow") {
-  boost::asio::io_context io{1};
+  ringside::test::WorkerLoop io;
   std::array<int, 2> ends{};
   REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()) == 0);
   const std::string sent(1500, 'x');
@@ -50,8 +54,34 @@ TEST_CASE("what another has read already does not make later reads narrow") {
   ::close(ends[1]);
 }
 
+TEST_CASE("what a stream has not consumed stays while others read") {
+  ringside::test::WorkerLoop io;
+  std::array<std::array<int, 2>, 3> ends{};
+  std::vector<std::unique_ptr<Reader>> readers;
+  for (auto& pair : ends) {
+    REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, pair.data()) == 0);
+    readers.push_back(std::make_unique<Reader>(io, pair[0]));
+    readers.back()->takes = 4;
+    readers.back()->stream.read();
+  }
+  for (int round = 1; round <= 5; ++round) {
+    for (std::size_t i = 0; i < ends.size(); ++i) {
+      const std::string bytes(i == 1 ? 5 : 4,
+                              static_cast<char>('a' + i));  // of the second one more is left each time
+      REQUIRE(::write(ends[i][1], bytes.data(), bytes.size()) == static_cast<ssize_t>(bytes.size()));
+    }
+    const auto count = static_cast<std::size_t>(round);
+    CHECK(net::test::run_until(io, [&] {
+      return std::ranges::all_of(readers, [&](auto& r) { return r->pieces.size() == count; });
+    }));
+    CHECK(readers[0]->stream.buffered().empty());
+    CHECK(readers[1]->stream.buffered() == std::string(count, 'b'));
+  }
+  for (auto& pair : ends) ::close(pair[1]);
+}
+
 TEST_CASE("a peer that ended its half and then went away is noticed when it is written to") {
-  boost::asio::io_context io{1};
+  ringside::test::WorkerLoop io;
   std::array<int, 2> ends{};
   REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()) == 0);
   Reader reader(io, ends[0]);
@@ -70,7 +100,7 @@ TEST_CASE("a peer that ended its half and then went away is noticed when it is w
 }
 
 TEST_CASE("a peer that ended its half and then went away is noticed though nobody writes to it") {
-  boost::asio::io_context io{1};
+  ringside::test::WorkerLoop io;
   std::array<int, 2> ends{};
   REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()) == 0);
   Reader reader(io, ends[0]);
@@ -84,7 +114,7 @@ TEST_CASE("a peer that ended its half and then went away is noticed though nobod
 }
 
 TEST_CASE("a connection that both sides have ended in order is not broken") {
-  boost::asio::io_context io{1};
+  ringside::test::WorkerLoop io;
   std::array<int, 2> ends{};
   REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()) == 0);
   Reader reader(io, ends[0]);
@@ -100,7 +130,7 @@ TEST_CASE("a connection that both sides have ended in order is not broken") {
 }
 
 TEST_CASE("a reset is told while reading is paused, and what came before it can still be read") {
-  boost::asio::io_context io{1};
+  ringside::test::WorkerLoop io;
   std::array<int, 2> ends{};
   REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()) == 0);
   Reader reader(io, ends[0]);
@@ -114,9 +144,75 @@ TEST_CASE("a reset is told while reading is paused, and what came before it can 
   CHECK(reader.pieces == std::vector<std::size_t>{10});
 }
 
+namespace {
+
+// Passes `left` bytes on to another stream, and reads the rest.
+struct Passer final : StreamEvents {
+  Passer(boost::asio::io_context& io, int from, int to, std::size_t bytes)
+      : left(bytes), drain(io, to), stream(Socket(io.get_executor(), {AF_UNIX, 0}, from), *this, 64 * 1024) {}
+  void on_bytes() override {
+    read += stream.buffered().size();
+    const auto bytes = stream.buffered().substr(0, left);
+    drain.stream.out() += bytes;
+    left -= bytes.size();
+    rest += stream.buffered().substr(bytes.size());
+    stream.consume(stream.buffered().size());
+    drain.stream.flush();
+  }
+  [[nodiscard]] std::size_t passes_on() const override { return left; }
+  void on_piped(Pipe& pipe) override {
+    left -= pipe.size();
+    drain.stream.out() += "|";  // it must not be overtaken
+    drain.stream.send_through(pipe, pipe.size() / 2);
+    drain.stream.send_through(pipe, pipe.size());
+    drain.stream.flush();
+  }
+  void on_eof() override { ended = true; }
+  void on_drained() override {}
+  void on_broken(boost::system::error_code) override {}
+  std::size_t left, read = 0;
+  std::string rest;
+  bool ended = false;
+  Reader drain;
+  Stream stream;
+};
+
+}  // namespace
+
+TEST_CASE("bytes that are only passed on need not be read, however slow the receiver is") {
+  constexpr std::size_t size = 3'000'000;
+  ringside::test::WorkerLoop io;
+  std::array<int, 2> from{}, to{};
+  REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, from.data()) == 0);
+  REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, to.data()) == 0);
+  std::string sent;
+  for (std::size_t i = 0; sent.size() < size; ++i) sent += std::to_string(i * i) + ",";
+  Passer passer(io, from[0], to[0], sent.size());
+  passer.stream.read();
+  const std::string input = sent + "the next message";
+  std::size_t written = 0;
+  std::string got;
+  std::array<char, 100'000> chunk;
+  const auto move = [&](std::size_t most) {
+    const auto count = ::write(from[1], input.data() + written, input.size() - written);
+    if (count > 0) written += static_cast<std::size_t>(count);
+    const auto more = ::read(to[1], chunk.data(), std::min(most, chunk.size()));
+    if (more > 0) std::remove_copy(chunk.data(), chunk.data() + more, std::back_inserter(got), '|');
+    return got.size() == sent.size();
+  };
+  std::size_t turn = 0;
+  CHECK(net::test::run_until(io, [&] { return move(++turn % 3 == 0 ? 100'000 : 1000); }));
+  CHECK((got == sent));
+  CHECK(passer.read < size / 2);  // most of it has not been seen
+  CHECK(net::test::run_until(io, [&] { return passer.rest == "the next message"; }));
+  ::close(from[1]);
+  CHECK(net::test::run_until(io, [&] { return passer.ended; }));
+  ::close(to[1]);
+}
+
 // What epoll does not take stands for a user who has as many watches as the kernel allows.
 TEST_CASE("a connection that the kernel does not watch ends alone") {
-  boost::asio::io_context io{1};
+  ringside::test::WorkerLoop io;
   const int file = ::open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
   REQUIRE(file >= 0);
   Reader reader(io, file);

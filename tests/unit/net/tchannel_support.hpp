@@ -34,6 +34,7 @@ inline bool run_until(boost::asio::io_context& io, const std::function<bool()>& 
   io.restart();
   while (!condition()) {
     if (Clock::now() >= end) return false;
+    io.restart();  // poll() stops it when it runs out of work, and another thread may still post some
     boost::asio::steady_timer wake(io, std::min<Duration>(end - Clock::now(), 20ms));
     wake.async_wait([](boost::system::error_code) {});
     io.run_one();

@@ -61,6 +61,7 @@ const std::vector<Counter WorkerMetrics::*> worker_counters = {&WorkerMetrics::r
                                                                &WorkerMetrics::errors_executed_maybe,
                                                                &WorkerMetrics::retries,
                                                                &WorkerMetrics::reroutes,
+                                                               &WorkerMetrics::replays,
                                                                &WorkerMetrics::bad_requests,
                                                                &WorkerMetrics::connections_accepted,
                                                                &WorkerMetrics::calls_ok,

@@ -55,6 +55,25 @@ TEST_CASE("name and ports follow from the slot") {
   CHECK(second->peer == "127.0.0.1:7603");
 }
 
+TEST_CASE("an app for Dapr is told where its sidecar is, by the names that Dapr has for it") {
+  const auto plan = Made{.arguments = {"--dapr", "--state"},
+                         .environment = {{"DAPR_HTTP_ENDPOINT", "http://other:1"}, {"APP_PORT", "1"}},
+                         .slot = 2}
+                        .plan();
+  REQUIRE(plan.has_value());
+  CHECK(plan->dapr == "127.0.0.1:3501");
+  CHECK(std::ranges::count(plan->daemon_arguments, "--dapr") == 0);
+  CHECK(std::ranges::count(plan->daemon_arguments, "--listen-dapr=127.0.0.1:3501") == 1);
+  for (const char* name : {"DAPR_HTTP_PORT", "DAPR_GRPC_PORT"})
+    CHECK(value_of(plan->app_environment, name) == "3501");
+  CHECK(value_of(plan->app_environment, "APP_ID") == "shop");
+  CHECK(value_of(plan->app_environment, "APP_PORT") == value_of(plan->app_environment, "PORT"));
+  CHECK(value_of(plan->app_environment, "DAPR_HTTP_ENDPOINT") == "(unset)");
+  const auto own = Made{.arguments = {"--listen-dapr=127.0.0.1:4000", "--state"}}.plan();
+  CHECK(value_of(own->app_environment, "DAPR_HTTP_PORT") == "4000");
+  CHECK(value_of(Made{{}}.plan()->app_environment, "DAPR_HTTP_PORT") == "(unset)");
+}
+
 TEST_CASE("what outlives the instance is kept in the slot's folder, unless the user named another") {
   const auto plan = Made{.arguments = {}, .data_dir = "/state/shop/1"}.plan();
   CHECK(std::ranges::count(plan->daemon_arguments, "--node-data-dir=/state/shop/1") == 1);

@@ -52,9 +52,15 @@ void Judge::on_answer(const Request& request, bool is_latest) {
     violated(name_of(request) + " shows a value that was replaced before it was sent: " + request.shows);
 }
 
+void Judge::on_run(const Request& request) {
+  for (const Request& each : requests_)
+    if (each.first == request.first && each.told == Told::changed && each.ended < request.sent)
+      violated(name_of(request) + " runs, although " + name_of(each) + " was answered before it was sent");
+}
+
 void Judge::at_the_end() {
   for (const Request& request : requests_) {
-    const std::string id = mark(request.access.id.value);
+    const std::string id = mark(request.first);
     if (request.phase != Request::Phase::over) violated(name_of(request) + " has never ended");
     if (!request.changes) continue;
     const auto& rows = stored_[request.key];
@@ -64,8 +70,10 @@ void Judge::at_the_end() {
       continue;
     }
     const auto count = count_of(rows.back().value, id);
-    if (count > (request.told == Told::not_changed ? 0U : 1U) ||
-        (count == 0 && request.told == Told::changed))
+    const bool may_count = std::ranges::any_of(requests_, [&](const Request& each) {
+      return each.first == request.first && each.told != Told::not_changed;
+    });
+    if (count > (may_count ? 1U : 0U) || (count == 0 && request.told == Told::changed))
       violated(name_of(request) + " counts " + std::to_string(count) + " times");
   }
 }

@@ -30,12 +30,14 @@ struct Request {
   std::size_t key = 0, node = 0;
   bool changes = false, deletes = false;
   bool app_fails = false;
+  std::uint64_t first = 0;  // the request that it repeats, or its own number: their changes have one mark
   Over over = Over::seen;
   Millis lifetime{};
   Duration runs_for{};
 
   Phase phase = Phase::waiting;
-  Instant sent{};
+  Instant sent{}, ended{};
+  bool is_replayed = false;       // it got the answer to an earlier one
   state::Version saw{};           // or made
   int changes_before = 0;         // of the key, at its member
   std::string shows{};            // the value that its answer shows
@@ -53,6 +55,8 @@ class Judge {
   void on_row(std::size_t key, const state::Row& before, const state::Row& row, Instant now);
   // A client has got an answer. `is_latest`: it must show the value as it was at some moment since the request.
   void on_answer(const Request& request, bool is_latest);
+  // The app gets a request.
+  void on_run(const Request& request);
   void at_the_end();
   void violated(const std::string& what) { violations_.push_back(what); }
   [[nodiscard]] const std::vector<std::string>& violations() const { return violations_; }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -84,6 +85,8 @@ class World {
 
   // --- requests
   void send(std::size_t key);
+  void repeat(const Request& request);
+  void deliver(Request& request);
   Request& draw(std::size_t key);
   void begin(Request& request);
   void runs(Request& request, const Seen& seen);
@@ -97,8 +100,10 @@ class World {
 
   // --- the store
   void pump(std::size_t node);
+  [[nodiscard]] bool runs_same(std::uint64_t id) const;
   Trip draw_trip(std::size_t node);
   void start_read(std::size_t node);
+  void start_lookup(std::size_t node);
   void start_write(std::size_t node);
   void retry(std::size_t node, bool is_read);
   std::vector<Written> write(const std::vector<std::pair<std::size_t, Write>>& writes);
@@ -133,6 +138,7 @@ class World {
   sim::EventQueue queue_;
   std::vector<Key> keys_ = draw_keys(rng_);
   std::vector<Row> store_;                              // by key
+  std::map<RepeatId, KeptAnswerPtr> answers_;           // likewise in the store
   std::vector<std::size_t> owners_;                     // by key, in a calm run
   std::vector<std::pair<Version, std::string>> known_;  // by key: what a client was told last
   std::int64_t tenures_ = 0;

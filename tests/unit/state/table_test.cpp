@@ -371,4 +371,64 @@ TEST_CASE("an alarm is part of the row: an answer sets it, and it goes with the 
   CHECK(node.seen.alarm == due);
 }
 
+TEST_CASE("a repeated request gets the first answer, from memory or from the store, and does not run") {
+  Node node;
+  const Access named{.repeat = {1, 2}};
+  const auto answer = std::make_shared<const KeptAnswer>(KeptAnswer{{1, 2}, "done"});
+  const auto look_up = [&](KeptAnswerPtr found) {
+    REQUIRE(node.table.take_lookups() == std::vector<RepeatId>{{1, 2}});
+    node.table.looked_up(std::vector{std::move(found)}, node.now);
+  };
+  REQUIRE(node.begin(1, "k", named) == Begun::waits);
+  CHECK_FALSE(node.table.has_lookups());  // the row comes first
+  node.read();
+  REQUIRE(node.begin(2, "k", named) == Begun::waits);
+  REQUIRE(node.table.take_lookups() == std::vector<RepeatId>{{1, 2}, {1, 2}});
+  node.table.looked_up(std::vector<KeptAnswerPtr>{nullptr, nullptr}, node.now);
+  CHECK(node.events() == "1 runs");
+  CHECK_FALSE(node.seen.answer);
+  const Change change{.answer = answer};
+  CHECK(node.table.answer("k", {1}, &change, node.now) == Answered::waits);
+  CHECK(node.events() == "2 runs");
+  CHECK(node.seen.answer == answer);
+  CHECK(node.unchanged(2) == Answered::waits);  // nobody gets it before it is stored
+  const auto writes = node.take();
+  CHECK(writes.at(0).answers == std::vector{answer});
+  node.write(writes);
+  CHECK(node.events() == "1 stored, 2 stored");
+
+  REQUIRE(node.begin(3, "k", named) == Begun::waits);
+  look_up(answer);
+  CHECK(node.events() == "3 runs");
+  CHECK(node.seen.answer == answer);
+  CHECK(node.unchanged(3) == Answered::stored);
+}
+
+TEST_CASE("after another member has changed the key, the store is asked again for the answer") {
+  Node node;
+  REQUIRE(node.begin(1) == Begun::waits);
+  node.read();
+  REQUIRE(node.begin(2, "k", {.repeat = {1, 2}}) == Begun::waits);
+  (void)node.table.take_lookups();
+  node.table.looked_up(std::vector<KeptAnswerPtr>{nullptr}, node.now);
+  CHECK(node.events() == "1 runs");  // the other one waits for its turn
+  node.others_write("theirs");
+  CHECK(node.change(1, "mine") == Answered::waits);
+  CHECK(node.events() == "2 runs");
+  node.write(node.take());
+  CHECK(node.events() == "1 void");
+  CHECK(node.unchanged(2) == Answered::changed);
+
+  REQUIRE(node.begin(3) == Begun::waits);
+  REQUIRE(node.begin(4, "k", {.repeat = {1, 2}}) == Begun::waits);
+  node.read();
+  (void)node.table.take_lookups();
+  node.table.looked_up(std::vector<KeptAnswerPtr>{nullptr}, node.now);
+  node.others_write("more");
+  node.tenure = 8;  // so the next request reads the row anew
+  REQUIRE(node.begin(5) == Begun::waits);
+  node.read();
+  CHECK(node.table.take_lookups() == std::vector<RepeatId>{{1, 2}});
+}
+
 }  // namespace ringside::table_test

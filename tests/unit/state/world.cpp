@@ -192,12 +192,21 @@ void World::pump(std::size_t node) {
   for (const Event& event : local.table->take_events())
     if (judge_.violations().empty()) on_event(event);
   if (!local.reading && local.table->has_reads()) start_read(node);
+  if (!local.reading && local.table->has_lookups()) start_lookup(node);
   if (!local.writing && local.table->has_writes()) start_write(node);
   if (local.reading || local.writing) return;
   for (const OfKey& key : local.keys)
     if (!key.queue.empty() && !key.is_elsewhere &&
-        (settings_.concurrency == 0 || key.running < settings_.concurrency))
+        (settings_.concurrency == 0 || key.running < settings_.concurrency) && !runs_same(key.queue.front()))
       judge_.violated("a request waits for nothing");
+}
+
+// The request repeats one that is at the app of the same member.
+bool World::runs_same(std::uint64_t id) const {
+  const Request& request = requests_[id - 1];
+  return std::ranges::any_of(requests_, [&](const Request& each) {
+    return each.first == request.first && each.node == request.node && each.phase == Phase::running;
+  });
 }
 
 Trip World::draw_trip(std::size_t node) {
@@ -235,6 +244,29 @@ void World::start_read(std::size_t node) {
                   nodes_[node].table->read(rows, now());
                 });
               });
+}
+
+void World::start_lookup(std::size_t node) {
+  const std::vector<RepeatId> ids = nodes_[node].table->take_lookups();
+  if (ids.empty()) return;
+  nodes_[node].reading = true;
+  const Trip trip = draw_trip(node);
+  if (!trip.is_answered)
+    return at(node, now_ + trip.back, [this, node] {
+      say(node, "cannot look for answers");
+      nodes_[node].table->lookups_failed(now());
+      retry(node, true);
+    });
+  queue_.plan(now_ + trip.there, [this, node, back = trip.back, ids, life = nodes_[node].life] {
+    if (nodes_[node].life != life) return;
+    std::vector<KeptAnswerPtr> found;
+    for (const RepeatId id : ids) found.push_back(answers_.contains(id) ? answers_.at(id) : nullptr);
+    at(node, now_ + back, [this, node, found = std::move(found)] {
+      for (const auto& answer : found) say(node, "finds ", answer ? "an answer" : "no answer");
+      nodes_[node].reading = false;
+      nodes_[node].table->looked_up(found, now());
+    });
+  });
 }
 
 void World::start_write(std::size_t node) {
@@ -281,6 +313,7 @@ std::vector<Written> World::write(const std::vector<std::pair<std::size_t, Write
         row.version == write.was || row.version == Version{};  // the latter as the real stores do
     results.push_back({takes, takes ? Row{} : row});
     if (!takes) continue;
+    for (const auto& answer : write.answers) answers_[answer->id] = answer;
     judge_.on_row(key, row, write.row, now_);
     row = write.row;
     say(nodes_.size(), "has ", row.version, " ", row.value);

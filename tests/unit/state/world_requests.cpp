@@ -8,6 +8,26 @@ namespace ringside::state_world {
 
 void World::send(std::size_t key) {
   Request& request = draw(key);
+  if (request.access.repeat)
+    for (auto times = rng_.below(3); times > 0; --times)
+      queue_.plan(now_ + up_to(1s), [this, &request] { repeat(request); });
+  deliver(request);
+}
+
+// The client sends the same request again, to any member, whatever has become of the first one.
+void World::repeat(const Request& request) {
+  Request& again = requests_.emplace_back();
+  again.key = request.key;
+  again.first = request.first;
+  again.changes = true;
+  again.sent = now_;
+  again.runs_for = up_to(20ms);
+  again.access = {.id = {requests_.size()}, .repeat = request.access.repeat};
+  again.node = is_calm_ ? owners_[request.key] : rng_.below(nodes_.size());
+  deliver(again);
+}
+
+void World::deliver(Request& request) {
   if (!nodes_[request.node].table) return end(request, Ending::member_died);
   at(request.node, now_, [this, &request] { begin(request); });
   if (rng_.chance(1, 15)) at(request.node, now_ + up_to(100ms), [this, &request] { give_up(request); });
@@ -19,6 +39,7 @@ Request& World::draw(std::size_t key) {
   request.key = key;
   request.sent = now_;
   request.access.id = {requests_.size()};
+  request.first = requests_.size();
   request.runs_for = up_to(20ms);
   request.app_fails = rng_.chance(1, 20);
   const auto kind = rng_.below(100);
@@ -33,6 +54,8 @@ Request& World::draw(std::size_t key) {
     request.deletes = rng_.chance(1, 4);
     if (rng_.chance(1, 3)) request.lifetime = Millis(1 + rng_.below(500));
   }
+  if (is_counted && settings_.stored && kind < 50 && rng_.chance(1, 3))
+    request.access.repeat = {request.first, 1};
   // In a calm run a member that does not own the key is asked for the value only.
   do request.node = rng_.below(nodes_.size());
   while (nodes_[request.node].keys[key].tenure == 0 && rng_.chance(3, 4));
@@ -48,7 +71,7 @@ void World::begin(Request& request) {
   Seen seen;
   switch (nodes_[request.node].table->begin(keys_[request.key].name, request.access, now(), seen)) {
     case Begun::runs:
-      if (limited && !local.queue.empty()) judge_.violated("a request has overtaken others");
+      if (limited && !local.queue.empty() && !seen.answer) judge_.violated("a request has overtaken others");
       return runs(request, seen);
     case Begun::waits:
       say(request, "waits");
@@ -69,6 +92,14 @@ void World::runs(Request& request, const Seen& seen) {
   request.saw = seen.version;
   request.changes_before = of(request).changes;
   request.shows = seen.value ? seen.value->bytes : "";
+  if (seen.answer) {
+    say(request, "was answered before");
+    request.is_replayed = true;
+    request.access.takes_turn = request.app_fails = false;
+    request.shows = seen.answer->response;
+    return at(request.node, now_, [this, &request] { app_answers(request); });
+  }
+  judge_.on_run(request);
   if (request.access.takes_turn && ++of(request).running > settings_.concurrency &&
       settings_.concurrency != 0)
     judge_.violated("too many requests run at once");
@@ -91,7 +122,7 @@ void World::app_answers(Request& request) {
     return end(request, Ending::gave_up);
   }
   std::optional<Change> change;
-  if (request.changes) change = change_of(request);
+  if (request.changes && !request.is_replayed) change = change_of(request);
   switch (table.answer(key, request.access.id, change ? &*change : nullptr, now())) {
     case Answered::stored:
       if (change) judge_.violated("a change is stored before it was written");
@@ -114,8 +145,11 @@ Change World::change_of(Request& request) {
   const auto& [known_version, known_value] = known_[request.key];
   const bool is_earlier = request.over == Request::Over::earlier;
   std::string value = keys_[request.key].is_counted ? (is_earlier ? known_value : request.shows) : "";
-  value += mark(request.access.id.value);
+  value += mark(request.first);
   Change change{std::make_shared<const Value>(Value{value}), request.lifetime};
+  if (request.access.repeat)
+    change.answer =
+        std::make_shared<const KeptAnswer>(KeptAnswer{request.access.repeat, value, now().wall + 24h});
   if (request.deletes) change = {};
   if (request.over != Request::Over::nothing) change.over = is_earlier ? known_version : request.saw;
   if (change.value && request.lifetime > 0ms) request.expires = now().wall + request.lifetime;
@@ -138,6 +172,7 @@ void World::end(Request& request, Ending ending) {
   say(request, "ends: ", ending_names[static_cast<std::size_t>(ending)]);
   ++played_.endings[static_cast<std::size_t>(ending)];
   request.phase = Phase::over;
+  request.ended = now_;
   std::erase(of(request).queue, request.access.id.value);
   if (is_probing_ && ending != Ending::stored_at_once && ending != Ending::stored_later)
     judge_.violated("a request fails although all is well");
@@ -145,7 +180,8 @@ void World::end(Request& request, Ending ending) {
     judge_.violated("a member does not show what the store has");
   if (ending != Ending::stored_at_once && ending != Ending::stored_later) return;
   if (request.changes) request.told = Told::changed;
-  judge_.on_answer(request, is_calm_ || is_probing_);
+  judge_.on_answer(request, (is_calm_ || is_probing_) && !request.is_replayed);
+  if (request.is_replayed) return;
   known_[request.key] = {request.saw, request.shows};
 }
 
@@ -168,10 +204,11 @@ void World::on_event(const Event& event) {
     if (is_calm_) judge_.violated("the store is not away");
     return end(request, Ending::store_away_later);
   }
-  if (request.access.takes_turn && settings_.concurrency != 0 && queue.front() != id)
+  const Seen& seen = std::get<Runs>(event).seen;
+  if (request.access.takes_turn && settings_.concurrency != 0 && queue.front() != id && !seen.answer)
     judge_.violated("a request has overtaken others");
   std::erase(queue, id);
-  runs(request, std::get<Runs>(event).seen);
+  runs(request, seen);
 }
 
 // One request for each key at each member, one after the other.
@@ -182,6 +219,7 @@ void World::probe(bool changes) {
       now_ += 1s;
       queue_.plan(now_, [this, key, node, changes] {
         Request& request = requests_.emplace_back();
+        request.first = requests_.size();
         request.key = key;
         request.node = node;
         request.sent = now_;

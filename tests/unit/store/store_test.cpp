@@ -122,6 +122,41 @@ TEST_CASE("alarms are listed by time, and their rows stay until they are over") 
   CHECK(store->read(std::vector<std::string_view>{"a"})->front().version == Version{});
 }
 
+TEST_CASE("an answer is stored with the row that it belongs to, or not at all") {
+  const StorePlace place(GENERATE(from_range(engines())));
+  const auto store = open(place.where(), "");
+  const auto answer = [](std::uint64_t id, std::string response) {
+    return std::make_shared<const state::KeptAnswer>(
+        state::KeptAnswer{{id, 7}, std::move(response), now + 1h});
+  };
+  const auto first = answer(1, std::string("\0\xff binary", 9)), second = answer(2, ""),
+             late = answer(3, "late");
+  const Row one = row(1, "a"), two = row(2, "b");
+  auto written = store->write(std::vector<Write>{{"a", one, {}, {first, second}}, {"b", one, {}}}, now);
+  REQUIRE((written && written->at(0).stored && written->at(1).stored));
+  written = store->write(
+      std::vector<Write>{{"a", two, {}, {late}}, {"b", two, one.version, {answer(4, "b")}}}, now);
+  REQUIRE((written && !written->at(0).stored && written->at(1).stored));
+
+  const std::vector<state::RepeatId> ids{{2, 7}, {9, 9}, {1, 7}, {3, 7}, {1, 7}};
+  const auto found = store->answers(ids, now);
+  REQUIRE((found && found->size() == ids.size()));
+  CHECK((*found->at(0) == *second && !found->at(1) && *found->at(2) == *first && !found->at(3) &&
+         *found->at(4) == *first));
+  CHECK_FALSE(store->answers(ids, now + 1h)->front());
+
+  const auto listed = *store->list_answers({}, 2, now);
+  REQUIRE(listed.size() == 2);
+  CHECK((listed[0].key == "a" && *listed[0].answer == *first && *listed[1].answer == *second));
+  CHECK(store->list_answers({2, 7}, 10, now)->size() == 1);
+  REQUIRE(store->add_answers(std::vector<store::KeptFor>{{"a", answer(1, "new")}, {"c", late}}).has_value());
+  CHECK(store->answers(ids, now)->at(2)->response == "new");
+  CHECK(store->answers(ids, now)->at(3)->response == "late");
+
+  REQUIRE(store->maintain(now + 2h).has_value());
+  CHECK(store->list_answers({}, 10, now)->empty());
+}
+
 TEST_CASE("a store of another app is refused with a remedy") {
   const StorePlace place(GENERATE(from_range(engines())));
   (void)open(place.where(), "shop");

@@ -2,6 +2,7 @@
 // kept.
 #include <catch2/catch.hpp>
 
+#include "tests/unit/worker/http2_end.hpp"
 #include "tests/unit/worker/usual_hosts.hpp"
 
 namespace app_connection_test {
@@ -309,26 +310,22 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("interim answers of an app are passed on, over a hop too") {
+TEST_CASE("interim answers of an app reach clients of HTTP/2, over a hop too, and none of HTTP/1.1") {
   ScriptedApp app([](Peer& peer, int) {
     while (!peer.read_until("\r\n\r\n").empty())
       peer.send(
           "HTTP/1.1 102 Processing\r\n\r\n"
-          "HTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\nRingside-Error: x\r\n\r\n" +
+          "HTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\nRingside-Error: x\r\nRingside-Waits: 1=k\r\n\r\n" +
           ok_reply("ok"));
   });
   Pair pair(app, app);
   for (const Host* owner : {&pair.a, &pair.b}) {
     const std::string path = "/v1/route/" + pair.key_of(*owner) + "/x";
-    Peer client = Peer::connect(pair.a.port());
-    client.send(get(path));
-    CHECK(client.read_until("\r\n\r\n") == "HTTP/1.1 102 Processing\r\n\r\n");
-    std::string hints = client.read_until("\r\n\r\n");
-    std::ranges::transform(hints, hints.begin(), [](unsigned char c) { return std::tolower(c); });
-    CHECK(hints == "http/1.1 103 early hints\r\nlink: </a.css>\r\n\r\n");
-    CHECK_THAT(client.read_all(), StartsWith("HTTP/1.1 200 ") && EndsWith("ok"));
-    // HTTP/1.0 has none (RFC 9110 15.2).
-    CHECK_THAT(exchange(pair.a.port(), "GET " + path + " HTTP/1.0\r\n\r\n"), StartsWith("HTTP/1.1 200 "));
+    CHECK_THAT(exchange(pair.a.port(), get(path)), StartsWith("HTTP/1.1 200 ") && EndsWith("ok"));
+    Http2Client client(pair.a.port());
+    const Seen& seen = client.get(path);
+    CHECK((seen.status == 200 && seen.body == "ok"));
+    CHECK(seen.interim == std::vector{102, 103});
   }
 }
 

@@ -2,6 +2,7 @@
 // disagree.
 #include <catch2/catch.hpp>
 
+#include "tests/support/reserved_port.hpp"
 #include "tests/unit/worker/usual_hosts.hpp"
 
 namespace forwarding_test {
@@ -27,7 +28,7 @@ TEST_CASE("replies of an app reach the client framed anew") {
       {"no content", "HTTP/1.1 204 No Content\r\n\r\n", false, "HTTP/1.1 204", "\r\n\r\n"},
       {"after an early hint",
        "HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok", false,
-       "HTTP/1.1 103", "\r\n\r\nok"},
+       "HTTP/1.1 200", "\r\n\r\nok"},
       {"both framings",
        "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n",
        false, "HTTP/1.1 502", "app_error"},
@@ -139,11 +140,8 @@ TEST_CASE("a kept connection that ends costs a GET nothing, a new one that ends 
 }
 
 TEST_CASE("an app that does not listen is said to be down, at once and by name") {
-  std::string address;
-  {
-    ScriptedApp gone([](Peer&, int) {});
-    address = gone.address();
-  }
+  const ReservedPort nobody;
+  const std::string address = nobody.address();
   Alone alone(address);
   const std::string answer = exchange(alone.host.port(), get("/v1/route/k/x"));
   CHECK_THAT(answer, StartsWith("HTTP/1.1 503"));

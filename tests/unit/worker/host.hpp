@@ -26,6 +26,7 @@
 #include "daemon/net/io_thread.hpp"
 #include "daemon/net/resolve.hpp"
 #include "daemon/worker/worker.hpp"
+#include "tests/support/net_io.hpp"
 
 namespace ringside::test {
 
@@ -56,7 +57,7 @@ class Peer {
   // False: the other side takes nothing any more.
   bool try_send(std::string_view bytes) {
     while (!bytes.empty()) {
-      const ssize_t count = ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+      const ssize_t count = TEMP_FAILURE_RETRY(::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL));
       if (count <= 0) return false;
       bytes.remove_prefix(static_cast<std::size_t>(count));
     }
@@ -98,14 +99,15 @@ class Peer {
     const std::string piece(64 * 1024, 'x');
     const timeval patience{0, 200'000};
     ::setsockopt(fd_, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
-    while (::send(fd_, piece.data(), piece.size(), MSG_NOSIGNAL) > 0) {
+    while (TEMP_FAILURE_RETRY(::send(fd_, piece.data(), piece.size(), MSG_NOSIGNAL)) > 0) {
     }
   }
 
  private:
   bool receive() {
     char chunk[16384];
-    const ssize_t count = ::recv(fd_, chunk, sizeof chunk, 0);
+    // The io_uring of an earlier test interrupts this (findings/liburing-close-interrupts-recv.sh).
+    const ssize_t count = TEMP_FAILURE_RETRY(::recv(fd_, chunk, sizeof chunk, 0));
     if (count < 0) reset_ = true;
     if (count <= 0) return false;
     buffer_.append(chunk, static_cast<std::size_t>(count));
@@ -206,8 +208,8 @@ class Host {
     metrics_.workers.push_back(std::make_unique<obs::WorkerMetrics>());
   }
   ~Host() {
+    peer_thread_.stop_and_join();  // it hands connections to the worker
     worker_.reset();
-    peer_thread_.stop_and_join();
     peer_port_.reset();
   }
   void open() {
@@ -234,7 +236,7 @@ class Host {
                             const std::string&) { worker_->adopt_http2(fd, std::move(bytes)); },
             .calls = [this](int fd, std::string bytes) { worker_->adopt_tchannel(fd, std::move(bytes)); }});
     peer_thread_.start();
-    worker_->start({api_, ingress_, tchannel_});
+    worker_->start({api_, ingress_, tchannel_}, chosen_uring());
   }
   void set_ring(std::vector<ring::Server> ring) { worker_->set_view(view(std::move(ring))); }
   void send_app(std::string token) {

@@ -481,6 +481,86 @@ TEST_CASE("frames have the largest size that both sides accept, and 16 KiB befor
   }
 }
 
+TEST_CASE("a long piece of a body can be written behind its frame header, without a copy", "[http2]") {
+  constexpr std::size_t frame = 16 * 1024;
+  Side client(Role::client), server(Role::server);
+  const auto id = *client.session.submit_request(post_head("/"), false);
+  std::string out;
+  CHECK(client.session.open_frame(id, 10'000, out) == 0);  // the head has not left
+  settle(client, server);
+  server.consume = false;
+  std::string sent;
+  const auto write = [&](std::size_t size) {
+    const std::size_t now = client.session.open_frame(id, size, out);
+    const std::string piece(now, static_cast<char>('a' + sent.size() % 26));
+    sent += piece;
+    CHECK(server.session.receive(std::exchange(out, {}) + piece));
+    return now;
+  };
+  CHECK(write(frame + 1) == frame);
+  client.session.send_data(id, "queued", false);
+  CHECK(write(10'000) == 0);  // it would overtake
+  sent += "queued";
+  settle(client, server);
+  while (write(frame) > 0) {
+  }
+  CHECK(sent.size() > 15 * frame);  // the window of the stream is used up, but for less than a frame
+  CHECK(sent.size() <= 16 * frame);
+  server.session.consume(id, sent.size());
+  settle(client, server);
+  CHECK(write(10'000) == 10'000);
+  client.session.send_end(id, {});
+  CHECK(write(10'000) == 0);
+  settle(client, server);
+  CHECK((server.streams[id].body == sent));
+  CHECK(server.streams[id].ended);
+}
+
+TEST_CASE("a sender that keeps its queue short learns when the window has opened again", "[http2]") {
+  Side client(Role::client), server(Role::server);
+  const auto id = *client.session.submit_request(post_head("/"), false);
+  settle(client, server);
+  server.consume = false;
+  const std::size_t window = client.session.send_window(id);
+  client.session.send_data(id, std::string(window, 'x'), false);
+  settle(client, server);
+  CHECK(client.session.queued(id) == 0);
+  CHECK(client.session.send_window(id) == 0);
+  client.writable.clear();
+  client.session.report_empty_queue(id);
+  client.session.send_data(id, "short", false);
+  settle(client, server);
+  CHECK(client.writable.empty());
+  server.session.consume(id, window);
+  settle(client, server);
+  CHECK(client.writable == std::vector<http2::StreamId>{id});
+  CHECK(client.session.send_window(id) == window - 5);
+}
+
+TEST_CASE("the rest of a frame can pass by the session", "[http2]") {
+  for (const bool measured : {true, false}) {
+    Side client(Role::client), server(Role::server);
+    auto head = post_head("/");
+    if (measured) head.framing = {Kind::length, 12'000};
+    const auto id = *client.session.submit_request(head, false);
+    settle(client, server);
+    CHECK(server.session.incoming().bytes == 0);
+    client.session.send_data(id, std::string(10'000, 'x'), false);
+    std::string out;
+    client.session.take_output(out);
+    CHECK(server.session.receive(out.substr(0, 9 + 100)));
+    CHECK(server.session.incoming().stream == id);
+    CHECK(server.session.incoming().bytes == 9900);
+    server.session.skip(9000);
+    CHECK(server.session.receive(out.substr(9 + 9100)));
+    CHECK(server.session.incoming().bytes == 0);
+    client.session.send_data(id, std::string(2000, 'y'), true);
+    settle(client, server);
+    CHECK(server.streams[id].body == std::string(1000, 'x') + std::string(2000, 'y'));
+    CHECK(server.streams[id].ended);
+  }
+}
+
 TEST_CASE("data that is queued before, during and after writing arrives in order", "[http2]") {
   Side client(Role::client), server(Role::server);
   const auto id = *client.session.submit_request(post_head("/"), false);

@@ -1,0 +1,60 @@
+#include "daemon/control/app/actor_types.hpp"
+
+#include <utility>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/obs/log.hpp"
+
+namespace ringside::control {
+
+ActorTypes::ActorTypes(boost::asio::io_context& io, const AppWatch& app,
+                       std::function<void(std::string types)> changed)
+    : io_(io), app_(app), changed_(std::move(changed)), timers_(io), again_(timers_, [this] { ask(); }) {}
+
+// The view that lets requests out to another process of the app has to say that it is another one. Its types are those that the
+// app had before, until it has answered.
+void ActorTypes::on_app() {
+  const bool up = app_.app().state == api::AppState::up;
+  if (up == std::exchange(up_, up) || !up) return;
+  dapr::AppConfig next = config_ ? *config_ : dapr::AppConfig();
+  next.process = app_.process().empty() ? "start " + std::to_string(++starts_) : app_.process();
+  config_ = std::make_shared<const dapr::AppConfig>(std::move(next));
+  ask();
+}
+
+void ActorTypes::ask() {
+  if (!up_) return;
+  spent_.reset();
+  question_ = std::make_unique<AskOnce>(
+      io_, timers_,
+      AskOnce::Question{.at = app_.addresses(),
+                        .bytes = "GET /dapr/config HTTP/1.1\r\nHost: " + app_.settings().health.host +
+                                 "\r\nUser-Agent: ringside/" RINGSIDE_VERSION
+                                 "\r\nAccept: application/json\r\nConnection: close\r\n" +
+                                 (app_.token() ? "Ringside-App-Token: " + *app_.token() + "\r\n" : "") +
+                                 "\r\n",
+                        .read = http_answer(limits::actor_config_bytes, true),
+                        .connect_timeout = app_.settings().connect_timeout,
+                        .timeout = limits::app_answer_time},
+      [this](const AskOnce::Answer& answer) { take(answer); });
+}
+
+void ActorTypes::take(const AskOnce::Answer& answer) {
+  spent_ = std::move(question_);
+  auto config = answer.status == 200 ? dapr::parse_app_config(answer.start) : std::nullopt;
+  const bool has_none = answer.status == 404;
+  if (!config && !has_none) {
+    again_.after(limits::actor_config_pause);
+    return;
+  }
+  if (!config) config.emplace();
+  config->process = config_->process;
+  if (*config == *config_) return;
+  std::string names;
+  for (const auto& type : config->types) names += (names.empty() ? "" : ",") + type.name;
+  obs::log(obs::Level::info, "actor_types", {{"app", app_.settings().address}, {"types", names}});
+  config_ = std::make_shared<const dapr::AppConfig>(std::move(*config));
+  changed_(label_of(*config_));
+}
+
+}  // namespace ringside::control

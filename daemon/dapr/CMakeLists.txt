@@ -1,0 +1,1 @@
+ringside_library(ringside_dapr RARE LINK ringside_base ringside_ring proto_http nlohmann_json::nlohmann_json)

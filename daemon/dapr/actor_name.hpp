@@ -1,0 +1,29 @@
+// An actor of Dapr is a key: dapr/TYPE/ID. TYPE is percent-encoded, so that no two actors share a key, and ID is as it is.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace ringside::dapr {
+
+inline constexpr std::string_view key_prefix = "dapr/";
+
+struct ActorName {
+  std::string type, id;  // decoded, not empty
+  friend bool operator==(const ActorName&, const ActorName&) = default;
+};
+
+[[nodiscard]] std::string key_of(const ActorName&);
+// The path of an actor at its app: /actors/TYPE/ID.
+[[nodiscard]] std::string path_of(const ActorName&);
+
+[[nodiscard]] inline bool is_actor(std::string_view key) noexcept {
+  return key.starts_with(key_prefix);
+}
+// nullopt: the key is no actor's.
+[[nodiscard]] std::optional<ActorName> actor_of(std::string_view key);
+// "dapr/TYPE/" of an actor's key; the whole key if it has no id.
+[[nodiscard]] std::string_view type_part(std::string_view key) noexcept;
+
+}  // namespace ringside::dapr

@@ -1,0 +1,120 @@
+// The actors that are active in this node's app, and their timers: a value, without clock, thread or socket.
+//
+// An app keeps what it has read of an actor's state until the actor is deactivated (DELETE). So this node remembers on which
+// state each actor builds (Document::stamp). If another member has changed the state meanwhile, the actor is deactivated before
+// its next call.
+#pragma once
+
+#include <boost/unordered/unordered_map.hpp>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "daemon/base/deadline_queue.hpp"
+#include "daemon/base/text_hash.hpp"
+#include "daemon/base/time.hpp"
+#include "daemon/dapr/app_config.hpp"
+#include "daemon/dapr/bodies.hpp"
+#include "daemon/dapr/schedule.hpp"
+
+namespace ringside::dapr {
+
+class Actors {
+ public:
+  explicit Actors(std::size_t at_once) : at_once_(at_once) {}
+  ~Actors();
+  Actors(const Actors&) = delete;
+  Actors& operator=(const Actors&) = delete;
+
+  // Something that this node does by itself. Each has to end.
+  struct Due {
+    std::string key;
+    std::uint64_t number = 0;  // never 0, never used again
+    struct Timer {
+      std::string name;
+      Registration registration{};
+    };
+    std::optional<Timer> timer{};  // none: the actor is deactivated
+  };
+  [[nodiscard]] std::optional<Due> next(Now);  // nullopt: nothing is due, or as many are under way as may be
+  // `cancelled`: the app wants no other call of this timer.
+  void ended(const Due&, bool cancelled, Now);
+  // When next() has to be called again; never: when one has ended, or something was added.
+  [[nodiscard]] Instant wake_at() const;
+
+  // --- calls, with the actor's turn
+  enum class Entry : std::uint8_t {
+    goes,
+    outdated,  // the actor has to be deactivated first
+    too_deep,  // its chain has too many calls at the actor
+    is_void,   // what was due is not any more
+  };
+  // `due`: the Due that it carries out; 0: it is a call of others, or a reminder.
+  [[nodiscard]] Entry enter(std::string_view key, std::uint64_t due, std::uint64_t stamp, const ActorType&,
+                            Instant now);
+  void leave(std::string_view key, std::uint64_t due, Instant now);  // after Entry::goes
+
+  // --- the state
+  [[nodiscard]] bool is_active(std::string_view key) const;
+  // Whether the actor builds on the state with this stamp.
+  [[nodiscard]] bool builds_on(std::string_view key, std::uint64_t stamp) const;
+  void saves(std::string_view key, std::uint64_t stamp);  // the app itself changes the state
+  void lose(std::string_view key, Instant now);           // its change was refused: the actor is outdated
+
+  // --- timers
+  void set_timer(std::string_view key, Due::Timer, const Schedule&, Now);
+  void remove_timer(std::string_view key, std::string_view name);
+
+  // --- this node
+  void forget_all();  // the app is another process
+  // Actors that another member serves from now on are deactivated.
+  void release(const std::function<bool(std::string_view key)>& is_ours, Instant now);
+  [[nodiscard]] std::map<std::string, std::size_t> count() const;  // active ones, by ActorType::keys
+
+ private:
+  struct Record;
+  struct Timer;
+  struct Deadline : DeadlineQueue::Entry {
+    Record* record = nullptr;
+    Timer* timer = nullptr;  // null: of the record itself
+  };
+  struct Timer {
+    Due::Timer what;
+    Schedule schedule;
+    std::uint64_t number = 0;  // of the call under way; 0: none
+    Deadline deadline{};
+  };
+  struct Record {
+    const std::string* key = nullptr;
+    std::uint64_t stamp = 0, stamp_before = 0;  // a change that is under way may still be refused
+    std::uint64_t leaving = 0;                  // Due::number of its deactivation
+    bool active = false, outdated = false;
+    int calls = 0;
+    Instant used{};
+    Millis idle_timeout{};
+    Deadline deadline{};  // for its deactivation
+    std::vector<std::unique_ptr<Timer>> timers{};
+  };
+
+  [[nodiscard]] const Record* find(std::string_view key) const;
+  [[nodiscard]] Record* find(std::string_view key) {
+    return const_cast<Record*>(std::as_const(*this).find(key));
+  }
+  Record& open(std::string_view key);
+  void erase(Record&);
+  void drop_timer(Record&, std::string_view name);
+  void expire(Record&, Instant now);
+
+  std::size_t at_once_, under_way_ = 0;
+  std::uint64_t last_ = 0;
+  DeadlineQueue queue_;
+  boost::unordered_map<std::string, Record, TextHash, std::equal_to<>> records_;
+};
+
+}  // namespace ringside::dapr

@@ -1,0 +1,41 @@
+// What an app says of its actors: the answer to GET /dapr/config.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "daemon/base/time.hpp"
+
+namespace ringside::dapr {
+
+struct ActorType {
+  std::string name;
+  std::string keys{};  // how the keys of its actors begin (actor_name.hpp)
+  Millis idle_timeout = std::chrono::hours(1);
+  bool reentrant = false;
+  int stack_depth = 32;  // calls of one chain that are at an actor at the same time
+  friend bool operator==(const ActorType&, const ActorType&) = default;
+};
+
+struct AppConfig {
+  std::vector<ActorType> types;
+  // Of the app: another text for each process that has listened. Empty: not known.
+  std::string process{};
+
+  // The type of an actor's key; null: the app has no such actors.
+  [[nodiscard]] const ActorType* type_of(std::string_view key) const;
+  friend bool operator==(const AppConfig&, const AppConfig&) = default;
+};
+
+// nullopt: it is no such answer. A type with an entry of its own takes nothing from the top level.
+[[nodiscard]] std::optional<AppConfig> parse_app_config(std::string_view json);
+
+// The types in a label, for gossip: the hash of each in eight hex digits.
+[[nodiscard]] std::string label_of(const AppConfig&);
+[[nodiscard]] std::uint32_t hash_of_type(std::string_view key) noexcept;  // of an actor's key
+[[nodiscard]] bool has_type(std::string_view label, std::uint32_t hash) noexcept;
+
+}  // namespace ringside::dapr

@@ -1,0 +1,94 @@
+// What the store has of an actor: its state and its reminders, in the one row of its key. The value is a message of Protocol
+// Buffers with this media type:
+//
+//   message Actor {
+//     fixed64 stamp = 1;               // another one after each change of `state`; the first field
+//     repeated State state = 2;        // sorted by key
+//     repeated Reminder reminders = 3;
+//   }
+//   message State { string key = 1; bytes value = 2; int64 expires = 3; }
+//   message Reminder {
+//     string name = 1; bytes data = 2;                       // JSON; empty: none
+//     string due_time = 3; string period = 4; string ttl = 5;  // as they were registered
+//     int64 due = 6; int32 calls_left = 7; int64 ends = 8;   // schedule.hpp
+//     int32 failures = 9; int64 retry = 10;                  // calls that failed since the last good one, and the next try
+//   }
+//
+// Times are milliseconds since 1970; 0: never. The alarm of the row is the time of the next reminder.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "daemon/base/time.hpp"
+#include "daemon/dapr/schedule.hpp"
+
+namespace ringside::dapr {
+
+inline constexpr std::string_view document_type = "application/vnd.ringside.dapr-actor";
+
+struct StateValue {
+  std::string key, value;
+  WallTime expires{};  // the epoch: never
+  friend bool operator==(const StateValue&, const StateValue&) = default;
+};
+
+struct Reminder {
+  std::string name;
+  std::string data{};  // JSON; empty: none
+  Times times{};       // as they were registered
+  Schedule schedule{};
+  int failures = 0;
+  WallTime retry{};  // after a failure
+
+  [[nodiscard]] WallTime due() const { return retry == WallTime{} ? schedule.due : retry; }
+  friend bool operator==(const Reminder&, const Reminder&) = default;
+};
+
+// One operation of a transaction.
+struct Operation {
+  bool removes = false;
+  std::string key, value{};
+  Millis ttl{};  // 0: for ever
+  friend bool operator==(const Operation&, const Operation&) = default;
+};
+
+struct Document {
+  std::uint64_t stamp = 0;  // 0: there is no state
+  std::vector<StateValue> state;
+  std::vector<Reminder> reminders;
+
+  // Also drops what has expired. `new_stamp` is not 0.
+  void apply(std::span<const Operation>, WallTime now, std::uint64_t new_stamp);
+
+  void set(Reminder);                           // replaces one of the same name
+  bool remove_reminder(std::string_view name);  // false: there is none
+  [[nodiscard]] const Reminder* find_reminder(std::string_view name) const;
+  [[nodiscard]] const Reminder* next_reminder() const;  // null: there is none
+  // The call for the reminder that was due then has ended. False: it has been changed or removed meanwhile.
+  bool called(std::string_view name, WallTime due, bool succeeded, WallTime now);
+
+  [[nodiscard]] bool empty() const { return state.empty() && reminders.empty(); }
+  // Until all of it has expired; 0: it stays.
+  [[nodiscard]] Millis lifetime(WallTime now) const;
+  friend bool operator==(const Document&, const Document&) = default;
+};
+
+[[nodiscard]] std::string encode(const Document&);
+// nullopt: it is no such document. Empty bytes are an empty one.
+[[nodiscard]] std::optional<Document> decode(std::string_view);
+// Document::stamp without reading the rest; 0 if it cannot be read.
+[[nodiscard]] std::uint64_t stamp_of(std::string_view) noexcept;
+
+struct Found {
+  bool readable = true;
+  std::optional<std::string_view> value{};  // a view into the document
+};
+// One value without reading the others.
+[[nodiscard]] Found find_value(std::string_view document, std::string_view key, WallTime now) noexcept;
+
+}  // namespace ringside::dapr

@@ -1,0 +1,23 @@
+// An error as daprd reports it: a status, and JSON with a code and a message. SDKs show the message to the caller.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+namespace ringside::dapr {
+
+struct Error {
+  int status = 500;
+  std::string_view code;  // a literal
+  std::string message{};
+};
+
+[[nodiscard]] std::string to_json(const Error&);
+
+inline constexpr std::string_view malformed = "ERR_MALFORMED_REQUEST";
+inline constexpr std::string_view call_failed = "ERR_ACTOR_INVOKE_METHOD";
+inline constexpr std::string_view not_active = "ERR_ACTOR_INSTANCE_MISSING";
+inline constexpr std::string_view save_failed = "ERR_ACTOR_STATE_TRANSACTION_SAVE";
+inline constexpr std::string_view invocation_failed = "ERR_DIRECT_INVOKE";
+
+}  // namespace ringside::dapr

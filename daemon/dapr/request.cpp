@@ -1,0 +1,131 @@
+#include "daemon/dapr/request.hpp"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <utility>
+
+#include "daemon/dapr/errors.hpp"
+#include "daemon/dapr/json_parts.hpp"
+#include "proto/http/message.hpp"
+
+namespace ringside::dapr {
+namespace {
+
+struct Part {
+  std::string_view path;  // behind /v1.0/ and the like
+  std::string_view rpc;   // a text in the names of its gRPC methods
+  std::string_view instead;
+};
+
+constexpr std::array<Part, 12> elsewhere{{
+    {"publish", "Publish",
+     "ringside has no broker: use the client of yours; POST /v1/scatter on listen.api tells all instances of "
+     "the app"},
+    {"subscribe", "Subscribe", "ringside has no broker: use the client of yours"},
+    {"bindings", "Binding",
+     "call the other system by its own client, and use a reminder for what is to happen by the clock"},
+    {"secrets", "Secret", "give the app its secrets in files or variables"},
+    {"state", "State",
+     "ringside keeps the state of actors, and one value for each key: PUT /v1/state/{key} on listen.api"},
+    {"configuration", "Configuration", "give the app its settings in files or variables"},
+    {"workflows", "Workflow", "an actor with state and reminders keeps a process that lasts"},
+    {"lock", "Lock",
+     "an actor does one thing at a time, and so does a key: let one of them guard what is locked"},
+    {"jobs", "Job", "use a reminder of an actor, or the alarm of a key (Ringside-Alarm)"},
+    {"crypto", "crypt", "use a library of the app's language"},
+    {"conversation", "Converse", "call the model by its own client"},
+    {"shutdown", "Shutdown", "end ringside by SIGTERM; `ringside run` ends it with its app"},
+}};
+
+std::string_view take_segment(std::string_view& rest) {
+  const auto end = std::min(rest.find('/'), rest.size());
+  const auto segment = rest.substr(0, end);
+  rest.remove_prefix(std::min(end + 1, rest.size()));
+  return segment;
+}
+
+Target actor_target(std::string_view target) {
+  const std::string_view path = target.substr(0, target.find('?'));
+  std::string_view rest = path.substr(actors_path.size());
+  Target found;
+  const auto type = take_segment(rest), id = take_segment(rest), part = take_segment(rest);
+  if (!http::percent_decode(type, found.actor.type) || !http::percent_decode(id, found.actor.id) ||
+      !http::percent_decode(rest, found.name) || found.actor.type.empty() || found.actor.id.empty())
+    return {};
+  if (part == "state") {
+    found.what = What::state;
+  } else if (!found.name.empty() && part == "method") {
+    found.what = What::call;
+    found.name.clear();
+    found.rest = target.substr(actors_path.size() - std::string_view("/actors/").size());
+  } else if (!found.name.empty() && part == "reminders") {
+    found.what = What::reminder;
+  } else if (!found.name.empty() && part == "timers") {
+    found.what = What::timer;
+  }
+  return found.what == What::unknown ? Target{} : found;
+}
+
+// /v1.0/invoke/APP/method/PATH?QUERY
+Target invocation(std::string_view rest) {
+  Target found;
+  const auto app = take_segment(rest), method = take_segment(rest);
+  if (method != "method" || !http::percent_decode(app, found.name) || found.name.empty()) return {};
+  found.what = What::invoke;
+  found.rest = "/" + std::string(rest);
+  return found;
+}
+
+}  // namespace
+
+Target read_target(std::string_view target) {
+  if (target.starts_with(actors_path)) return actor_target(target);
+  if (!target.starts_with("/v1.0")) return {};
+  std::string_view rest = target.substr(1);
+  take_segment(rest);  // v1.0, v1.0-alpha1, ...
+  if (rest.starts_with("invoke/")) return invocation(rest.substr(7));
+  const auto path = rest.substr(0, rest.find('?'));
+  if (path == "healthz" || path == "healthz/outbound") return {.what = What::health};
+  if (path == "metadata") return {.what = What::metadata};
+  if (const auto instead = instead_of(path.substr(0, path.find('/'))); !instead.empty())
+    return {.what = What::elsewhere, .instead = instead};
+  return {};
+}
+
+std::string target_of(const ActorName& actor, std::string_view part, std::string_view name) {
+  std::string target = "/v1.0" + path_of(actor) + "/" + std::string(part);
+  if (!name.empty()) target += "/" + http::percent_encode(name);
+  return target;
+}
+
+std::string_view error_code(What what, std::string_view method) noexcept {
+  const bool reads = method == "GET" || method == "HEAD", removes = method == "DELETE";
+  switch (what) {
+    case What::state: return reads ? "ERR_ACTOR_STATE_GET" : save_failed;
+    case What::reminder:
+      return reads     ? "ERR_ACTOR_REMINDER_GET"
+             : removes ? "ERR_ACTOR_REMINDER_DELETE"
+                       : "ERR_ACTOR_REMINDER_CREATE";
+    case What::timer: return removes ? "ERR_ACTOR_TIMER_DELETE" : "ERR_ACTOR_TIMER_CREATE";
+    case What::invoke: return invocation_failed;
+    case What::call:
+    case What::health:
+    case What::metadata:
+    case What::elsewhere:
+    case What::unknown: break;
+  }
+  return call_failed;
+}
+
+std::string_view instead_of(std::string_view part) noexcept {
+  const auto found = std::ranges::find_if(
+      elsewhere, [part](const Part& each) { return each.path == part || part.find(each.rpc) != part.npos; });
+  return found == elsewhere.end() ? std::string_view() : found->instead;
+}
+
+std::string to_json(const Error& error) {
+  return R"({"errorCode":")" + std::string(error.code) + R"(","message":)" + to_json(error.message) + "}";
+}
+
+}  // namespace ringside::dapr

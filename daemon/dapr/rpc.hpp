@@ -1,0 +1,46 @@
+// Dapr's gRPC API for actors (dapr.proto.runtime.v1.Dapr): each call is translated into a request of the HTTP API. Messages are
+// read by field number, with Protozero.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "daemon/dapr/request.hpp"
+
+namespace ringside::dapr {
+
+inline constexpr std::string_view service_path = "/dapr.proto.runtime.v1.Dapr/";
+
+enum class Reply : unsigned char {
+  empty,     // google.protobuf.Empty
+  data,      // the body in field 1: InvokeActorResponse, GetActorStateResponse
+  metadata,  // GetMetadataResponse
+};
+
+struct Rpc {
+  std::string_view method{};  // of HTTP
+  Target target{};
+  std::string path{};  // target as a path
+  std::vector<std::pair<std::string, std::string>> headers{};
+  std::string body{};
+  Reply reply = Reply::empty;
+};
+
+// `name`: what follows service_path. nullopt: there is no such call here, or the message is malformed.
+[[nodiscard]] std::optional<Rpc> read_rpc(std::string_view name, std::string_view message);
+
+// One message with its prefix (gRPC over HTTP/2, "Length-Prefixed-Message").
+struct Unframed {
+  bool whole = false;  // false: it is not complete, or compressed
+  std::string_view message{};
+};
+[[nodiscard]] Unframed unframe(std::string_view bytes) noexcept;
+[[nodiscard]] std::string frame(std::string_view message);
+
+[[nodiscard]] std::string data_message(std::string_view data);  // a message with bytes in field 1
+[[nodiscard]] std::string metadata_message(std::string_view app_id, std::string_view version);
+
+}  // namespace ringside::dapr

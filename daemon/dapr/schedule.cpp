@@ -1,0 +1,204 @@
+#include "daemon/dapr/schedule.hpp"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <utility>
+
+#include "daemon/base/text.hpp"
+
+namespace ringside::dapr {
+namespace {
+
+using std::chrono::nanoseconds;
+
+constexpr nanoseconds longest = std::chrono::hours(24 * 365 * 100);
+constexpr int months_max = 12 * 100;
+
+// A number with at most nine digits behind its point, taken off the front, in billionths.
+std::optional<std::pair<std::int64_t, std::int64_t>> take_number(std::string_view& text) {
+  std::int64_t whole = 0, part = 0, unit = 1'000'000'000;
+  const auto end = text.data() + text.size();
+  const auto read = std::from_chars(text.data(), end, whole);
+  const bool has_whole = read.ptr != text.data();
+  if (has_whole && (read.ec != std::errc() || whole < 0 || text.front() == '-')) return std::nullopt;
+  text.remove_prefix(static_cast<std::size_t>(read.ptr - text.data()));
+  if (text.empty() || (text.front() != '.' && text.front() != ','))
+    return has_whole ? std::optional(std::pair(whole, part)) : std::nullopt;
+  text.remove_prefix(1);
+  const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
+  if (digits == 0 && !has_whole) return std::nullopt;
+  for (const char c : text.substr(0, digits)) part += (c - '0') * (unit /= 10);
+  text.remove_prefix(digits);
+  return std::pair(whole, part);
+}
+
+// False: it is too long.
+bool add(nanoseconds& sum, std::pair<std::int64_t, std::int64_t> number, nanoseconds unit) {
+  if (number.first > longest / unit) return false;
+  // A unit of less than a second times the billionths fits into 64 bits.
+  const nanoseconds part = unit >= std::chrono::seconds(1)
+                               ? nanoseconds(number.second) * (unit / std::chrono::seconds(1))
+                               : nanoseconds(number.second * unit.count() / 1'000'000'000);
+  sum += number.first * unit + part;
+  return sum <= longest;
+}
+
+constexpr std::array<std::pair<std::string_view, nanoseconds>, 8> go_units{{
+    {"ns", nanoseconds(1)},
+    {"us", std::chrono::microseconds(1)},
+    {"\u00b5s", std::chrono::microseconds(1)},  // the micro sign
+    {"\u03bcs", std::chrono::microseconds(1)},  // the Greek letter
+    {"ms", std::chrono::milliseconds(1)},
+    {"s", std::chrono::seconds(1)},
+    {"m", std::chrono::minutes(1)},
+    {"h", std::chrono::hours(1)},
+}};
+
+std::optional<Step> go_duration(std::string_view text) {
+  if (text == "0") return Step{};
+  nanoseconds sum{};
+  while (!text.empty()) {
+    const auto number = take_number(text);
+    if (!number) return std::nullopt;
+    const auto unit =
+        std::ranges::find_if(go_units, [text](const auto& each) { return text.starts_with(each.first); });
+    if (unit == go_units.end() || !add(sum, *number, unit->second)) return std::nullopt;
+    text.remove_prefix(unit->first.size());
+  }
+  return Step{0, std::chrono::ceil<Millis>(sum)};
+}
+
+// P1Y2M3W4DT5H6M7.5S
+std::optional<Step> iso_duration(std::string_view text) {
+  text.remove_prefix(1);
+  Step step;
+  nanoseconds sum{};
+  std::string_view units = "YMWD";  // those that may still come
+  bool in_time = false, any = false;
+  while (!text.empty()) {
+    if (!in_time && text.front() == 'T') {
+      in_time = true;
+      units = "HMS";
+      text.remove_prefix(1);
+      if (text.empty()) return std::nullopt;
+      continue;
+    }
+    const auto number = take_number(text);
+    const auto place = text.empty() ? units.npos : units.find(text.front());
+    if (!number || place == units.npos) return std::nullopt;
+    const char unit = text.front();
+    units.remove_prefix(place + 1);
+    text.remove_prefix(1);
+    any = true;
+    if (!in_time && (unit == 'Y' || unit == 'M')) {
+      if (number->second != 0 || number->first > months_max) return std::nullopt;
+      step.months += static_cast<int>(number->first) * (unit == 'Y' ? 12 : 1);
+      if (step.months > months_max) return std::nullopt;
+      continue;
+    }
+    const nanoseconds length = unit == 'W'   ? nanoseconds(std::chrono::days(7))
+                               : unit == 'D' ? nanoseconds(std::chrono::days(1))
+                               : unit == 'H' ? nanoseconds(std::chrono::hours(1))
+                               : unit == 'M' ? nanoseconds(std::chrono::minutes(1))
+                                             : nanoseconds(std::chrono::seconds(1));
+    if (!add(sum, *number, length)) return std::nullopt;
+  }
+  step.time = std::chrono::ceil<Millis>(sum);
+  return any ? std::optional(step) : std::nullopt;
+}
+
+struct Period {
+  Step step;
+  int calls = 0;
+};
+
+// R3/PT1S, or a period without a number of calls.
+Result<Period, std::string> parse_period(std::string_view text) {
+  Period period;
+  if (text.starts_with('R')) {
+    const auto slash = text.find('/');
+    const auto number = text.substr(1, slash == text.npos ? text.npos : slash - 1);
+    const auto read = std::from_chars(number.data(), number.data() + number.size(), period.calls);
+    if (slash == text.npos || read.ec != std::errc() || read.ptr != number.data() + number.size() ||
+        period.calls < 1)
+      return quote(text) + " is no period such as R3/PT1S, which is three calls, one a second";
+    text.remove_prefix(slash + 1);
+  }
+  // As daprd shows periods.
+  constexpr std::string_view every = "@every ";
+  if (text.starts_with(every)) text.remove_prefix(every.size());
+  auto step = parse_step(text);
+  if (!step) return std::move(step).error();
+  period.step = *step;
+  if (period.calls > 1 && period.step.is_zero()) return std::string("a period of 0 cannot be repeated");
+  return period;
+}
+
+// A time, or a duration from now.
+Result<WallTime, std::string> parse_time(std::string_view text, WallTime now) {
+  if (const auto time = parse_rfc3339(text)) return *time;
+  auto step = parse_step(text);
+  if (!step) return std::move(step).error();
+  return now + *step;
+}
+
+}  // namespace
+
+WallTime operator+(WallTime time, const Step& step) {
+  if (step.months != 0) {
+    const auto day = std::chrono::floor<std::chrono::days>(time);
+    std::chrono::year_month_day date(day);
+    date += std::chrono::months(step.months);
+    if (!date.ok()) date = date.year() / date.month() / std::chrono::last;
+    time = std::chrono::sys_days(date) + (time - day);
+  }
+  return time + step.time;
+}
+
+Result<Step, std::string> parse_step(std::string_view text) {
+  const auto step = text.starts_with('P') ? iso_duration(text) : go_duration(text);
+  if (text.empty() || !step)
+    return quote(text) + " is no duration such as 1.5s or PT1S, of at most 100 years";
+  return *step;
+}
+
+bool Schedule::advance(WallTime now) {
+  if (calls_left == 1 || period.is_zero()) return false;
+  if (calls_left > 0) --calls_left;
+  due = due + period;
+  if (due < now && period.months == 0) due += (now - due) / period.time * period.time;
+  while (due + period < now) due = due + period;
+  return ends == WallTime{} || due < ends;
+}
+
+Result<Schedule, std::string> make_schedule(const Times& times, Begins begins, WallTime now) {
+  Schedule schedule{.due = now};
+  if (!times.period.empty()) {
+    const auto period = parse_period(times.period);
+    if (!period) return "the period " + period.error();
+    schedule.period = period->step;
+    schedule.calls_left = period->calls;
+  }
+  if (schedule.period.is_zero()) schedule.calls_left = 1;
+  if (!times.due_time.empty()) {
+    const auto due = parse_time(times.due_time, now);
+    if (!due) return "the due time " + due.error();
+    schedule.due = *due;
+  } else if (begins == Begins::after_a_period) {
+    if (schedule.period.is_zero()) return std::string("a reminder needs a due time or a period");
+    schedule.due = now + schedule.period;
+  }
+  if (!times.ttl.empty()) {
+    const auto ends = parse_time(times.ttl, now);
+    if (!ends) return "the ttl " + ends.error();
+    schedule.ends = *ends;
+    if (schedule.ends <= schedule.due) return std::string("the ttl ends before the first call");
+  }
+  return schedule;
+}
+
+}  // namespace ringside::dapr

@@ -1,0 +1,50 @@
+// When a timer or reminder of an actor is due. Its times are texts, as Dapr's SDKs write them:
+//
+//   1.5s  0h0m2s500ms0μs   durations of Go
+//   PT1S  P1DT2H  P1M      durations of ISO 8601
+//   R3/PT1S                the same, for a period: three calls in all
+//   2025-01-02T03:04:05Z   a time of RFC 3339, for the first call or the end
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "daemon/base/result.hpp"
+#include "daemon/base/time.hpp"
+
+namespace ringside::dapr {
+
+// A distance on the calendar: months first, then the time.
+struct Step {
+  int months = 0;
+  Millis time{};
+  [[nodiscard]] bool is_zero() const { return months == 0 && time == Millis::zero(); }
+  friend bool operator==(const Step&, const Step&) = default;
+};
+[[nodiscard]] WallTime operator+(WallTime, const Step&);
+
+// The error is one sentence.
+[[nodiscard]] Result<Step, std::string> parse_step(std::string_view);
+
+// As it was registered; empty: not said.
+struct Times {
+  std::string due_time{}, period{}, ttl{};
+  friend bool operator==(const Times&, const Times&) = default;
+};
+
+struct Schedule {
+  WallTime due{};      // of the next call
+  Step period{};       // zero: there is no other call
+  int calls_left = 0;  // the next one included; 0: any number
+  WallTime ends{};     // no call comes then or later; the epoch: it has no end
+
+  // After a call, for the next one; false: there is none. Calls that were missed meanwhile become one.
+  [[nodiscard]] bool advance(WallTime now);
+  friend bool operator==(const Schedule&, const Schedule&) = default;
+};
+
+// Without a due time a timer begins now, and a reminder after its first period. The error is one sentence.
+enum class Begins : unsigned char { now, after_a_period };
+[[nodiscard]] Result<Schedule, std::string> make_schedule(const Times&, Begins, WallTime now);
+
+}  // namespace ringside::dapr

@@ -1,0 +1,61 @@
+#include "daemon/net/pipe.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <array>
+#include <cassert>
+#include <cerrno>
+#include <system_error>
+
+namespace ringside::net {
+namespace {
+
+constexpr int bytes_at_once = 256 * 1024;
+
+}  // namespace
+
+Pipe::~Pipe() {
+  if (out_ < 0) return;
+  ::close(out_);
+  ::close(in_);
+}
+
+bool Pipe::open() {
+  if (out_ >= 0 || refused_) return !refused_;
+  std::array<int, 2> ends{};
+  if (::pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) return false;
+  ::fcntl(ends[1], F_SETPIPE_SZ, bytes_at_once);  // else it holds 16 pieces, each as short as a packet
+  out_ = ends[0];
+  in_ = ends[1];
+  return true;
+}
+
+ssize_t Pipe::fill(int socket, std::size_t most) {
+  const auto count = ::splice(socket, nullptr, in_, nullptr, most, SPLICE_F_MOVE | SPLICE_F_NONBLOCK);
+  if (count > 0) size_ += static_cast<std::size_t>(count);
+  refused_ = count < 0 && (errno == EINVAL || errno == ENOSYS || errno == EPERM);  // some sandboxes
+  if (refused_) errno = EINTR;
+  return count;
+}
+
+ssize_t Pipe::drain(int socket, std::size_t most) {
+  const auto count = ::splice(out_, nullptr, socket, nullptr, most, SPLICE_F_MOVE | SPLICE_F_NONBLOCK);
+  if (count > 0) size_ -= static_cast<std::size_t>(count);
+  return count;
+}
+
+void Pipe::read(std::size_t bytes, std::string& into) {
+  assert(bytes <= size_);
+  std::size_t end = into.size();
+  into.resize(end + bytes);
+  while (end < into.size()) {
+    const auto count = ::read(out_, into.data() + end, into.size() - end);
+    if (count < 0 && errno == EINTR) continue;
+    if (count <= 0) throw std::system_error(errno, std::system_category(), "reading a pipe");
+    end += static_cast<std::size_t>(count);
+  }
+  size_ -= bytes;
+}
+
+}  // namespace ringside::net

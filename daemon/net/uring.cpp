@@ -1,0 +1,316 @@
+#include "daemon/net/uring.hpp"
+
+#include <liburing.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cassert>
+#include <cerrno>
+#include <cstring>
+#include <system_error>
+#include <utility>
+
+#include "daemon/base/limits.hpp"
+
+namespace ringside::net {
+namespace {
+
+constexpr unsigned submission_entries = 128;
+constexpr unsigned completion_entries = 2 * limits::uring_buffers;  // the kernel queues what does not fit
+constexpr std::size_t buffer_list_bytes = limits::uring_buffers * sizeof(io_uring_buf);
+constexpr std::size_t buffer_memory_bytes =
+    buffer_list_bytes + limits::uring_buffers * limits::uring_buffer_bytes;
+// From Linux 6.13 on, one system call may serve only this many sockets.
+constexpr std::size_t served_at_once = 20;
+// A round begins when so many are filled. With longer rounds the next process waits for work.
+constexpr std::size_t round_buffers = 64;
+// IORING_FEAT_NO_IOWAIT and IORING_ENTER_NO_IOWAIT of Linux 6.15, which liburing 2.3 does not know.
+constexpr unsigned feature_no_iowait = 1U << 17;
+constexpr unsigned enter_no_iowait = 1U << 7;
+
+// An operation is identified by the address of its object, with its kind in the two lowest bits.
+enum class Operation : std::uint8_t { receive, send, cancel, poll };
+constexpr std::uint64_t operation_bits = 3;
+
+std::uint64_t operation_id(Operation kind, const void* object = nullptr) {
+  return reinterpret_cast<std::uintptr_t>(object) | static_cast<std::uint64_t>(kind);
+}
+
+template <class T>
+T& object_of(const io_uring_cqe& completion) {
+  static_assert(alignof(T) > operation_bits);
+  return *reinterpret_cast<T*>(completion.user_data & ~operation_bits);
+}
+
+std::string why_refused(int error) {
+  const std::string text = std::string("the kernel refuses io_uring (") + std::strerror(error) + ")";
+  switch (error) {
+    case EINVAL: return text + ": it needs Linux 6.1 or later";
+    case ENOMEM: return text + ": raise the limit of locked memory (ulimit -l)";
+    case ENOSYS:
+    case EACCES:
+    case EPERM:
+      return text + ": allow it in the seccomp profile and with the sysctl kernel.io_uring_disabled";
+    default: return text;
+  }
+}
+
+}  // namespace
+
+// --- an inbox
+
+void Uring::Inbox::consume(std::size_t count) {
+  bytes_.remove_prefix(count);
+  if (bytes_.empty() && !kept_.empty()) std::string().swap(kept_);
+}
+
+void Uring::Inbox::keep() {
+  if (kept_.empty()) bytes_ = kept_.assign(bytes_);
+}
+
+void Uring::Inbox::append(std::string_view more) {
+  const std::size_t size = bytes_.size() + more.size();
+  if (bytes_.empty()) {
+    bytes_ = more;
+  } else if (kept_.empty() && bytes_.data() + bytes_.size() == more.data()) {
+    bytes_ = {bytes_.data(), size};
+  } else {
+    keep();
+    kept_ += more;
+    bytes_ = std::string_view(kept_).substr(kept_.size() - size);
+  }
+}
+
+// --- opening and closing
+
+struct Uring::Queues {
+  ~Queues() {
+    if (made) io_uring_queue_exit(&uring);
+    if (memory != MAP_FAILED) ::munmap(memory, buffer_memory_bytes);
+    if (wakeup >= 0) ::close(wakeup);
+  }
+
+  // Returns 0 or an errno.
+  int open() {
+    io_uring_params params{};
+    params.flags = IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN | IORING_SETUP_R_DISABLED |
+                   IORING_SETUP_SUBMIT_ALL | IORING_SETUP_CQSIZE;
+    params.cq_entries = completion_entries;
+    if (const int result = io_uring_queue_init_params(submission_entries, &uring, &params)) return -result;
+    made = true;
+    // A seccomp profile may forbid this call alone. EBADFD is the answer of a queue that is not enabled yet.
+    if (const int result = io_uring_get_events(&uring); result < 0 && result != -EBADFD) return -result;
+    memory = ::mmap(nullptr, buffer_memory_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (memory == MAP_FAILED) return errno;
+    io_uring_buf_reg buffers{};
+    buffers.ring_addr = reinterpret_cast<std::uintptr_t>(memory);
+    buffers.ring_entries = limits::uring_buffers;
+    if (const int result = io_uring_register_buf_ring(&uring, &buffers, 0)) return -result;
+    wakeup = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (wakeup < 0) return errno;
+    io_uring_cq_eventfd_toggle(&uring, false);
+    return -io_uring_register_eventfd(&uring, wakeup);
+  }
+
+  [[nodiscard]] io_uring_buf_ring* buffer_list() const { return static_cast<io_uring_buf_ring*>(memory); }
+  [[nodiscard]] char* buffer(std::uint16_t id) const {
+    return static_cast<char*>(memory) + buffer_list_bytes + id * limits::uring_buffer_bytes;
+  }
+  [[nodiscard]] bool sleeps_idle() const { return (uring.features & feature_no_iowait) != 0; }
+
+  io_uring uring{};
+  bool made = false;
+  void* memory = MAP_FAILED;  // the list of free buffers, then the buffers
+  int wakeup = -1;            // an eventfd, for sleep_in_poll()
+};
+
+Uring::Uring() : queues_(std::make_unique<Queues>()) {}
+
+Result<std::unique_ptr<Uring>, std::string> Uring::open() {
+  std::unique_ptr<Uring> made(new Uring);
+  if (const int error = made->queues_->open()) return why_refused(error);
+  for (std::uint16_t id = 0; id < limits::uring_buffers; ++id) made->used_buffers_.push_back(id);
+  made->provide_buffers();
+  return made;
+}
+
+// liburing 2.3 declares io_uring_enable_rings(), but does not export it.
+void Uring::enable() {
+  if (::syscall(SYS_io_uring_register, queues_->uring.ring_fd, IORING_REGISTER_ENABLE_RINGS, nullptr, 0) != 0)
+    throw std::system_error(errno, std::system_category(), "io_uring_register");
+}
+
+// The kernel would end the operations by itself, but later, and their sockets would stay open until then.
+Uring::~Uring() {
+  while (receives_ > 0) {
+    io_uring_sqe& entry = prepare();
+    io_uring_prep_cancel64(&entry, 0, IORING_ASYNC_CANCEL_ANY);
+    entry.user_data = operation_id(Operation::cancel);
+    enter(1);
+  }
+  while (has_news())
+    if (Inbox* inbox = next()) inbox->keep();
+}
+
+// --- operations
+
+void Uring::receive(int socket, Inbox& inbox) {
+  assert(!inbox.receiving_ && !inbox.ended);
+  io_uring_sqe& entry = prepare();
+  io_uring_prep_recv_multishot(&entry, socket, nullptr, 0, 0);
+  entry.flags |= IOSQE_BUFFER_SELECT;
+  entry.user_data = operation_id(Operation::receive, &inbox);
+  inbox.receiving_ = true;
+  ++receives_;
+}
+
+// A cancellation may miss an operation that is about to run, so it is repeated.
+void Uring::stop(Inbox& inbox) {
+  while (inbox.receiving_) {
+    io_uring_sqe& entry = prepare();
+    io_uring_prep_cancel64(&entry, operation_id(Operation::receive, &inbox), 0);
+    entry.user_data = operation_id(Operation::cancel);
+    enter(1);
+  }
+}
+
+void Uring::forget(Inbox& inbox) {
+  stop(inbox);
+  if (inbox.place_ > 0) filled_[std::exchange(inbox.place_, 0) - 1] = nullptr;
+}
+
+void Uring::send(std::span<Send> sends) {
+  for (Send& each : sends) {
+#ifdef __SANITIZE_THREAD__  // see WatchedSocket::receive
+    ::send(each.socket, "", 0, MSG_NOSIGNAL | MSG_DONTWAIT);
+#endif
+    io_uring_sqe& entry = prepare();
+    io_uring_prep_send(&entry, each.socket, each.bytes.data(), each.bytes.size(),
+                       MSG_NOSIGNAL | MSG_DONTWAIT);
+    entry.user_data = operation_id(Operation::send, &each);
+    ++sends_;
+  }
+  while (sends_ > 0) enter(1);
+}
+
+std::array<bool, 2> Uring::wait(std::array<int, 2> descriptors, int timeout_ms) {
+  for (std::size_t i = 0; i < descriptors.size(); ++i) {
+    if (descriptors_[i] != Descriptor::unwatched) continue;
+    io_uring_sqe& entry = prepare();
+    io_uring_prep_poll_add(&entry, descriptors[i], POLLIN);
+    entry.user_data = operation_id(Operation::poll, &descriptors_[i]);
+    descriptors_[i] = Descriptor::watched;
+  }
+  const auto must_sleep = [&] {
+    return timeout_ms != 0 && !has_news() && std::ranges::count(descriptors_, Descriptor::readable) == 0;
+  };
+  const bool in_uring = timeout_ms < 0 && queues_->sleeps_idle();
+  if (!in_uring && must_sleep()) {
+    if (io_uring_sq_ready(&queues_->uring) > 0) enter(0);
+    if (must_sleep()) sleep_in_poll(timeout_ms);
+  }
+  std::size_t completed = enter(in_uring && must_sleep() ? 1 : 0);
+  while (completed >= served_at_once && used_buffers_.size() < round_buffers) completed = enter(0);
+  const std::array readable{descriptors_[0] == Descriptor::readable, descriptors_[1] == Descriptor::readable};
+  std::ranges::replace(descriptors_, Descriptor::readable, Descriptor::unwatched);
+  return readable;
+}
+
+// Before Linux 6.15 a thread that sleeps in io_uring_enter(2) counts as waiting for a disk, so an idle host would show
+// 100 % iowait. The queue's own descriptor shows the work that is due now; only the eventfd tells of new work.
+void Uring::sleep_in_poll(int timeout_ms) {
+  std::array<pollfd, 2> watched{{{queues_->wakeup, POLLIN, 0}, {queues_->uring.ring_fd, POLLIN, 0}}};
+  eventfd_t ignored = 0;
+  ::eventfd_read(queues_->wakeup, &ignored);
+  io_uring_cq_eventfd_toggle(&queues_->uring, true);
+  ::poll(watched.data(), watched.size(), timeout_ms);
+  io_uring_cq_eventfd_toggle(&queues_->uring, false);
+}
+
+Uring::Inbox* Uring::next() {
+  while (has_news()) {
+    Inbox* inbox = filled_[taken_++];
+    if (inbox == nullptr) continue;
+    inbox->place_ = 0;
+    return inbox;
+  }
+  filled_.clear();
+  taken_ = 0;
+  provide_buffers();
+  return nullptr;
+}
+
+// --- the queues
+
+io_uring_sqe& Uring::prepare() {
+  while (io_uring_sq_space_left(&queues_->uring) == 0) enter(0);
+  return *io_uring_get_sqe(&queues_->uring);
+}
+
+// Submits what is prepared, lets the kernel work, and returns the number of completions.
+std::size_t Uring::enter(unsigned wait_for) {
+  io_uring& uring = queues_->uring;
+  // io_uring_submit() cannot pass the flag against iowait.
+  io_uring_smp_store_release(uring.sq.ktail, uring.sq.sqe_head = uring.sq.sqe_tail);
+  const unsigned flags = IORING_ENTER_GETEVENTS | (queues_->sleeps_idle() ? enter_no_iowait : 0);
+  const int result = io_uring_enter(static_cast<unsigned>(uring.ring_fd), io_uring_sq_ready(&uring), wait_for,
+                                    flags, nullptr);
+  if (result < 0 && result != -EINTR && result != -EAGAIN && result != -EBUSY)
+    throw std::system_error(-result, std::system_category(), "io_uring_enter");
+  unsigned head = 0, count = 0;
+  const io_uring_cqe* completion = nullptr;
+  io_uring_for_each_cqe(&uring, head, completion) {
+    complete(*completion);
+    ++count;
+  }
+  io_uring_cq_advance(&uring, count);
+  return count;
+}
+
+void Uring::complete(const io_uring_cqe& completion) {
+  switch (static_cast<Operation>(completion.user_data & operation_bits)) {
+    case Operation::receive: return fill(object_of<Inbox>(completion), completion);
+    case Operation::send:
+      object_of<Send>(completion).sent = static_cast<std::size_t>(std::max(completion.res, 0));
+      --sends_;
+      return;
+    case Operation::poll: object_of<Descriptor>(completion) = Descriptor::readable; return;
+    case Operation::cancel: return;
+  }
+}
+
+void Uring::fill(Inbox& inbox, const io_uring_cqe& completion) {
+  const int result = completion.res;
+  if ((completion.flags & IORING_CQE_F_BUFFER) != 0) {
+    const auto id = static_cast<std::uint16_t>(completion.flags >> IORING_CQE_BUFFER_SHIFT);
+    used_buffers_.push_back(id);
+    if (result > 0) inbox.append({queues_->buffer(id), static_cast<std::size_t>(result)});
+  }
+  if (result <= 0 && result != -ENOBUFS && result != -ECANCELED && result != -EAGAIN) {
+    inbox.ended = true;
+    inbox.error = -result;
+  }
+  if ((completion.flags & IORING_CQE_F_MORE) == 0) {
+    inbox.receiving_ = false;
+    --receives_;
+  }
+  if (inbox.place_ > 0) return;
+  filled_.push_back(&inbox);
+  inbox.place_ = static_cast<std::uint32_t>(filled_.size());
+}
+
+void Uring::provide_buffers() {
+  int count = 0;
+  for (const std::uint16_t id : used_buffers_)
+    io_uring_buf_ring_add(queues_->buffer_list(), queues_->buffer(id), limits::uring_buffer_bytes, id,
+                          io_uring_buf_ring_mask(limits::uring_buffers), count++);
+  io_uring_buf_ring_advance(queues_->buffer_list(), count);
+  used_buffers_.clear();
+}
+
+}  // namespace ringside::net

@@ -1,0 +1,57 @@
+#include "daemon/state/call_waits.hpp"
+
+#include <algorithm>
+#include <cstddef>
+
+#include "daemon/base/hex.hpp"
+
+namespace ringside::state {
+namespace {
+
+// Longer paths and further ones are left out. Then a deadlock ends with the time limits of its requests.
+constexpr std::size_t longest = 16, most = 8;
+
+}  // namespace
+
+void CallWaits::set(std::uint64_t caller, std::uint64_t call, WaitPaths paths) {
+  if (paths.empty())
+    waits_.erase({caller, call});
+  else
+    waits_[{caller, call}] = std::move(paths);
+}
+
+WaitPaths CallWaits::from(const Hold& hold) const {
+  WaitPaths found;
+  for (auto at = waits_.lower_bound({hold.ticket, 0}); at != waits_.end() && at->first.first == hold.ticket;
+       ++at)
+    for (const WaitPath& path : at->second) {
+      if (found.size() == most) return found;
+      WaitPath& longer = found.emplace_back(WaitPath{hold});
+      for (const Hold& next : path) {
+        if (next.ticket == hold.ticket || longer.size() == longest) break;
+        longer.push_back(next);
+      }
+    }
+  if (found.empty()) found.push_back({hold});
+  return found;
+}
+
+// Each call of a deadlock sees the same circle, and the one whose caller has the greatest ticket gives way.
+Deadlock find_deadlock(const WaitPaths& paths, std::string_view callers) {
+  const auto is_caller = [callers](const Hold& hold) {
+    return callers.find(hex(hold.ticket, 16)) != callers.npos;
+  };
+  for (const WaitPath& path : paths) {
+    const auto end = std::ranges::find_if(path, is_caller);
+    if (end == path.end()) continue;
+    Deadlock deadlock{.keys = {end->key}, .is_victim = true};
+    for (auto hold = path.begin(); hold != end; ++hold) {
+      deadlock.keys.push_back(hold->key);
+      if (hold->ticket > end->ticket) deadlock.is_victim = false;
+    }
+    return deadlock;
+  }
+  return {};
+}
+
+}  // namespace ringside::state

@@ -1,0 +1,224 @@
+#include "daemon/worker/dapr/actor_call.hpp"
+
+#include <utility>
+
+#include "daemon/net/clock.hpp"
+#include "daemon/worker/dapr/actor_service.hpp"
+
+namespace ringside::worker {
+
+using api::Code;
+using dapr::What;
+
+void ActorCall::start(const IncomingRequest& request, bool end) {
+  begin();
+  const http::RequestHead& head = request.http();
+  method_ = head.method;
+  key_ = request.key;
+  body_.clear();
+  answer_.clear();
+  fault_.reset();
+  target_ = dapr::read_target(head.target);
+  const auto type = http::find(head.fields, http::Name::content_type);
+  encoding_ = type == dapr::message_type ? dapr::Encoding::message : dapr::Encoding::json;
+  if (end) run();
+}
+
+void ActorCall::send_body(std::string_view data) {
+  if (!is_active()) return;
+  const auto most = static_cast<std::size_t>(context_.config.state.value_max);
+  if (body_.size() + data.size() > 2 * most)  // JSON may write a byte as several
+    return refuse({.code = Code::state_too_large,
+                   .detail = "the request has more than " + std::to_string(2 * most) +
+                             " bytes, which is twice state.value_max"});
+  body_.append(data);
+}
+
+void ActorCall::send_end(const http::Trailers&) {
+  if (is_active() && !is_replying()) run();
+}
+
+void ActorCall::cancel() {
+  end();
+  document_.cancel();
+}
+
+void ActorCall::run() {
+  const bool reads = method_ == "GET" || method_ == "HEAD", removes = method_ == "DELETE";
+  const bool writes = method_ == "POST" || method_ == "PUT";
+  switch (target_.what) {
+    case What::state:
+      if (reads && !target_.name.empty()) return read(&ActorCall::read_value);
+      if (writes && target_.name.empty()) return save();
+      break;
+    case What::reminder:
+      if (reads) return read(&ActorCall::read_reminder);
+      if (writes) return register_one();
+      if (removes) return change(&ActorCall::remove_reminder);
+      break;
+    case What::timer:
+      if (writes) return register_one();
+      if (!removes) break;
+      context_.actors->use([this](dapr::Actors& actors) { actors.remove_timer(key_, target_.name); });
+      return reply_with(204, {});
+    case What::call:
+    case What::invoke:
+    case What::health:
+    case What::metadata:
+    case What::elsewhere:
+    case What::unknown: break;
+  }
+  reply_error({.status = 405, .code = dapr::malformed, .message = "this path does not take " + method_});
+}
+
+void ActorCall::read(Edit look) {
+  document_.read(
+      key_, [this, look](const state::Seen& seen) { return (this->*look)(seen); },
+      [this](ActorDocument::End end) { settled(end); });
+}
+
+void ActorCall::change(Edit edit) {
+  document_.change(
+      key_,
+      [this, edit](const state::Seen& seen) {
+        fault_.reset();
+        return (this->*edit)(seen);
+      },
+      [this](ActorDocument::End end) { settled(end); });
+}
+
+std::optional<state::Change> ActorCall::fail(std::string why) {
+  fault_ = std::move(why);
+  return std::nullopt;
+}
+
+void ActorCall::settled(ActorDocument::End end) {
+  const bool done = end == ActorDocument::End::done;
+  const bool saved = target_.what == What::state && method_ != "GET" && method_ != "HEAD";
+  // The app has what it could not store: it must not go on with it.
+  if (saved && (!done || fault_))
+    context_.actors->use([this](dapr::Actors& actors) { actors.lose(key_, Clock::now()); });
+  if (end == ActorDocument::End::store_away)
+    return refuse({.code = Code::store_unreachable, .detail = context_.state->service().trouble()});
+  if (!done) return refuse({.code = Code::state_unconfirmed, .detail = context_.state->service().trouble()});
+  if (fault_)
+    return reply_error({.code = dapr::error_code(target_.what, method_), .message = std::move(*fault_)});
+  const int status = answer_.empty() ? 204 : 200;
+  reply_with(status, std::move(answer_));
+}
+
+// --- the state
+
+std::optional<state::Change> ActorCall::read_value(const state::Seen& seen) {
+  answer_.clear();
+  if (seen.value == nullptr) return std::nullopt;
+  const auto found = dapr::find_value(seen.value->bytes, target_.name, net::wall_now());
+  if (!found.readable) return fail("the state of the key " + key_ + " is none of an actor");
+  if (found.value) answer_ = *found.value;
+  return std::nullopt;
+}
+
+void ActorCall::save() {
+  auto operations = dapr::read_operations(body_, encoding_);
+  if (!operations) return reply_error(operations.error());
+  if (!context_.actors->use([this](dapr::Actors& actors) { return actors.is_active(key_); }))
+    return reply_error({.status = 400,
+                        .code = dapr::not_active,
+                        .message = "the actor " + key_ + " is not active at " + context_.view->name +
+                                   "; its state changes only there, while it is"});
+  if (operations->empty()) return reply_with(204, {});
+  operations_ = std::move(*operations);
+  stamp_ = context_.rng.next() | 1;
+  change(&ActorCall::save_state);
+}
+
+std::optional<state::Change> ActorCall::save_state(const state::Seen& seen) {
+  auto document = document_in(seen);
+  if (!document) return fail("the state of the key " + key_ + " is none of an actor");
+  const WallTime now = net::wall_now();
+  const std::uint64_t before = document->stamp;
+  document->apply(operations_, now, stamp_);
+  auto change = change_to(*document, now);
+  if (const auto& value = *change.value;
+      value != nullptr && std::cmp_greater(value->bytes.size(), context_.config.state.value_max))
+    return fail("the actor's state and reminders have more than " +
+                std::to_string(context_.config.state.value_max) + " bytes (state.value_max)");
+  const bool builds_on = context_.actors->use([&](dapr::Actors& actors) {
+    const bool known = actors.builds_on(key_, before);
+    if (known) actors.saves(key_, document->stamp);
+    return known;
+  });
+  if (!builds_on)
+    return fail("another member has changed the actor's state, and the actor is activated anew");
+  return change;
+}
+
+// --- reminders and timers
+
+void ActorCall::register_one() {
+  const bool timer = target_.what == What::timer;
+  auto registration =
+      dapr::read_registration(body_, encoding_, timer ? dapr::Registered::timer : dapr::Registered::reminder);
+  if (!registration)
+    return reply_error({.status = 400,
+                        .code = dapr::malformed,
+                        .message = "the body is a JSON object with the texts dueTime, period and ttl"});
+  if (timer) return set_timer(std::move(*registration));
+  const auto schedule =
+      dapr::make_schedule(registration->times, dapr::Begins::after_a_period, net::wall_now());
+  if (!schedule)
+    return reply_error({.code = dapr::error_code(What::reminder, method_), .message = schedule.error()});
+  reminder_ = {target_.name, std::move(registration->data), std::move(registration->times), *schedule};
+  overwrites_ = registration->overwrites;
+  change(&ActorCall::set_reminder);
+}
+
+void ActorCall::set_timer(dapr::Registration registration) {
+  const Now now = net::now();
+  const auto schedule = dapr::make_schedule(registration.times, dapr::Begins::now, now.wall);
+  if (!schedule)
+    return reply_error({.code = dapr::error_code(What::timer, method_), .message = schedule.error()});
+  context_.actors->use([&](dapr::Actors& actors) {
+    actors.set_timer(key_, {target_.name, std::move(registration)}, *schedule, now);
+  });
+  reply_with(204, {});
+}
+
+std::optional<state::Change> ActorCall::read_reminder(const state::Seen& seen) {
+  const auto document = document_in(seen);
+  if (!document) return fail("the state of the key " + key_ + " is none of an actor");
+  const dapr::Reminder* const found = document->find_reminder(target_.name);
+  answer_ = found == nullptr ? "{}" : dapr::reminder_page(target_.actor, *found);
+  return std::nullopt;
+}
+
+std::optional<state::Change> ActorCall::set_reminder(const state::Seen& seen) {
+  auto document = document_in(seen);
+  if (!document) return fail("the state of the key " + key_ + " is none of an actor");
+  if (!overwrites_ && document->find_reminder(target_.name) != nullptr)
+    return fail("the actor has a reminder " + target_.name + " already, and overwrite is false");
+  document->set(reminder_);
+  return change_to(*document, net::wall_now());
+}
+
+std::optional<state::Change> ActorCall::remove_reminder(const state::Seen& seen) {
+  auto document = document_in(seen);
+  if (!document) return fail("the state of the key " + key_ + " is none of an actor");
+  if (!document->remove_reminder(target_.name)) return std::nullopt;
+  return change_to(*document, net::wall_now());
+}
+
+// --- the response
+
+void ActorCall::reply_with(int status, std::string json) {
+  http::ResponseHead head;
+  head.status = status;
+  if (!json.empty()) head.fields.push_back({"Content-Type", "application/json", http::Name::content_type});
+  reply(std::move(head), std::move(json));
+}
+
+void ActorCall::reply_error(const dapr::Error& error) {
+  reply_with(error.status, to_json(error));
+}
+
+}  // namespace ringside::worker

@@ -1,0 +1,41 @@
+// What this node asks its app for by itself: reminders and timers that are due (PUT), and the end of actors that have been idle
+// or live elsewhere (DELETE). Each request waits for the actor's turn. One worker does it for the whole node.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "daemon/net/timers.hpp"
+#include "daemon/obs/log_pace.hpp"
+#include "daemon/state/alarms.hpp"
+#include "daemon/worker/context.hpp"
+#include "daemon/worker/dapr/actor_service.hpp"
+
+namespace ringside::worker {
+
+class ActorCallbacks {
+ public:
+  ActorCallbacks(Context&, ActorService&);
+  ~ActorCallbacks();
+
+  // Alarms of actors that this node hosts. Others are dropped.
+  void remind(const state::Alarm&);
+  void go_on();
+  void cut(Cut);
+
+ private:
+  class Call;
+
+  [[nodiscard]] Call& free_call();
+  void end_calls();
+
+  Context& context_;
+  ActorService& service_;
+  state::Alarms reminders_;
+  std::vector<std::unique_ptr<Call>> calls_;  // as many as were ever under way
+  std::vector<Call*> idle_, ended_;
+  obs::LogPace failures_;
+  net::Timer timer_;
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,52 @@
+// The actors that are active in this node's app, for all its workers: one dapr::Actors behind a mutex.
+#pragma once
+
+#include <functional>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "daemon/api/view.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/dapr/actors.hpp"
+
+namespace ringside::worker {
+
+class ActorService {
+ public:
+  // `sooner` is called on any thread when something is due before the time that wake_at() gave last. Before the workers start.
+  void on_sooner(std::function<void()> sooner) { sooner_ = std::move(sooner); }
+
+  // Calls `use` with the actors.
+  template <class Use>
+  auto use(const Use& use) {
+    const std::lock_guard lock(mutex_);
+    const Alarm alarm{*this};
+    return use(actors_);
+  }
+  // When dapr::Actors::next() has to be called again.
+  [[nodiscard]] Instant wake_at();
+
+  // The view that the workers get next. On the control thread.
+  void on_view(const api::View&);
+
+ private:
+  struct Alarm {
+    ActorService& service;
+    ~Alarm() {
+      const Instant next = service.actors_.wake_at();
+      if (next >= service.armed_) return;
+      service.armed_ = next;
+      if (service.sooner_) service.sooner_();
+    }
+  };
+
+  std::mutex mutex_;
+  dapr::Actors actors_{limits::alarms_at_once};
+  Instant armed_ = never;
+  std::function<void()> sooner_;
+  std::string process_;
+  ring::SnapshotPtr ring_;
+};
+
+}  // namespace ringside::worker

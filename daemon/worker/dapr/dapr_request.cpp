@@ -1,0 +1,369 @@
+#include "daemon/worker/dapr/dapr_request.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/base/hex.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/dapr/json_parts.hpp"
+#include "daemon/routes/header_key.hpp"
+#include "daemon/worker/dapr/actor_service.hpp"
+#include "daemon/worker/dapr/hosts.hpp"
+#include "daemon/worker/downstream/api_request.hpp"
+#include "daemon/worker/downstream/web_guard.hpp"
+#include "daemon/worker/request/detached_requests.hpp"
+#include "daemon/worker/request/grpc.hpp"
+#include "daemon/worker/upstream/other_apps.hpp"
+
+namespace ringside::worker {
+namespace {
+
+using dapr::What;
+
+constexpr std::string_view api_version = "1.16.0+ringside." RINGSIDE_VERSION;  // of Dapr's API
+constexpr std::size_t error_bytes = 8 * 1024;  // of an app's response, for a message
+
+GrpcStatus rpc_status(int http_status) {
+  if (http_status / 100 == 2) return GrpcStatus::ok;
+  return http_status == 501   ? GrpcStatus::unimplemented
+         : http_status == 400 ? GrpcStatus::invalid_argument
+                              : GrpcStatus::internal;
+}
+
+// Fields that belong to this hop: a token for the sidecar, and what describes a gRPC message.
+bool is_of_this_hop(const http::Field& field, bool is_rpc) {
+  if (http::equals_ignore_case(field.name, "dapr-api-token")) return true;
+  return is_rpc && (field.known == http::Name::content_type || field.known == http::Name::te ||
+                    field.name.starts_with("grpc-"));
+}
+
+}  // namespace
+
+DaprRequest::DaprRequest(Context& context, Downstream& client)
+    : context_(context),
+      client_(client),
+      exchange_(std::make_unique<HttpExchange>(context, *this)),
+      timer_(context.timers, [this] { look_for_host(); }) {}
+
+DaprRequest::~DaprRequest() = default;
+
+void DaprRequest::begin(const http::RequestHead& head, const Client& client, bool end) {
+  from_ = &client;
+  method_ = head.method;
+  to_head_ = head.method == "HEAD";
+  body_ended_ = end;
+  is_rpc_ = head.http2 && is_grpc(head.fields);
+  gathers_ = of_ringside_ = false;
+  status_ = 0;
+  body_sent_ = 0;
+  reply_.clear();
+  rpc_.reset();
+  phase_ = Phase::none;
+  if (client.guard != nullptr)
+    if (const auto problem = client.guard->refusal(head))
+      return fail({.status = problem->status.value_or(api::row(problem->code).status),
+                   .code = dapr::malformed,
+                   .message = problem->detail});
+  if (is_rpc_) {
+    if (!head.target.starts_with(dapr::service_path))
+      return fail({.status = 501, .code = dapr::malformed, .message = "there is no service of this name"});
+    rpc_name_ = head.target.substr(dapr::service_path.size());
+    message_.clear();
+    head_.assign(head);
+    phase_ = Phase::gathering;
+    return;
+  }
+  target_ = dapr::read_target(head.target);
+  serve(head, end);
+}
+
+void DaprRequest::serve(const http::RequestHead& head, bool end) {
+  switch (target_.what) {
+    case What::health: return answer(204, {});
+    case What::metadata: return answer_page();
+    case What::elsewhere:
+      return fail({.status = 501,
+                   .code = "ERR_NOT_IMPLEMENTED",
+                   .message = "ringside does not have this part of Dapr: " + std::string(target_.instead)});
+    case What::unknown:
+      return fail({.status = 404, .code = "ERR_NOT_FOUND", .message = "there is nothing at this path"});
+    case What::invoke:
+      if (find_app(head)) start(head, end);
+      return;
+    case What::call:
+    case What::state:
+    case What::reminder:
+    case What::timer: break;
+  }
+  if (find_route(head)) return start(head, end);
+  if (&head != &head_.get()) head_.assign(head);
+  wait_for_host();
+}
+
+// The app may have just been started.
+void DaprRequest::wait_for_host() {
+  phase_ = Phase::waiting;
+  give_up_at_ = Clock::now() + limits::actor_type_time;
+  timer_.after(limits::actor_type_pause);
+}
+
+void DaprRequest::look_for_host() {
+  if (find_route(head_.get())) return start(head_.get(), body_ended_ && (!rpc_ || rpc_->body.empty()));
+  if (Clock::now() >= give_up_at_)
+    return fail({.code = dapr::error_code(target_.what, method_),
+                 .message = "no app of the cluster has actors of the type " + target_.actor.type});
+  timer_.after(limits::actor_type_pause);
+}
+
+// False: no member has actors of this type.
+bool DaprRequest::find_route(const http::RequestHead& head) {
+  route_.key = key_of(target_.actor);
+  route_.node.clear();
+  route_.other_app.clear();
+  route_.kind = Route::Kind::key;
+  route_.upgrades = Upgrades::none;
+  route_.of_state = target_.what != What::call;
+  route_.target = route_.of_state ? (rpc_ ? std::string_view(rpc_->path) : head.target) : target_.rest;
+  if (target_.what == What::state) {
+    route_.kind = Route::Kind::local;
+    return true;
+  }
+  const auto host = host_of_actor(*context_.view, route_.key);
+  if (!host) return false;
+  if (host->owns_key) return true;
+  route_.kind = Route::Kind::node;
+  route_.node = host->member->name;
+  return true;
+}
+
+// False: it has been refused.
+bool DaprRequest::find_app(const http::RequestHead& head) {
+  const std::string_view own = api::app_id_of(*context_.view);
+  const bool is_own = target_.name == own;
+  if (!is_own && context_.other_apps->address_of(target_.name) == nullptr) {
+    fail({.status = 404,
+          .code = dapr::invocation_failed,
+          .message = "there is no app '" + target_.name + "' here: the app of this ringside is '" +
+                     std::string(own) + "' (app.id), and dapr.apps does not name another one of that name"});
+    return false;
+  }
+  route_ = {};
+  const auto found = routes::header_key(head, route_.key);
+  if (found == routes::Found::bad) {
+    fail({.status = 400, .code = dapr::malformed, .message = route_.key});
+    return false;
+  }
+  route_.target = is_own ? target_.rest : std::string(head.target);
+  if (!is_own) {
+    route_.kind = Route::Kind::local;
+    route_.other_app = target_.name;
+  } else {
+    route_.kind = found == routes::Found::yes ? Route::Kind::key : Route::Kind::any;
+  }
+  return true;
+}
+
+void DaprRequest::start(const http::RequestHead& head, bool end) {
+  phase_ = Phase::asked;
+  const bool calls = target_.what == What::call;
+  http::RequestHead& sent = sent_;
+  auto fields = std::move(sent.fields);
+  sent = head;
+  fields.assign(head.fields.begin(), head.fields.end());
+  sent.fields = std::move(fields);
+  std::erase_if(sent.fields, [this](const http::Field& field) { return is_of_this_hop(field, is_rpc_); });
+  if (calls) sent.method = "PUT";
+  if (!route_.other_app.empty()) sent.authority = *context_.other_apps->address_of(route_.other_app);
+  if (rpc_) {
+    sent.method = rpc_->method;
+    sent.framing = {http::BodyKind::length, rpc_->body.size()};
+    for (const auto& [name, value] : rpc_->headers) sent.fields.push_back({name, value});
+    if (calls && !http::find(sent.fields, http::Name::content_type))
+      sent.fields.push_back({"Content-Type", "application/octet-stream", http::Name::content_type});
+  }
+  if (calls) {
+    if (sent.framing.kind == http::BodyKind::none) sent.framing = {http::BodyKind::length, 0};
+    sent.fields.push_back(
+        {"Ringside-Retry", "0", http::Name::ringside_retry});  // an actor is no idempotent PUT
+    if (!http::find(sent.fields, "dapr-reentrancy-id")) {
+      chain_ = hex(context_.rng.next(), 16) + hex(context_.rng.next(), 16);
+      sent.fields.push_back({"Dapr-Reentrancy-Id", chain_});
+    }
+  }
+  exchange_->start_from_client(sent, route_, *from_, end);
+  if (rpc_) return more_body();
+  if (!end) client_.more_body();
+}
+
+// --- the request's body
+
+std::size_t DaprRequest::body_room() const {
+  switch (phase_) {
+    case Phase::gathering: return limits::stream_window_bytes;
+    case Phase::asked: return is_rpc_ ? 0 : exchange_->body_room();
+    case Phase::none:
+    case Phase::waiting: return 0;
+  }
+  return 0;
+}
+
+void DaprRequest::body(std::string_view data) {
+  if (phase_ == Phase::asked) return exchange_->body(data);
+  if (phase_ != Phase::gathering) return;
+  message_ += data;
+  if (message_.size() > limits::rpc_message_bytes)
+    fail({.status = 400, .code = dapr::malformed, .message = "the message is too large"});
+}
+
+void DaprRequest::body_end(const http::Trailers& trailers) {
+  body_ended_ = true;
+  if (phase_ == Phase::gathering) return begin_rpc();
+  if (phase_ == Phase::asked && !is_rpc_) exchange_->body_end(trailers);
+}
+
+void DaprRequest::begin_rpc() {
+  phase_ = Phase::none;
+  const auto unframed = dapr::unframe(message_);
+  if (unframed.whole) rpc_ = dapr::read_rpc(rpc_name_, unframed.message);
+  if (!rpc_) {
+    const std::string_view instead = dapr::instead_of(rpc_name_);
+    return fail(
+        {.status = unframed.whole && instead.empty() ? 400 : 501,
+         .code = dapr::malformed,
+         .message = "ringside does not have the call " + rpc_name_ +
+                    (instead.empty() ? ", or its message is malformed" : ": " + std::string(instead))});
+  }
+  target_ = rpc_->target;
+  method_ = rpc_->method;
+  serve(head_.get(), rpc_->body.empty());
+}
+
+void DaprRequest::more_body() {
+  if (!rpc_) return client_.more_body();
+  const std::string_view body = rpc_->body;
+  while (body_sent_ < body.size()) {
+    const std::size_t count = std::min(exchange_->body_room(), body.size() - body_sent_);
+    if (count == 0) return;
+    exchange_->body(body.substr(std::exchange(body_sent_, body_sent_ + count), count));
+  }
+  if (exchange_->active() && !exchange_->body_finished()) exchange_->body_end({});
+}
+
+void DaprRequest::drained() {
+  if (phase_ == Phase::asked) exchange_->reply_drained();
+}
+
+void DaprRequest::cancel() {
+  timer_.cancel();
+  phase_ = Phase::none;
+  if (!exchange_->outlives_client()) return exchange_->cancel();
+  context_.detached->take(std::move(exchange_));
+  exchange_ = std::make_unique<HttpExchange>(context_, *this);
+}
+
+// --- the response
+
+void DaprRequest::send_continue() {
+  if (!rpc_) client_.send_continue();
+}
+
+void DaprRequest::send_interim(const http::ResponseHead& head) {
+  if (!rpc_) client_.send_interim(head);
+}
+
+// An actor's error status reaches the caller as 500, with the app's status and text in the message.
+void DaprRequest::send_reply(const http::ResponseHead& head, bool end) {
+  of_ringside_ = http::find(head.fields, http::Name::ringside_error).has_value();
+  gathers_ = is_rpc_ || of_ringside_ || (target_.what == What::call && head.status / 100 != 2);
+  if (!gathers_) return client_.send_reply(head, end);
+  status_ = head.status;
+  if (end) finish();
+}
+
+void DaprRequest::send_reply_body(std::string_view data) {
+  if (!gathers_) return client_.send_reply_body(data);
+  const std::size_t most = status_ / 100 == 2 ? limits::rpc_message_bytes : error_bytes;
+  reply_ += data.substr(0, most - std::min(most, reply_.size()));
+}
+
+void DaprRequest::send_reply_end(const http::Trailers& trailers) {
+  if (!gathers_) return client_.send_reply_end(trailers);
+  finish();
+}
+
+void DaprRequest::abort_reply() {
+  if (!gathers_) return client_.abort_reply();
+  status_ = 500;
+  reply_ = "the answer broke off";
+  finish();
+}
+
+std::size_t DaprRequest::reply_backlog() const {
+  return gathers_ ? 0 : client_.reply_backlog();
+}
+
+void DaprRequest::finish() {
+  if (status_ / 100 == 2) return reply_rpc(status_, reply_);
+  const bool own_error = !of_ringside_ && target_.what != What::call;  // it is JSON already
+  if (own_error) return reply_rpc(status_, trouble());
+  fail({.code = dapr::error_code(target_.what, method_), .message = trouble()});
+}
+
+std::string DaprRequest::trouble() const {
+  const auto members = dapr::members_of(reply_);
+  if (of_ringside_ || target_.what != What::call) {
+    const auto text =
+        members ? dapr::string_of(dapr::member(*members, of_ringside_ ? "detail" : "message")) : std::nullopt;
+    return text.value_or(reply_);
+  }
+  return "error from actor service: (status: " + std::to_string(status_) + ") " + reply_;
+}
+
+void DaprRequest::answer_page() {
+  if (is_rpc_) return reply_rpc(200, dapr::metadata_message(api::app_id_of(*context_.view), api_version));
+  std::string active;
+  const auto counts = context_.actors->use([](const dapr::Actors& actors) { return actors.count(); });
+  if (context_.view->actors)
+    for (const auto& type : context_.view->actors->types) {
+      const auto count = counts.find(type.keys);
+      active += (active.empty() ? R"({"type":)" : R"(,{"type":)") + dapr::to_json(type.name) +
+                R"(,"count":)" + std::to_string(count == counts.end() ? 0 : count->second) + "}";
+    }
+  answer(200, R"({"id":)" + dapr::to_json(api::app_id_of(*context_.view)) + R"(,"runtimeVersion":")" +
+                  std::string(api_version) + R"(","enabledFeatures":[],"components":[],"actors":[)" + active +
+                  R"(],"actorRuntime":{"runtimeStatus":"RUNNING","hostReady":)" +
+                  (context_.view->actors ? "true" : "false") + R"(,"activeActors":[)" + active + "]}}");
+}
+
+void DaprRequest::answer(int status, std::string json) {
+  phase_ = Phase::none;
+  send_whole(client_, {.status = status, .body = std::move(json)}, to_head_);
+}
+
+void DaprRequest::fail(const dapr::Error& error) {
+  if (is_rpc_) return reply_rpc(error.status, error.message);
+  answer(error.status, to_json(error));
+}
+
+// `message`: the data of a good response, or what went wrong.
+void DaprRequest::reply_rpc(int status, std::string_view message) {
+  phase_ = Phase::none;
+  http::ResponseHead head;
+  head.status = 200;
+  head.fields.push_back({"content-type", "application/grpc", http::Name::content_type});
+  const std::string code = std::to_string(static_cast<int>(rpc_status(status)));
+  if (status / 100 != 2) {
+    const std::string text = encode_grpc_message(message);
+    head.fields.push_back({"grpc-status", code});
+    head.fields.push_back({"grpc-message", text});
+    return client_.send_reply(head, true);
+  }
+  client_.send_reply(head, false);
+  const bool has_data = rpc_->reply == dapr::Reply::data;
+  const std::string data = has_data ? dapr::data_message(message) : std::string();
+  client_.send_reply_body(
+      dapr::frame(rpc_->reply == dapr::Reply::metadata ? message : std::string_view(data)));
+  client_.send_reply_end({{"grpc-status", "0"}});
+}
+
+}  // namespace ringside::worker

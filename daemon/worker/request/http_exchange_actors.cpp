@@ -1,0 +1,61 @@
+// A request for an actor of Dapr, at the node that hosts the actor: the actor's turn, and the chain of calls that it is part of.
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "daemon/base/hex.hpp"
+#include "daemon/dapr/document.hpp"
+#include "daemon/net/clock.hpp"
+#include "daemon/worker/dapr/actor_service.hpp"
+#include "daemon/worker/request/http_exchange.hpp"
+
+namespace ringside::worker {
+
+using api::Code;
+
+const dapr::ActorType& HttpExchange::actor_type() const {
+  static const dapr::ActorType unknown;
+  const auto& actors = context_.view->actors;
+  const dapr::ActorType* const type = actors ? actors->type_of(asked_.key) : nullptr;
+  return type == nullptr ? unknown : *type;
+}
+
+// Calls of one chain have the same Dapr-Reentrancy-Id. It takes the place of the tickets of Ringside-Call-Chain.
+void HttpExchange::join_chain_of_actors() {
+  asked_.passport.callers.clear();
+  const auto id = http::find(asked_.http().fields, "dapr-reentrancy-id");
+  if (!id || !actor_type().reentrant) return;
+  asked_.ticket = std::hash<std::string_view>()(*id) | 1;
+  asked_.passport.callers = hex(asked_.ticket, 16);
+}
+
+// False: it does not go to the app now.
+bool HttpExchange::enter_actor(const state::Seen& seen) {
+  const std::uint64_t stamp = seen.value == nullptr ? 0 : dapr::stamp_of(seen.value->bytes);
+  const bool is_void = asked_.alarm && *asked_.alarm != seen.alarm;
+  const auto entry = is_void ? dapr::Actors::Entry::is_void : context_.actors->use([&](dapr::Actors& actors) {
+    return actors.enter(asked_.key, asked_.due, stamp, actor_type(), Clock::now());
+  });
+  switch (entry) {
+    case dapr::Actors::Entry::goes: at_actor_ = true; return true;
+    case dapr::Actors::Entry::is_void:
+      answer(problem(Code::state_differs, "the reminder, timer or deactivation is not due any more"));
+      return false;
+    case dapr::Actors::Entry::too_deep:
+      answer(problem(Code::key_queue_full, "the chain of calls has come to the actor " +
+                                               std::to_string(actor_type().stack_depth) +
+                                               " times (reentrancy.maxStackDepth)"));
+      return false;
+    case dapr::Actors::Entry::outdated: break;
+  }
+  leave_key_state();
+  failed(forward::Outcome::not_executed, "the actor has an outdated state and is being deactivated");
+  return false;
+}
+
+void HttpExchange::leave_actor() {
+  if (!std::exchange(at_actor_, false)) return;
+  context_.actors->use([this](dapr::Actors& actors) { actors.leave(asked_.key, asked_.due, Clock::now()); });
+}
+
+}  // namespace ringside::worker

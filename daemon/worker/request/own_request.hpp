@@ -1,0 +1,37 @@
+// A request of this node itself to its app for a key: an alarm, or a call of a Dapr actor.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "daemon/base/time.hpp"
+#include "proto/http/message.hpp"
+
+namespace ringside::worker {
+
+struct OwnRequest {
+  std::string_view key, method, target;
+  std::optional<WallTime> alarm{};  // it is the alarm that is due then
+  bool pinned = false;              // whoever owns the key
+  std::uint64_t due = 0;            // dapr::Actors::Due that it carries out; 0: none
+  std::string_view chain{};         // Dapr-Reentrancy-Id; empty: none
+  std::size_t body = 0;             // bytes of JSON that follow
+};
+
+struct OwnResult {
+  enum class End : unsigned char {
+    done,     // the app has answered with a status of success
+    failed,   // it has not: `cause` says why
+    is_void,  // there was nothing to do any more: cancelled, or the key has another owner
+  };
+  End end = End::failed;
+  std::string cause = "the response broke off";
+};
+
+// What the head of the response says.
+[[nodiscard]] OwnResult result_of(const http::ResponseHead&);
+
+}  // namespace ringside::worker

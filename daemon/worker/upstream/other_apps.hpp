@@ -1,0 +1,38 @@
+// Connections of one worker to the ringsides of other apps (dapr.apps): HTTP/2 to their listen.dapr, which knows where the app
+// runs. All requests for an app share one connection while it takes more.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "daemon/net/host_watch.hpp"
+#include "daemon/worker/upstream/http2_link.hpp"
+
+namespace ringside::worker {
+
+class OtherApps {
+ public:
+  explicit OtherApps(Context&);
+
+  // As dapr.apps has it; null: the app is not there.
+  [[nodiscard]] const std::string* address_of(std::string_view app) const;
+  // Starts the call's current attempt. Returns nullptr if limits::app_links connections are full.
+  Upstream* start(HttpExchange&, std::string_view app, bool end);
+
+ private:
+  struct App {
+    App(Context& context, const std::string& at) : address(at), host(context.io, context.timers, [] {}) {}
+    std::string address;
+    net::HostWatch host;
+    std::vector<std::unique_ptr<Http2Link>> links{};
+  };
+  void discard(App&, Http2Link&);
+
+  Context& context_;
+  std::map<std::string, App, std::less<>> apps_;
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,31 @@
+// Tests of the data plane use io_uring, or epoll with RINGSIDE_NET_IO=epoll. scripts/test runs them both ways.
+#pragma once
+
+#include <boost/asio/io_context.hpp>
+#include <cstdio>
+#include <cstdlib>
+#include <memory>
+#include <string_view>
+#include <utility>
+
+#include "daemon/net/poller.hpp"
+
+namespace ringside::test {
+
+inline std::unique_ptr<net::Uring> chosen_uring() {
+  const char* const chosen = std::getenv("RINGSIDE_NET_IO");
+  if (chosen != nullptr && std::string_view(chosen) == "epoll") return nullptr;
+  auto uring = net::Uring::open();
+  if (uring) return std::move(*uring);
+  static bool told = false;
+  if (!std::exchange(told, true))
+    std::printf("skipped: the data plane on io_uring: %s\n", uring.error().c_str());
+  return nullptr;
+}
+
+// The event loop of a worker, for the test's own thread. One at a time.
+struct WorkerLoop : boost::asio::io_context {
+  WorkerLoop() : io_context(1) { net::Poller::of(*this).use(chosen_uring()); }
+};
+
+}  // namespace ringside::test

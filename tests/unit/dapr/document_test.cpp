@@ -1,0 +1,130 @@
+// What the store has of an actor: operations on its state, its reminders, and the bytes.
+#include "daemon/dapr/document.hpp"
+
+#include <catch2/catch.hpp>
+
+#include "daemon/base/rng.hpp"
+
+namespace ringside::dapr_document_test {
+
+using namespace std::chrono_literals;
+using namespace dapr;
+
+namespace {
+
+constexpr WallTime now{1'000'000ms};
+
+Document with(std::vector<Operation> operations) {
+  Document document;
+  document.apply(operations, now, 7);
+  return document;
+}
+
+std::optional<std::string> value(const Document& document, std::string_view key, WallTime at = now) {
+  const std::string bytes = encode(document);
+  const Found found = find_value(bytes, key, at);
+  REQUIRE(found.readable);
+  return found.value ? std::optional(std::string(*found.value)) : std::nullopt;
+}
+
+Reminder reminder(std::string name, Times times) {
+  return {.name = std::move(name),
+          .times = times,
+          .schedule = *make_schedule(times, Begins::after_a_period, now)};
+}
+
+}  // namespace
+
+TEST_CASE("operations run in their order, and values keep their bytes") {
+  const Document document = with({{.key = "b", .value = "1"},
+                                  {.key = "a", .value = "9007199254740993"},
+                                  {.key = "b", .value = R"({"z":1,"a":[ 2 ]})"},
+                                  {.key = "c", .value = "3"},
+                                  {.removes = true, .key = "c"},
+                                  {.removes = true, .key = "none"}});
+  CHECK(value(document, "a") == "9007199254740993");
+  CHECK(value(document, "b") == R"({"z":1,"a":[ 2 ]})");
+  CHECK(value(document, "c") == std::nullopt);
+  CHECK(document.stamp == 7);
+  CHECK(stamp_of(encode(document)) == 7);
+}
+
+TEST_CASE("a value expires at its time; saved again without one it stays") {
+  Document document =
+      with({{.key = "short", .value = "1", .ttl = 2s}, {.key = "long", .value = "1", .ttl = 9s}});
+  CHECK(value(document, "short", now + 1999ms) == "1");
+  CHECK(value(document, "short", now + 2s) == std::nullopt);
+  CHECK(document.lifetime(now) == 9s);
+  document.apply(std::vector<Operation>{{.key = "long", .value = "2"}}, now + 3s, 8);
+  CHECK(document.state.size() == 1);
+  CHECK(document.lifetime(now + 3s) == 0s);
+  CHECK(value(document, "long", now + 99h) == "2");
+}
+
+TEST_CASE("without state there is no stamp, and without reminders nothing is left") {
+  Document document = with({{.key = "a", .value = "1"}});
+  document.apply(std::vector<Operation>{{.removes = true, .key = "a"}}, now, 8);
+  CHECK(document.stamp == 0);
+  CHECK(document.empty());
+  document.set(reminder("r", {.due_time = "1s"}));
+  CHECK_FALSE(document.empty());
+}
+
+TEST_CASE("the next reminder is the earliest, and each keeps its own rhythm") {
+  Document document;
+  document.set(reminder("often", {.period = "R2/PT2S"}));
+  document.set(reminder("once", {.due_time = "3s"}));
+  REQUIRE(document.next_reminder()->name == "often");
+  CHECK(document.called("often", now + 2s, true, now + 2s));
+  REQUIRE(document.next_reminder()->name == "once");
+  CHECK(document.called("once", now + 3s, true, now + 3s));
+  CHECK(document.find_reminder("once") == nullptr);
+  CHECK(document.called("often", now + 4s, true, now + 4s));
+  CHECK(document.reminders.empty());
+}
+
+TEST_CASE("a failed reminder comes again after a second, later less often, and then goes on as before") {
+  Document document;
+  document.set(reminder("r", {.due_time = "0s", .period = "1h"}));
+  WallTime at = now;
+  for (const auto pause : {1s, 1s, 1s, 1s, 2s, 4s, 8s}) {
+    REQUIRE(document.called("r", at, false, at));
+    CHECK(document.next_reminder()->due() == at + pause);
+    at += pause;
+  }
+  REQUIRE(document.called("r", at, true, at));
+  CHECK(document.next_reminder()->due() == now + 1h);
+}
+
+TEST_CASE("the end of a call does not touch a reminder that was changed meanwhile") {
+  Document document;
+  document.set(reminder("r", {.due_time = "1s"}));
+  document.set(reminder("r", {.due_time = "2s"}));
+  CHECK_FALSE(document.called("r", now + 1s, true, now + 1s));
+  CHECK_FALSE(document.called("none", now + 1s, true, now + 1s));
+  CHECK(document.next_reminder()->due() == now + 2s);
+}
+
+TEST_CASE("a document is read as it was written, and damaged bytes are refused without harm") {
+  Document document = with({{.key = std::string("\0\xff", 2), .value = std::string(300, 'x')},
+                            {.key = "k", .value = "1", .ttl = 5s}});
+  Reminder failed = reminder("r", {.due_time = "1s", .period = "R5/P1M", .ttl = "9000h"});
+  failed.data = "[1]";
+  failed.failures = 3;
+  failed.retry = now + 5s;
+  document.set(std::move(failed));
+  const std::string bytes = encode(document);
+  CHECK(decode(bytes) == document);
+  CHECK(decode("") == Document());
+  Rng rng(1);
+  for (int i = 0; i < 2000; ++i) {
+    std::string damaged = bytes.substr(0, rng.below(bytes.size() + 1));
+    for (int n = 0; n < 3 && !damaged.empty(); ++n)
+      damaged[rng.below(damaged.size())] = static_cast<char>(rng.next());
+    (void)decode(damaged);
+    (void)stamp_of(damaged);
+    (void)find_value(damaged, "k", now);
+  }
+}
+
+}  // namespace ringside::dapr_document_test

@@ -1,0 +1,198 @@
+// Requests to listen.dapr: their paths, bodies and messages.
+#include "daemon/dapr/request.hpp"
+
+#include <catch2/catch.hpp>
+
+#include "daemon/dapr/app_config.hpp"
+#include "daemon/dapr/bodies.hpp"
+#include "daemon/dapr/json_parts.hpp"
+#include "daemon/dapr/rpc.hpp"
+
+namespace ringside::dapr_request_test {
+
+using namespace std::chrono_literals;
+using namespace dapr;
+
+namespace {
+
+std::string bytes(std::initializer_list<int> values) {
+  std::string text;
+  for (const int value : values) text += static_cast<char>(value);
+  return text;
+}
+// A field of text or bytes.
+std::string field(int number, std::string_view text) {
+  return bytes({number << 3 | 2, static_cast<int>(text.size())}) + std::string(text);
+}
+
+}  // namespace
+
+TEST_CASE("paths of actors name them, and the app gets the rest as it came") {
+  const Target call = read_target("/v1.0/actors/Cart/a%2Fb%20c/method/add%20one/x?n=%201");
+  CHECK(call.what == What::call);
+  CHECK(call.actor == ActorName{"Cart", "a/b c"});
+  CHECK(call.rest == "/actors/Cart/a%2Fb%20c/method/add%20one/x?n=%201");
+  CHECK(read_target("/v1.0/actors/T/i/state").name.empty());
+  CHECK(read_target("/v1.0/actors/T/i/state/a%2Fb").name == "a/b");
+  CHECK(read_target("/v1.0/actors/T/i/reminders/r").what == What::reminder);
+  CHECK(read_target("/v1.0/actors/T/i/timers/t").what == What::timer);
+  for (const char* path : {"/v1.0/actors/T/i", "/v1.0/actors//i/state", "/v1.0/actors/T/i/method/",
+                           "/v1.0/actors/T/i/reminders", "/v1.0/actors/T/%zz/state", "/v2/x", "/v1.0/else"}) {
+    CAPTURE(path);
+    CHECK(read_target(path).what == What::unknown);
+  }
+}
+
+TEST_CASE("apps, pages, and what ringside has for other parts of Dapr") {
+  const Target invoke = read_target("/v1.0/invoke/shop/method/cart/7?a=1");
+  CHECK(invoke.what == What::invoke);
+  CHECK(invoke.name == "shop");
+  CHECK(invoke.rest == "/cart/7?a=1");
+  CHECK(read_target("/v1.0/healthz/outbound").what == What::health);
+  CHECK(read_target("/v1.0/metadata").what == What::metadata);
+  for (const char* path :
+       {"/v1.0/publish/pubsub/topic", "/v1.0/state/store", "/v1.0/bindings/b", "/v1.0/secrets/s/k",
+        "/v1.0-beta1/workflows/dapr/w/start", "/v1.0-alpha1/jobs/j", "/v1.0/shutdown"}) {
+    CAPTURE(path);
+    const Target target = read_target(path);
+    CHECK(target.what == What::elsewhere);
+    CHECK_FALSE(target.instead.empty());
+  }
+}
+
+TEST_CASE("no two actors share a key") {
+  CHECK(key_of({"Cart", "7"}) == "dapr/Cart/7");
+  CHECK(key_of({"a/b", "c"}) != key_of({"a", "b/c"}));
+  for (const ActorName& name :
+       {ActorName{"a/b", "c"}, ActorName{"a", "b/c"}, ActorName{"||", "%/"}, ActorName{"é", "ü"}})
+    CHECK(actor_of(key_of(name)) == name);
+  CHECK(path_of({"a/b", "c d+e"}) == "/actors/a%2Fb/c%20d%2Be");
+  CHECK(actor_of("user:7") == std::nullopt);
+  CHECK(actor_of("dapr/x") == std::nullopt);
+}
+
+TEST_CASE("operations of a transaction, in JSON") {
+  const auto read = [](std::string_view body) { return read_operations(body, Encoding::json); };
+  const auto good =
+      read(R"( [{"operation":"upsert","request":{"key":"a\u0062","value": {"n":9007199254740993 , "s":"]}"},
+      "metadata":{"ttlInSeconds":"30"}}},{"operation":"delete","request":{"key":"c","value":1}},
+      {"operation":"upsert","request":{"key":"none"}}])");
+  REQUIRE(good.has_value());
+  CHECK(*good ==
+        std::vector<Operation>{{.key = "ab", .value = R"({"n":9007199254740993 , "s":"]}"})", .ttl = 30s},
+                               {.removes = true, .key = "c"},
+                               {.key = "none", .value = "null"}});
+  for (const char* body : {"", "{}", "[1]", "hello", "[{]"}) {
+    CAPTURE(body);
+    CHECK(read(body).error().status == 400);
+  }
+  for (const char* body :
+       {R"([{"operation":"frob","request":{"key":"a"}}])", R"([{"operation":"upsert"}])",
+        R"([{"operation":"upsert","request":{"key":"","value":1}}])",
+        R"([{"operation":"upsert","request":{"key":"a","value":1,"metadata":{"ttlInSeconds":"x"}}}])"}) {
+    CAPTURE(body);
+    const auto bad = read(body);
+    REQUIRE_FALSE(bad.has_value());
+    CHECK(bad.error().status == 500);
+    CHECK(bad.error().code == save_failed);
+  }
+}
+
+TEST_CASE("settings of timers and reminders, in JSON") {
+  const auto read = [](std::string_view body) {
+    return read_registration(body, Encoding::json, Registered::reminder);
+  };
+  CHECK(read(R"({"dueTime":"1s","period":null,"data":{"b":[1,null]},"overwrite":false})") ==
+        Registration{.times = {.due_time = "1s"}, .data = R"({"b":[1,null]})", .overwrites = false});
+  for (const char* body : {"", "[]", R"({"dueTime":1})"}) CHECK(read(body) == std::nullopt);
+  CHECK(timer_call({.times = {.period = "R2/PT1S"}, .callback = "tick"}) ==
+        R"({"callback":"tick","dueTime":"","period":"R2/PT1S"})");
+  CHECK(reminder_call({.name = "r"}) == R"({"data":null,"dueTime":"","period":""})");
+}
+
+TEST_CASE("a gRPC call becomes a request of the HTTP API") {
+  const std::string actor = field(1, "T") + field(2, "a/b");
+  const auto invoke = read_rpc("InvokeActor", actor + field(3, "Get") + field(4, "\xff") +
+                                                  field(5, field(1, "Content-Type") + field(2, "x/y")));
+  REQUIRE(invoke);
+  CHECK(invoke->target.rest == "/actors/T/a%2Fb/method/Get");
+  CHECK(invoke->body == "\xff");
+  CHECK(invoke->headers == std::vector<std::pair<std::string, std::string>>{{"Content-Type", "x/y"}});
+  const auto get = read_rpc("GetActorState", actor + field(3, "k"));
+  REQUIRE(get);
+  CHECK(get->method == "GET");
+  CHECK(get->path == "/v1.0/actors/T/a%2Fb/state/k");
+  const auto save = read_rpc("ExecuteActorStateTransaction",
+                             actor + field(3, field(1, "upsert") + field(2, "k") + field(3, field(2, "[1]")) +
+                                                  field(4, field(1, "ttlInSeconds") + field(2, "5"))));
+  REQUIRE(save);
+  CHECK(*read_operations(save->body, Encoding::message) ==
+        std::vector<Operation>{{.key = "k", .value = "[1]", .ttl = 5s}});
+  const auto remind = read_rpc("RegisterActorReminder",
+                               actor + field(3, "r") + field(4, "1s") + field(5, "2s") + field(6, "ab"));
+  REQUIRE(remind);
+  CHECK(read_registration(remind->body, Encoding::message, Registered::reminder) ==
+        Registration{.times = {.due_time = "1s", .period = "2s"}, .data = R"("YWI=")"});
+  const auto timer = read_rpc("RegisterActorTimer",
+                              actor + field(3, "t") + field(6, "OnTick") + field(7, "a") + field(8, "9s"));
+  REQUIRE(timer);
+  CHECK(read_registration(timer->body, Encoding::message, Registered::timer) ==
+        Registration{.times = {.ttl = "9s"}, .data = R"("YQ==")", .callback = "OnTick"});
+}
+
+TEST_CASE("messages that are malformed or of other services are refused") {
+  const std::string actor = field(1, "T") + field(2, "i");
+  CHECK_FALSE(read_rpc("InvokeActor", field(1, "T") + field(3, "m")));
+  CHECK_FALSE(read_rpc("InvokeActor", actor));
+  CHECK_FALSE(read_rpc("PublishEvent", actor + field(3, "m")));
+  CHECK_FALSE(read_rpc("InvokeActor", actor + bytes({3 << 3 | 2, 9, 'm'})));  // longer than the message
+  CHECK_FALSE(
+      read_rpc("InvokeActor", bytes({1 << 3 | 0, 5}) + field(2, "i")));  // a number where a text belongs
+  CHECK(read_operations(bytes({3 << 3 | 2, 2, 1 << 3, 1}), Encoding::message).error().status == 400);
+  const std::string message = frame("abc");
+  CHECK(message == bytes({0, 0, 0, 0, 3}) + "abc");
+  CHECK(unframe(message).message == "abc");
+  CHECK_FALSE(unframe(message.substr(0, 7)).whole);
+  CHECK_FALSE(unframe(bytes({1, 0, 0, 0, 0})).whole);  // compressed
+  CHECK_FALSE(unframe("").whole);
+}
+
+TEST_CASE("parts of JSON are those of its text") {
+  const auto members = members_of(R"( { "a" : [ 1, {"b":"}"} ] , "c":-1.50, "a":"last" , "e":"\\" } )");
+  REQUIRE(members);
+  CHECK(members->size() == 4);
+  CHECK(members->front().second == R"([ 1, {"b":"}"} ])");
+  CHECK(member(*members, "a") == R"("last")");
+  CHECK(member(*members, "c") == "-1.50");
+  CHECK(member(*members, "e") == R"("\\")");
+  CHECK(member(*members, "none").empty());
+  CHECK(elements_of("[ ]")->empty());
+  CHECK(elements_of("[1, [2] ,3]") == std::vector<std::string_view>{"1", "[2]", "3"});
+  CHECK_FALSE(elements_of("[1,]"));
+  CHECK_FALSE(members_of("[]"));
+}
+
+TEST_CASE("an app says which actors it has; an entry of its own takes nothing from the top level") {
+  const auto config = parse_app_config(R"({"entities":["plain","own","nested"],"actorIdleTimeout":"3s",
+      "reentrancy":{"enabled":true,"maxStackDepth":5},"entitiesConfig":[{"entities":["own"],"actorIdleTimeout":""},
+      {"entities":["nested"],"actorIdleTimeout":"0h0m1s0ms0μs","reentrancy":{"enabled":true}}]})");
+  REQUIRE(config);
+  const auto check = [&](const char* key, Millis idle, bool reentrant, int depth) {
+    const ActorType* const type = config->type_of(key);
+    REQUIRE(type != nullptr);
+    CHECK(type->idle_timeout == idle);
+    CHECK(type->reentrant == reentrant);
+    CHECK(type->stack_depth == depth);
+  };
+  check("dapr/plain/1", 3s, true, 5);
+  check("dapr/own/1", 1h, false, 32);
+  check("dapr/nested/1", 1s, true, 32);
+  CHECK(config->type_of("dapr/plainer/1") == nullptr);
+  CHECK(parse_app_config("{}")->types.empty());
+  CHECK_FALSE(parse_app_config("<html>"));
+  const std::string label = label_of(*config);
+  CHECK(has_type(label, hash_of_type("dapr/own/7")));
+  CHECK_FALSE(has_type(label, hash_of_type("dapr/other/7")));
+}
+
+}  // namespace ringside::dapr_request_test

@@ -1,0 +1,66 @@
+// Answers that repeated requests get: which requests have one, and the response as bytes.
+#include "daemon/worker/request/kept_answer.hpp"
+
+#include <catch2/catch.hpp>
+
+namespace ringside::kept_answer_test {
+namespace {
+
+using namespace worker;
+
+http::RequestHead request(std::string_view method, std::string_view target, std::string_view name) {
+  http::RequestHead head;
+  head.method = method;
+  head.target = target;
+  if (!name.empty()) head.fields.push_back({"idempotency-key", name});
+  return head;
+}
+
+}  // namespace
+
+TEST_CASE("a request is the same if key, Idempotency-Key, method and target are") {
+  const auto first = repeat_id(request("POST", "/pay", "1"), "user:1");
+  CHECK(first);
+  CHECK(first == repeat_id(request("POST", "/pay", "1"), "user:1"));
+  for (const auto& other :
+       {repeat_id(request("POST", "/pay", "2"), "user:1"), repeat_id(request("PUT", "/pay", "1"), "user:1"),
+        repeat_id(request("POST", "/pay?a", "1"), "user:1"),
+        repeat_id(request("POST", "/pay", "1"), "user:2"), repeat_id(request("POST", "/pay", "r:1"), "use")})
+    CHECK((other && other != first));
+  CHECK_FALSE(repeat_id(request("POST", "/pay", ""), "user:1"));
+  CHECK_FALSE(repeat_id(request("GET", "/pay", "1"), "user:1"));
+}
+
+TEST_CASE("a response comes back from its bytes with all fields, its body and its trailers") {
+  http::ResponseHead head;
+  head.status = 201;
+  head.reason = "Made";
+  head.fields = {{"Set-Cookie", "a=1"}, {"Set-Cookie", "b=2"}, {"Content-Type", "text/plain"}};
+  const std::string body("\0 HTTP/1.1\r\n\r\n\xff", 15);
+  SECTION("of a known length") {
+    head.framing = {http::BodyKind::length, body.size()};
+    auto response = parse_response(to_bytes(head, body, {}));
+    REQUIRE(response);
+    CHECK((response->head.get().status == 201 && response->head.get().reason == "Made"));
+    take_reply(response->head.get());  // as for every response: the framing is separate
+    CHECK(response->head.get().fields == head.fields);
+    CHECK(response->body == body);
+    CHECK((response->trailers && response->trailers->get().empty()));
+  }
+  SECTION("with trailers") {
+    head.framing = {http::BodyKind::chunked, 0};
+    const auto response = parse_response(to_bytes(head, body, {{"grpc-status", "0"}}));
+    REQUIRE((response && response->trailers));
+    CHECK(response->body == body);
+    CHECK(response->trailers->get() == http::Trailers{{"grpc-status", "0"}});
+  }
+  SECTION("without a body") {
+    head.status = 204;
+    const auto response = parse_response(to_bytes(head, "", {}));
+    REQUIRE(response);
+    CHECK_FALSE(response->trailers);
+  }
+  CHECK_FALSE(parse_response(""));
+}
+
+}  // namespace ringside::kept_answer_test
