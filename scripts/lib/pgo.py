@@ -55,7 +55,7 @@ def train_state(folder, scratch):
         port, daemons = stands.ringside()
         wait_until(lambda: dapr.count(port, "first"), 60, "the app has the actors", daemons)
         for actors in (KEYS, KEYS, KEYS[:1]):
-            measure.measure(Scenario("actors", port, actors, daemons), [folder / "bench_load", port, 64, *TIMES, "POST", "", dapr.PATH])
+            measure.measure(Scenario("actors", port, actors, daemons), [folder / "bench_load", port, 64, *TIMES, "POST", dapr.PATH])
         write_counts(daemons)
 
 

@@ -259,7 +259,8 @@ def optimised():
 def alone():
     """What measures, and so wants the machine for itself."""
     for name, candidates, more in (("forward", "direct,relay,ringside,ringside_epoll,ringside_unix,ringside_tls", ["--connections", "16,1", "--body", "16"]),
-                                   ("tchannel", "direct,relay,tchannel,http", []), ("state", "hot,cold", [])):
+                                   ("tchannel", "direct,relay,tchannel,http", []), ("state", "hot,cold", []),
+                                   ("keys", "alarms,calls", ["--alarms", "1000"])):
         one(f"benchmark {name}: still runs",
             [sys.executable, f"tests/bench/{name}.py", "--build", BUILDS / "release", "--rounds", "1", "--seconds", "0.3",
              "--warmup", "0.1", "--only", candidates, *more], 120)

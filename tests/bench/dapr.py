@@ -105,7 +105,7 @@ def run(part, stands, standing, options):
     scenarios = [Scenario(name, port, random.sample(names, actors), processes) for name, (port, processes) in standing.items()]
     app_before = {name: cpu_seconds(app.pid) for name, app in stands.apps.items()}
     results = measure.rounds(scenarios, lambda s: [options.build / "bench_load", s.port, clients, options.warmup, options.seconds,
-                                                   "POST", "", PATH], options.rounds)
+                                                   "POST", PATH], options.rounds)
     for name, rounds in results.items():
         calls = sum(r["total"] for r in rounds)
         rounds[-1]["app_us"] = 1e6 * (cpu_seconds(stands.apps[name].pid) - app_before[name]) / calls

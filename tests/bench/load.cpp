@@ -2,7 +2,7 @@
 // come. Prints one line of JSON when every request has its answer. Keys come from standard input, one a line, and
 // are used in turn.
 //
-// usage: bench_load PORT CONNECTIONS WARMUP_SECONDS SECONDS [METHOD [HEADER [PATH]]] < keys
+// usage: bench_load PORT CONNECTIONS WARMUP_SECONDS SECONDS [METHOD [PATH]] < keys
 // {} in PATH stands for the key.
 #include <algorithm>
 #include <array>
@@ -87,16 +87,14 @@ class Load {
   bench::Figures figures_;
 };
 
-std::vector<std::string> read_requests(const std::string& method, const std::string& header,
-                                       const std::string& path) {
+std::vector<std::string> read_requests(const std::string& method, const std::string& path) {
   std::vector<std::string> requests;
   for (const std::string& key : bench::read_keys()) {
     std::string target = path;
     if (const std::size_t at = target.find("{}"); at != std::string::npos) target.replace(at, 2, key);
     requests.push_back(method + " " + target + " HTTP/1.1\r\nHost: localhost\r\nRingside-Key: " + key +
                        "\r\nUser-Agent: bench\r\nAccept: */*\r\n" +
-                       (method == "GET" ? "" : "Content-Length: 0\r\n") +
-                       (header.empty() ? "" : header + "\r\n") + "\r\n");
+                       (method == "GET" ? "" : "Content-Length: 0\r\n") + "\r\n");
   }
   return requests;
 }
@@ -104,9 +102,9 @@ std::vector<std::string> read_requests(const std::string& method, const std::str
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc < 5 || argc > 8) return 2;
+  if (argc < 5 || argc > 7) return 2;
   std::vector<std::string> requests =
-      read_requests(argc > 5 ? argv[5] : "GET", argc > 6 ? argv[6] : "", argc > 7 ? argv[7] : "/counter");
+      read_requests(argc > 5 ? argv[5] : "GET", argc > 6 ? argv[6] : "/counter");
   if (requests.empty()) return 2;
   Load load(bench::port_of(argv[1]), std::move(requests));
   load.open(static_cast<std::size_t>(std::max(1, std::atoi(argv[2]))));

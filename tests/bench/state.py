@@ -141,9 +141,8 @@ def counted(port, keys):
 
 def run(scenarios, options, clients, method="POST"):
     """{name: rounds}; the last round has the number of changes that were lost in all of them."""
-    header = ["Idempotency-Key: 1"] if options.repeatable else []
     results = measure.rounds(scenarios, lambda s: [options.build / "bench_load", s.port, clients, options.warmup,
-                                                   options.seconds, method, *header], options.rounds)
+                                                   options.seconds, method], options.rounds)
     for each in scenarios:
         if method == "GET" or each.name == NONE:
             continue
@@ -274,8 +273,6 @@ def main():
     parser = argparse.ArgumentParser(prog="scripts/dev bench state", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     measure.add_options(parser, ",".join(PARTS))
-    parser.add_argument("--repeatable", action="store_true", help="requests have an Idempotency-Key, so ringside sends them over "
-                        "kept connections to the app; each POST without it gets a new connection")
     options = parser.parse_args()
     options.build = pathlib.Path(options.build).resolve()
     try:

@@ -7,11 +7,15 @@ import http.server
 import json
 import os
 import sqlite3
+import sys
 import threading
 import time
 import unittest
 
-from support import ClusterTest, route, run, serve, wait_until
+from support import ROOT, ClusterTest, route, run, serve, wait_until
+
+sys.path.insert(0, str(ROOT / "tests" / "support"))
+from due_alarms import write_alarms  # noqa: E402
 
 PATIENCE = 20  # seconds: a bound, not an expectation
 MANY = int(os.environ.get("RINGSIDE_ALARMS", 1000))
@@ -154,11 +158,7 @@ class Burst(ClusterTest):
             self.cluster.add(name, app_address=app.address, flags=["--state-store", f"file:{self.folder}/state.db"])
         self.cluster.start()
         self.cluster.wait_agreed()
-        due = int(time.time() * 1000) + 1000
-        with sqlite3.connect(self.folder / "state.db", timeout=PATIENCE) as store:
-            store.executemany("INSERT INTO ringside_state (key, version, was, type, expires, changed, alarm) VALUES (?, ?, 0, '', 0, 0, ?)",
-                              ((f"key-{number}", 1 << 24, due + number * 1000 // MANY) for number in range(MANY)))
-        store.close()
+        write_alarms(self.folder / "state.db", [f"key-{number}" for number in range(MANY)], after=1)
         left = self.cluster.hosts[0]
         wait_until(lambda: sum(len(app.alarms) for app in apps) > MANY // 2, PATIENCE + MANY / 500, "half of them", [left.daemon])
         self.cluster.hosts[2].kill()
