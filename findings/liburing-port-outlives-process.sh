@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# liburing 2.3 on Linux 7.3: a server that accepts through io_uring still holds its port after its process has ended.
+# liburing 2.3 on Linux 6.18 and 7.3: a server that accepts through io_uring still holds its port after its process has ended.
 #
 # Once waitpid() has returned, the sockets of a process are expected to be closed, and with accept(2) they are. But the kernel takes an
 # io_uring down later, and its operations keep their sockets until then: 4 to 42 ms here. A supervisor that starts the server again at

@@ -34,7 +34,8 @@ bool Pipe::open() {
 ssize_t Pipe::fill(int socket, std::size_t most) {
   const auto count = ::splice(socket, nullptr, in_, nullptr, most, SPLICE_F_MOVE | SPLICE_F_NONBLOCK);
   if (count > 0) size_ += static_cast<std::size_t>(count);
-  refused_ = count < 0 && (errno == EINVAL || errno == ENOSYS || errno == EPERM);  // some sandboxes
+  refused_ =
+      count < 0 && (errno == EINVAL || errno == ENOSYS || errno == EPERM || errno == EACCES);  // sandboxes
   if (refused_) errno = EINTR;
   return count;
 }

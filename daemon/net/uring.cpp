@@ -2,7 +2,7 @@
 
 #include <liburing.h>
 #include <poll.h>
-#include <sys/eventfd.h>
+#include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -96,7 +96,7 @@ struct Uring::Queues {
   }
 
   // Returns 0 or an errno.
-  int open() {
+  int open(Sleep sleep) {
     io_uring_params params{};
     params.flags = IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN | IORING_SETUP_R_DISABLED |
                    IORING_SETUP_SUBMIT_ALL | IORING_SETUP_CQSIZE;
@@ -111,29 +111,28 @@ struct Uring::Queues {
     buffers.ring_addr = reinterpret_cast<std::uintptr_t>(memory);
     buffers.ring_entries = limits::uring_buffers;
     if (const int result = io_uring_register_buf_ring(&uring, &buffers, 0)) return -result;
-    wakeup = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (wakeup < 0) return errno;
-    io_uring_cq_eventfd_toggle(&uring, false);
-    return -io_uring_register_eventfd(&uring, wakeup);
+    if (sleep == Sleep::as_kernel_allows && (uring.features & feature_no_iowait) != 0) return 0;
+    wakeup = ::epoll_create1(EPOLL_CLOEXEC);
+    return wakeup < 0 ? errno : 0;
   }
 
   [[nodiscard]] io_uring_buf_ring* buffer_list() const { return static_cast<io_uring_buf_ring*>(memory); }
   [[nodiscard]] char* buffer(std::uint16_t id) const {
     return static_cast<char*>(memory) + buffer_list_bytes + id * limits::uring_buffer_bytes;
   }
-  [[nodiscard]] bool sleeps_idle() const { return (uring.features & feature_no_iowait) != 0; }
+  [[nodiscard]] bool sleeps_in_poll() const { return wakeup >= 0; }
 
   io_uring uring{};
   bool made = false;
   void* memory = MAP_FAILED;  // the list of free buffers, then the buffers
-  int wakeup = -1;            // an eventfd, for sleep_in_poll()
+  int wakeup = -1;            // for sleep_in_poll(): an epoll descriptor with the sockets of all inboxes
 };
 
 Uring::Uring() : queues_(std::make_unique<Queues>()) {}
 
-Result<std::unique_ptr<Uring>, std::string> Uring::open() {
+Result<std::unique_ptr<Uring>, std::string> Uring::open(Sleep sleep) {
   std::unique_ptr<Uring> made(new Uring);
-  if (const int error = made->queues_->open()) return why_refused(error);
+  if (const int error = made->queues_->open(sleep)) return why_refused(error);
   for (std::uint16_t id = 0; id < limits::uring_buffers; ++id) made->used_buffers_.push_back(id);
   made->provide_buffers();
   return made;
@@ -160,18 +159,21 @@ Uring::~Uring() {
 // --- operations
 
 void Uring::receive(int socket, Inbox& inbox) {
-  assert(!inbox.receiving_ && !inbox.ended);
+  assert(!inbox.receiving() && !inbox.ended);
+  epoll_event readable{EPOLLIN, {}};
+  if (queues_->sleeps_in_poll() && ::epoll_ctl(queues_->wakeup, EPOLL_CTL_ADD, socket, &readable) != 0)
+    return;
   io_uring_sqe& entry = prepare();
   io_uring_prep_recv_multishot(&entry, socket, nullptr, 0, 0);
   entry.flags |= IOSQE_BUFFER_SELECT;
   entry.user_data = operation_id(Operation::receive, &inbox);
-  inbox.receiving_ = true;
+  inbox.socket_ = socket;
   ++receives_;
 }
 
 // A cancellation may miss an operation that is about to run, so it is repeated.
 void Uring::stop(Inbox& inbox) {
-  while (inbox.receiving_) {
+  while (inbox.receiving()) {
     io_uring_sqe& entry = prepare();
     io_uring_prep_cancel64(&entry, operation_id(Operation::receive, &inbox), 0);
     entry.user_data = operation_id(Operation::cancel);
@@ -206,30 +208,24 @@ std::array<bool, 2> Uring::wait(std::array<int, 2> descriptors, int timeout_ms) 
     entry.user_data = operation_id(Operation::poll, &descriptors_[i]);
     descriptors_[i] = Descriptor::watched;
   }
-  const auto must_sleep = [&] {
-    return timeout_ms != 0 && !has_news() && std::ranges::count(descriptors_, Descriptor::readable) == 0;
-  };
-  const bool in_uring = timeout_ms < 0 && queues_->sleeps_idle();
-  if (!in_uring && must_sleep()) {
-    if (io_uring_sq_ready(&queues_->uring) > 0) enter(0);
-    if (must_sleep()) sleep_in_poll(timeout_ms);
-  }
-  std::size_t completed = enter(in_uring && must_sleep() ? 1 : 0);
+  const bool must_sleep =
+      timeout_ms != 0 && !has_news() && std::ranges::count(descriptors_, Descriptor::readable) == 0;
+  if (must_sleep && queues_->sleeps_in_poll()) sleep_in_poll(descriptors, timeout_ms);
+  std::size_t completed = must_sleep && !queues_->sleeps_in_poll() ? enter(1, timeout_ms) : enter(0);
   while (completed >= served_at_once && used_buffers_.size() < round_buffers) completed = enter(0);
   const std::array readable{descriptors_[0] == Descriptor::readable, descriptors_[1] == Descriptor::readable};
   std::ranges::replace(descriptors_, Descriptor::readable, Descriptor::unwatched);
   return readable;
 }
 
-// Before Linux 6.15 a thread that sleeps in io_uring_enter(2) counts as waiting for a disk, so an idle host would show
-// 100 % iowait. The queue's own descriptor shows the work that is due now; only the eventfd tells of new work.
-void Uring::sleep_in_poll(int timeout_ms) {
-  std::array<pollfd, 2> watched{{{queues_->wakeup, POLLIN, 0}, {queues_->uring.ring_fd, POLLIN, 0}}};
-  eventfd_t ignored = 0;
-  ::eventfd_read(queues_->wakeup, &ignored);
-  io_uring_cq_eventfd_toggle(&queues_->uring, true);
+// The kernel receives only during enter(), so new bytes stay in their sockets until then. The queue's own descriptor
+// shows only the work that is due now, and its eventfd tells of new work late (findings/liburing-eventfd-comes-late.sh).
+void Uring::sleep_in_poll(std::array<int, 2> descriptors, int timeout_ms) {
+  std::array<pollfd, 4> watched{{{queues_->wakeup, POLLIN, 0},
+                                 {queues_->uring.ring_fd, POLLIN, 0},
+                                 {descriptors[0], POLLIN, 0},
+                                 {descriptors[1], POLLIN, 0}}};
   ::poll(watched.data(), watched.size(), timeout_ms);
-  io_uring_cq_eventfd_toggle(&queues_->uring, false);
 }
 
 Uring::Inbox* Uring::next() {
@@ -253,14 +249,19 @@ io_uring_sqe& Uring::prepare() {
 }
 
 // Submits what is prepared, lets the kernel work, and returns the number of completions.
-std::size_t Uring::enter(unsigned wait_for) {
+std::size_t Uring::enter(unsigned wait_for, int timeout_ms) {
   io_uring& uring = queues_->uring;
   // io_uring_submit() cannot pass the flag against iowait.
   io_uring_smp_store_release(uring.sq.ktail, uring.sq.sqe_head = uring.sq.sqe_tail);
-  const unsigned flags = IORING_ENTER_GETEVENTS | (queues_->sleeps_idle() ? enter_no_iowait : 0);
-  const int result = io_uring_enter(static_cast<unsigned>(uring.ring_fd), io_uring_sq_ready(&uring), wait_for,
-                                    flags, nullptr);
-  if (result < 0 && result != -EINTR && result != -EAGAIN && result != -EBUSY)
+  const unsigned flags =
+      IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG | (queues_->sleeps_in_poll() ? 0 : enter_no_iowait);
+  const __kernel_timespec timeout{timeout_ms / 1000, timeout_ms % 1000 * 1'000'000LL};
+  io_uring_getevents_arg argument{};
+  if (timeout_ms >= 0) argument.ts = reinterpret_cast<std::uintptr_t>(&timeout);
+  const int result =
+      io_uring_enter2(static_cast<unsigned>(uring.ring_fd), io_uring_sq_ready(&uring), wait_for, flags,
+                      reinterpret_cast<sigset_t*>(&argument), sizeof argument);
+  if (result < 0 && result != -EINTR && result != -EAGAIN && result != -EBUSY && result != -ETIME)
     throw std::system_error(-result, std::system_category(), "io_uring_enter");
   unsigned head = 0, count = 0;
   const io_uring_cqe* completion = nullptr;
@@ -296,7 +297,8 @@ void Uring::fill(Inbox& inbox, const io_uring_cqe& completion) {
     inbox.error = -result;
   }
   if ((completion.flags & IORING_CQE_F_MORE) == 0) {
-    inbox.receiving_ = false;
+    if (queues_->sleeps_in_poll()) ::epoll_ctl(queues_->wakeup, EPOLL_CTL_DEL, inbox.socket_, nullptr);
+    inbox.socket_ = -1;
     --receives_;
   }
   if (inbox.place_ > 0) return;

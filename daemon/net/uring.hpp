@@ -25,7 +25,7 @@ class Uring {
   // What the kernel has received for one socket.
   class Inbox {
    public:
-    [[nodiscard]] bool receiving() const { return receiving_; }
+    [[nodiscard]] bool receiving() const { return socket_ >= 0; }
     [[nodiscard]] std::string_view bytes() const { return bytes_; }
     void consume(std::size_t count);
     void keep();  // copies bytes() out of the shared buffers
@@ -37,7 +37,7 @@ class Uring {
     friend class Uring;
     void append(std::string_view);
 
-    bool receiving_ = false;
+    int socket_ = -1;          // that is being received from
     std::uint32_t place_ = 0;  // in filled_, from 1; 0: not there
     std::string_view bytes_;   // in the shared buffers, or the end of kept_
     std::string kept_;
@@ -49,15 +49,20 @@ class Uring {
     std::size_t sent = 0;  // what the socket has taken without waiting; 0 after an error
   };
 
+  // Before Linux 6.15 a thread that sleeps in io_uring_enter(2) counts as waiting for a disk, so an idle host would show
+  // 100 % iowait. There it sleeps in poll(2).
+  enum class Sleep : std::uint8_t { as_kernel_allows, in_poll };
+
   // On any thread. Needs Linux 6.1. The error says why the kernel refuses and what to change.
-  static Result<std::unique_ptr<Uring>, std::string> open();
+  static Result<std::unique_ptr<Uring>, std::string> open(Sleep = Sleep::as_kernel_allows);
   // The calling thread is the only one that may use or destroy it from now on.
   void enable();
   ~Uring();  // stops all inboxes; they keep their bytes
   Uring(const Uring&) = delete;
   Uring& operator=(const Uring&) = delete;
 
-  // Fills the inbox until stop(), until the stream ends, or until the buffers run out.
+  // Fills the inbox until stop(), until the stream ends, or until the buffers run out. It does not begin if
+  // the kernel can watch no more sockets.
   void receive(int socket, Inbox&);
   void stop(Inbox&);    // what has arrived until now stays in it
   void forget(Inbox&);  // stops it, and next() does not return it
@@ -75,8 +80,8 @@ class Uring {
   struct Queues;
   Uring();
   io_uring_sqe& prepare();
-  std::size_t enter(unsigned wait_for);
-  void sleep_in_poll(int timeout_ms);
+  std::size_t enter(unsigned wait_for, int timeout_ms = -1);
+  void sleep_in_poll(std::array<int, 2> descriptors, int timeout_ms);
   void complete(const io_uring_cqe&);
   void fill(Inbox&, const io_uring_cqe&);
   void provide_buffers();

@@ -66,9 +66,7 @@ void Session::take_output(std::string& out, std::size_t limit) {
   State& state = *state_;
   const std::size_t enough = out.size() + limit;
   do {
-    out.append(state.control);  // closing a stream may add to it
-    state.control.clear();
-    state.acks_queued = 0;
+    state.send_control(out);  // closing a stream may add more
     assert(state.ready_at <= state.ready.size());
     state.send_resets(out);
     while (out.size() < enough && state.ready_at < state.ready.size()) {
@@ -93,10 +91,17 @@ std::size_t Session::open_frame(StreamId id, std::size_t size, std::string& out)
     return 0;
   const std::size_t now = std::min({size, std::size_t{state.peer_frame_bytes}, send_window(id)});
   if (now < std::min(size, std::size_t{frame_bytes_min})) return 0;
+  state.send_control(out);  // the frame may depend on settings that are not acknowledged yet
   append_frame_header(out, {now, FrameType::data, 0, id});
   stream->send_window -= static_cast<std::int64_t>(now);
   state.send_window -= static_cast<std::int64_t>(now);
   return now;
+}
+
+void Session::State::send_control(std::string& out) {
+  out.append(control);
+  control.clear();
+  acks_queued = 0;
 }
 
 // If no HEADERS were sent, the stream is closed without RST_STREAM.

@@ -193,6 +193,7 @@ struct Session::State : Received, PeerSide, Unsent {
   void append_goaway(Code code);
   void append_reset(std::string& out, StreamId id, Code code);
   [[nodiscard]] bool sendable(const Stream& stream) const;
+  void send_control(std::string& out);
   void send_resets(std::string& out);
   void send_clients_ended(std::string& out);
   void send_some(Stream& stream, std::string& out);

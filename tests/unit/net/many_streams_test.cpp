@@ -6,8 +6,10 @@
 
 #include <array>
 #include <catch2/catch.hpp>
+#include <chrono>
 #include <deque>
 #include <optional>
+#include <thread>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/rng.hpp"
@@ -227,6 +229,35 @@ TEST_CASE("an io_uring gets its buffers back, from inboxes that are forgotten to
     REQUIRE(uring->next() == nullptr);
   }
   for (const int end : ends) ::close(end);
+}
+
+TEST_CASE("an io_uring sleeps until its time is over or bytes come, but not those of a stopped inbox",
+          "[streams]") {
+  using namespace std::chrono_literals;
+  using std::chrono::steady_clock;
+  const auto uring =
+      ringside::test::chosen_uring(GENERATE(Uring::Sleep::as_kernel_allows, Uring::Sleep::in_poll));
+  if (!uring) return;
+  uring->enable();
+  const auto stopped = connected(AF_INET), open = connected(AF_INET);
+  const std::array silent{stopped[1], open[1]};
+  Uring::Inbox of_stopped, of_open;
+  uring->receive(stopped[0], of_stopped);
+  uring->receive(open[0], of_open);
+  uring->forget(of_stopped);
+  REQUIRE(::write(stopped[1], "x", 1) == 1);
+  int waits = 0;
+  for (const auto end = steady_clock::now() + 50ms; steady_clock::now() < end; ++waits)
+    uring->wait(silent, 50);
+  CHECK(waits < 10);  // a few may end early
+
+  const auto bound = steady_clock::now() + 20s;
+  const std::jthread sender([&] { ::send(open[1], "y", 1, 0); });
+  while (!uring->has_news()) uring->wait(silent, 20'000);
+  CHECK(steady_clock::now() < bound);
+  CHECK(of_open.bytes() == "y");
+  uring->forget(of_open);
+  for (const int end : {stopped[0], stopped[1], open[0], open[1]}) ::close(end);
 }
 
 }  // namespace many_streams_test

@@ -481,6 +481,18 @@ TEST_CASE("frames have the largest size that both sides accept, and 16 KiB befor
   }
 }
 
+TEST_CASE("a frame that is written without a copy does not overtake the acknowledgement of settings",
+          "[http2]") {
+  using namespace std::string_view_literals;
+  Side client(Role::client), server(Role::server);
+  const auto id = *client.session.submit_request(post_head("/"), false);
+  settle(client, server);
+  REQUIRE(client.session.receive("\0\0\x06\x04\0\0\0\0\0\0\x04\0\x10\0\0"sv));  // a window of 1 MiB
+  std::string out;
+  REQUIRE(client.session.open_frame(id, 10'000, out) == 10'000);
+  CHECK(out.starts_with("\0\0\0\x04\x01\0\0\0\0"sv));
+}
+
 TEST_CASE("a long piece of a body can be written behind its frame header, without a copy", "[http2]") {
   constexpr std::size_t frame = 16 * 1024;
   Side client(Role::client), server(Role::server);
