@@ -65,7 +65,7 @@ constexpr std::array table{
             "Store less for this key, or raise state.value_max; more than 4 KiB go by PUT /v1/state/{key}.",
             no, 0},
     CodeRow{Code::answer_not_kept, "answer_not_kept", 409,
-            "The request has been executed, and its answer was not kept",
+            "The request has been executed, and its answer cannot be repeated",
             "Read what the request has changed with another request; to have larger answers kept, raise "
             "state.answer_max.",
             maybe, 0},

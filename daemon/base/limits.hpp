@@ -264,8 +264,15 @@ inline constexpr std::size_t scatter_kept_bytes = std::size_t{16}
 
 // Calls among keys that wait for each other
 inline constexpr auto deadlock_look = 5ms;  // before the first look, and between two that find a deadlock
+inline constexpr auto deadlock_look_usual = 20ms;  // between two
 inline constexpr auto deadlock_look_longest = 1s;  // between two, after the call has waited for many others
 inline constexpr int deadlock_changes = 80;  // that the caller's node is told, less than interim_replies
+inline constexpr std::size_t deadlock_key_bytes = 64;      // of a key that is named in a deadlock
+inline constexpr std::size_t deadlock_paths_bytes = 2048;  // of Ringside-Waits; no further path is added then
+
+// Answers for repeated requests
+inline constexpr auto answer_gather_time =
+    2s;  // from the head of a response to its end; a slower one is a stream
 
 // State of keys
 inline constexpr std::size_t state_header_bytes =

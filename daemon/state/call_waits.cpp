@@ -20,19 +20,24 @@ void CallWaits::set(std::uint64_t caller, std::uint64_t call, WaitPaths paths) {
     waits_[{caller, call}] = std::move(paths);
 }
 
-WaitPaths CallWaits::from(const Hold& hold) const {
+WaitPaths CallWaits::of(std::uint64_t ticket) const {
   WaitPaths found;
-  for (auto at = waits_.lower_bound({hold.ticket, 0}); at != waits_.end() && at->first.first == hold.ticket;
-       ++at)
+  for (auto at = waits_.lower_bound({ticket, 0}); at != waits_.end() && at->first.first == ticket; ++at)
     for (const WaitPath& path : at->second) {
       if (found.size() == most) return found;
-      WaitPath& longer = found.emplace_back(WaitPath{hold});
-      for (const Hold& next : path) {
-        if (next.ticket == hold.ticket || longer.size() == longest) break;
-        longer.push_back(next);
-      }
+      found.push_back(path);
     }
-  if (found.empty()) found.push_back({hold});
+  return found;
+}
+
+WaitPaths CallWaits::from(const Hold& hold) const {
+  WaitPaths found = of(hold.ticket);
+  if (found.empty()) found.emplace_back();
+  for (WaitPath& path : found) {
+    path.erase(std::ranges::find(path, hold.ticket, &Hold::ticket), path.end());
+    path.insert(path.begin(), hold);
+    if (path.size() > longest) path.resize(longest);
+  }
   return found;
 }
 

@@ -30,6 +30,8 @@ class CallWaits {
   // What a call of the request `caller` waits for at present; none: it does not wait any more. `call` is a number of its
   // own.
   void set(std::uint64_t caller, std::uint64_t call, WaitPaths paths);
+  // What the calls of this request wait for.
+  [[nodiscard]] WaitPaths of(std::uint64_t ticket) const;
   // All that a call waits for that waits for this one.
   [[nodiscard]] WaitPaths from(const Hold&) const;
 

@@ -18,6 +18,11 @@ constexpr std::size_t spare_traffic = 256;
 
 // What is going on with a key. Entries that are not in use have none.
 struct Table::Traffic {
+  enum class Changed : std::uint8_t {
+    no,
+    here,
+    elsewhere
+  };  // the value or the alarm, since a request began to run
   struct Running {
     AccessId id;
     Version saw;
@@ -25,6 +30,13 @@ struct Table::Traffic {
     bool takes_turn, reads_only;
     RepeatId repeat;
     bool void_ = false;  // it has seen a change that was refused later
+    Changed changed = Changed::no;
+
+    // A version that was made only for an answer has the same value as the one before it.
+    [[nodiscard]] bool comes_too_late(const Change& change, Version latest) const {
+      if (change.is_answer_only()) return changed == Changed::elsewhere;  // its answer may be stored already
+      return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);
+    }
   };
   struct Waiting : Access {
     std::uint64_t read = 0;  // the number of the read that it waits for; 0: of none
@@ -66,6 +78,9 @@ struct Table::Traffic {
     return !callers.empty() && std::ranges::any_of(running, [callers](const Running& run) {
       return run.ticket != 0 && callers.find(hex(run.ticket, 16)) != callers.npos;
     });
+  }
+  void note(Changed changed) {
+    for (auto& run : running) run.changed = std::max(run.changed, changed);
   }
   [[nodiscard]] bool has_tried(Version version) const {
     return std::ranges::find(tried, version) != tried.end();
@@ -130,7 +145,9 @@ Begun Table::begin(std::string_view key, const Access& access, Now now, Seen& se
   wish.takes_turn = access.takes_turn && !traffic.runs_caller(std::exchange(wish.callers, {}));
   const bool fresh = counts(entry, access);
   wish.unchecked = !fresh && cannot_read(now.steady);
-  const bool helpless = wish.unchecked && !(access.reads_only && entry.known);
+  const bool needs_lookup = access.repeat && !traffic.answer_to(access.repeat);
+  const bool helpless =
+      (wish.unchecked && !(access.reads_only && entry.known)) || (needs_lookup && cannot_read(now.steady));
   // A read of a change that is not stored yet would have to wait for the store, too.
   const bool needs_write = !access.reads_only || entry.has_unstored();
   if (helpless || (needs_write && cannot_write(now.steady))) {
@@ -217,7 +234,7 @@ Answered Table::answer(std::string_view key, AccessId id, const Change* change, 
 
   Answered answered = Answered::stored;
   if (settings_.stored) {
-    if (change != nullptr && change->over && *change->over != entry.row.version) {
+    if (change != nullptr && run.comes_too_late(*change, entry.row.version)) {
       answered = Answered::changed;
     } else if (change != nullptr) {
       this->change(entry, *change, now);
@@ -244,6 +261,7 @@ void Table::change(Entry& entry, const Change& change, Now now) {
   }
   if (entry.row.value == nullptr) entry.row.expires = now.wall;
   if (change.alarm) entry.row.alarm = *change.alarm;
+  if (!change.is_answer_only()) entry.traffic->note(Traffic::Changed::here);
   if (change.answer) entry.traffic->kept.push_back({change.answer, entry.row.version});
   resize(entry);
   want_write(entry);
@@ -417,6 +435,7 @@ void Table::take_replacement(Entry& entry) {
 void Table::take(Entry& entry, const Row& row, std::int64_t tenure) {
   if (entry.row.version != row.version) {
     ++entry.traffic->others_changes;
+    entry.traffic->note(Traffic::Changed::elsewhere);
     for (auto& next : entry.traffic->waiting) {  // the answers may have come with the change
       next.lookup = 0;
       next.is_looked_up = false;
@@ -435,7 +454,7 @@ void Table::want_lookup(Entry& entry) {
   if (!std::exchange(entry.traffic->lookup_wanted, true)) to_look_up_.push_back(&entry);
 }
 
-std::vector<RepeatId> Table::take_lookups() {
+std::vector<RepeatId> Table::take_lookups(Instant now) {
   assert(looking_up_.empty());
   std::vector<RepeatId> lookups;
   for (Entry* entry : std::exchange(to_look_up_, {})) {
@@ -451,11 +470,13 @@ std::vector<RepeatId> Table::take_lookups() {
     }
     rest(*entry);  // nobody may wait for an answer any more
   }
+  reading_since_ = lookups.empty() ? never : now;
   return lookups;
 }
 
 void Table::looked_up(std::span<const KeptAnswerPtr> answers, Now now) {
   assert(answers.size() == looking_up_.size());
+  reading_since_ = never;
   read_failed_ = false;
   const auto all = std::exchange(looking_up_, {});
   for (std::size_t i = 0; i < all.size(); ++i) {
@@ -473,6 +494,7 @@ void Table::looked_up(std::span<const KeptAnswerPtr> answers, Now now) {
 }
 
 void Table::lookups_failed(Now now) {
+  reading_since_ = never;
   read_failed_ = true;
   const auto all = std::exchange(looking_up_, {});
   for (const auto& [entry, id, ignored] : all) {

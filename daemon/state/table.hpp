@@ -70,6 +70,9 @@ struct Change {
   std::optional<Version> over{};    // counts only if this is still the version
   std::optional<WallTime> alarm{};  // the epoch: there is none any more; none: stays as it is
   KeptAnswerPtr answer{};           // for repeats of the request; null: they run again
+
+  // It overwrites nothing, so `over` does not apply. Only a change by another member makes it void.
+  [[nodiscard]] bool is_answer_only() const { return answer && !value && !alarm; }
 };
 
 enum class Begun : std::uint8_t {
@@ -145,9 +148,10 @@ class Table {
   void read_failed(Now);
   void write_failed(Now);                      // any of it may have been stored or not; it is tried again
   void reads_work() { read_failed_ = false; }  // after read_failed()
-  // The same for answers to requests that may be repeats. Rows that have to be read come first.
+  // The same for answers to requests that may be repeats. Rows that have to be read come first, and a batch of
+  // lookups is not under way beside one of reads.
   [[nodiscard]] bool has_lookups() const { return !to_look_up_.empty(); }
-  [[nodiscard]] std::vector<RepeatId> take_lookups();
+  [[nodiscard]] std::vector<RepeatId> take_lookups(Instant now);
   void looked_up(std::span<const KeptAnswerPtr>, Now);  // in the order of the lookups; null: there is none
   void lookups_failed(Now);
 

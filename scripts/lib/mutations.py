@@ -109,7 +109,7 @@ STATE_MUTATIONS = [
     ("one request too many runs", "table.cpp", "(!queued && turns < most)", "(!queued && turns <= most)"),
     ("requests that wait for a read are overtaken", "table.cpp", "queued = queued || next.takes_turn;", "queued = false;"),
     ("a change counts over any earlier version", "table.cpp",
-     "change->over && *change->over != entry.row.version", "change->over && change->over->count() > entry.row.version.count()"),
+     "change.over && *change.over != latest &&", "change.over && change.over->count() > latest.count() &&"),
     ("answers leave before what they have seen is stored", "table.cpp",
      "entry.has_unstored() && run.saw.count() > entry.stored.count()", "false"),
     ("who gives up keeps others waiting", "table.cpp", "  give_turns(found->second, now);\n", ""),

@@ -1,7 +1,9 @@
 """The state that ringside keeps for an app: what the app sees and may answer, /v1/state, and a store that is away."""
 import concurrent.futures
 import contextlib
+import http.client
 import http.server
+import itertools
 import json
 import pathlib
 import re
@@ -36,7 +38,7 @@ def state(host, key, method="GET", body=None, **headers):
 
 class App:
     """An app in this process: `answer(method, headers, body)` returns the headers, the body and perhaps the status of its
-    answer."""
+    answer. A body that is no bytes gives the chunks of one."""
 
     def __init__(self, test, answer):
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -45,10 +47,12 @@ class App:
             def do_GET(self):
                 headers, body, *status = answer(self.command, self.headers, self.rfile.read(int(self.headers.get("Content-Length", 0))))
                 self.send_response(*status or [200])
-                for name, value in {**headers, "Content-Length": len(body)}.items():
+                is_whole = isinstance(body, bytes)
+                for name, value in (headers | ({"Content-Length": len(body)} if is_whole else {"Transfer-Encoding": "chunked"})).items():
                     self.send_header(name, str(value))
                 self.end_headers()
-                self.wfile.write(body)
+                for piece in [body] if is_whole else (b"%x\r\n%s\r\n" % (len(chunk), chunk) for chunk in itertools.chain(body, [b""])):
+                    self.wfile.write(piece)
 
             do_POST = do_GET
 
@@ -261,8 +265,8 @@ class Repeats(TwoHosts):
     """Requests with an Idempotency-Key run once."""
 
     @staticmethod
-    def send(host, body, name="1", path="/pay"):
-        reply = host.get(route("k") + path, method="POST", body=body, headers={"Idempotency-Key": name}, timeout=PATIENCE)
+    def send(host, body, name="1", path="/pay", **headers):
+        reply = host.get(route("k") + path, method="POST", body=body, headers={"Idempotency-Key": name, **headers}, timeout=PATIENCE)
         return reply.status, reply.body, reply["Ringside-Repeat"] or reply["Ringside-Error"]
 
     def test_a_repeat_gets_the_first_answer_at_every_member_and_after_the_death_of_the_owner(self):
@@ -301,34 +305,102 @@ class Repeats(TwoHosts):
         self.assertEqual([self.send(host, b"busy", name="3")[0] for _ in range(2)], [503] * 2)
         self.assertEqual(runs, [b"1000", b"300000", b"busy", b"busy"])
 
+    def test_a_request_whose_app_stores_the_state_by_put_runs_once(self):
+        runs = []
+
+        def answer(*_):
+            runs.append(state(host, "k", "PUT", b"large").status)
+            return {}, b"stored"
+
+        host = self.start(answer)[0]
+        self.assertEqual([self.send(host, b"") for _ in range(2)], [(200, b"stored", None), (200, b"stored", "replayed")])
+        self.assertEqual(runs, [204])
+
+    def test_an_answer_goes_only_to_a_repeat_with_the_same_credentials(self):
+        runs = []
+
+        def answer(_, headers, __):
+            runs.append(headers["Authorization"])
+            return ({}, b"receipt") if headers["Authorization"] else ({}, b"", 401)
+
+        host = self.start(answer)[0]
+        self.assertEqual(self.send(host, b""), (401, b"", None))
+        self.assertEqual(self.send(host, b"", Authorization="Bearer 1"), (200, b"receipt", None))
+        for others in ({}, {"Authorization": "Bearer 2"}, {"Authorization": "Bearer 1", "Cookie": "user=2"}):
+            self.assertEqual(self.send(host, b"", **others)[::2], (409, "answer_not_kept"))
+        again = host.get(route("k") + "/pay", method="POST", headers={"Idempotency-Key": "1", "Authorization": "Bearer 1"})
+        self.assertEqual((again.body, again["Ringside-Credentials"], runs), (b"receipt", None, [None, "Bearer 1"]))
+
+    def test_a_stream_changes_the_state_once_and_is_passed_on_before_its_end(self):
+        was_read = threading.Event()
+
+        def lines():
+            yield b"first\n"
+            was_read.wait(PATIENCE)
+            yield b"last\n"
+
+        host = self.start(lambda *_: ({"Ringside-State": "begun"}, lines()))[0]
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", host.api_port, timeout=PATIENCE / 2)) as client:
+            client.request("POST", route("k") + "/pay", headers={"Idempotency-Key": "1"})
+            reply = client.getresponse()
+            self.assertEqual((reply.headers["Ringside-Repeat"], reply.readline()), ("stream", b"first\n"))
+            self.assertEqual(state(host, "k").body, b"begun")
+            was_read.set()
+            self.assertEqual(reply.read(), b"last\n")
+        self.assertEqual(self.send(host, b"")[::2], (409, "answer_not_kept"))
+
+    def test_the_repeat_of_a_long_upload_gets_its_answer_and_says_which_way_it_took(self):
+        hosts = self.start(lambda _, __, body: ({}, b"%d" % len(body)))
+        upload = bytes(16_000_000)
+        self.assertEqual(self.send(hosts[0], upload), (200, b"16000000", None))
+        for host in hosts * 2:
+            again = host.get(route("k") + "/pay", method="POST", body=upload, headers={"Idempotency-Key": "1"}, timeout=PATIENCE)
+            self.assertEqual((again.body, again["Ringside-Repeat"], again["Ringside-Hops"]),
+                             (b"16000000", "replayed", "0" if host is self.owner("k") else "1"))
+
 
 class Deadlock(TwoHosts):
+    """The body of a request lists the keys that are to be called, each by the one before it. "|" waits for the other request."""
+
+    def setUp(self):
+        super().setUp()
+        self.both, self.calls = threading.Barrier(2, timeout=PATIENCE), []
+        self.hosts = self.start(self.answer)
+        self.keys = {name: [key for key in (f"key{i}" for i in range(10, 60)) if self.owner(key).name == name] for name in "ab"}
+
+    def answer(self, _, headers, body):
+        if not body:
+            return {}, b"called"
+        if body.startswith(b"| "):
+            self.both.wait()
+        key, _, rest = body.removeprefix(b"| ").partition(b" ")
+        chain = {"Ringside-Call-Chain": headers["Ringside-Call-Chain"]}
+        began = time.monotonic()
+        called = self.owner(headers["Ringside-Key"]).get(route(key.decode()), method="POST", body=rest, headers=chain, timeout=PATIENCE)
+        if not rest:
+            self.calls.append((called["Ringside-Error"], called.body, time.monotonic() - began))
+        return {}, b""
+
+    def check_one_call_gives_way(self, requests):
+        """`requests`: {key: body}, of two keys."""
+        self.calls.clear()
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            sent = [pool.submit(self.hosts[0].get, route(key), method="POST", body=body.encode(), timeout=PATIENCE)
+                    for key, body in requests.items()]
+            self.assertEqual([each.result().status for each in sent], [200, 200])
+        (none, called, _), (error, text, took) = sorted(self.calls, key=lambda each: each[0] is not None)
+        self.assertEqual((none, called, error), (None, b"called", "deadlock"))
+        self.assertTrue(all(key.encode() in text for key in requests), text)
+        print(f"the deadlock was answered after {took * 1000:.0f} ms")
+
     def test_two_keys_that_call_each_other_are_told_at_once_and_one_of_them_goes_on(self):
-        both = threading.Barrier(2, timeout=PATIENCE)
+        for one, other in ((self.keys["a"][0], self.keys["b"][0]), self.keys["a"][:2]):
+            self.check_one_call_gives_way({one: f"| {other}", other: f"| {one}"})
 
-        def answer(_, headers, body):
-            if not body:
-                return {}, b"called"
-            both.wait()
-            chain = {"Ringside-Call-Chain": headers["Ringside-Call-Chain"]}
-            began = time.monotonic()
-            called = self.owner(headers["Ringside-Key"]).get(route(body.decode()), method="POST", headers=chain, timeout=PATIENCE)
-            answers.append((called["Ringside-Error"], called.body, time.monotonic() - began))
-            return {}, b""
-
-        hosts = self.start(answer)
-        keys = {self.owner(f"key{i}").name: f"key{i}" for i in range(50)}
-        for first, second in (tuple(keys.values()), (keys["a"], "other")):
-            answers = []
-            with concurrent.futures.ThreadPoolExecutor(2) as pool:
-                sent = [pool.submit(hosts[0].get, route(one), method="POST", body=other.encode(), timeout=PATIENCE)
-                        for one, other in ((first, second), (second, first))]
-                self.assertEqual([each.result().status for each in sent], [200, 200])
-            answers.sort(key=lambda each: each[0] is not None)
-            (none, called, _), (error, text, took) = answers
-            self.assertEqual((none, called, error), (None, b"called", "deadlock"))
-            self.assertTrue(first.encode() in text and second.encode() in text, text)
-            print(f"the deadlock was answered after {took * 1000:.0f} ms")
+    def test_the_same_holds_if_they_call_each_other_by_way_of_further_keys(self):
+        (one, near, nearer), (other, far, farther) = self.keys["a"][:3], self.keys["b"][:3]
+        self.check_one_call_gives_way({one: f"{far} | {other}", other: f"{near} | {one}"})
+        self.check_one_call_gives_way({one: f"{near} {far} {nearer} | {other}", other: f"{farther} | {one}"})
 
 
 class Api(SharedClusterTest):

@@ -381,6 +381,7 @@ ReplyNotes take_reply(http::ResponseHead& head) {
 std::string write_waits(const state::WaitPaths& paths) {
   std::string text;
   for (const auto& path : paths) {
+    if (text.size() > limits::deadlock_paths_bytes) break;
     if (!text.empty()) text += ", ";
     for (const auto& hold : path) {
       if (&hold != &path.front()) text += ' ';

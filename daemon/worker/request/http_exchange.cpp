@@ -139,6 +139,7 @@ std::size_t HttpExchange::body_room() const {
   if (upgrade_ != nullptr)
     return upstream_ == nullptr ? limits::stream_window_bytes : room_beside(upstream_->body_backlog());
   if (!request_.accepted()) return body_.room();
+  if (drops_body()) return limits::stream_window_bytes;
   return upstream_ == nullptr ? 0 : room_beside(upstream_->body_backlog());
 }
 
@@ -153,8 +154,10 @@ void HttpExchange::body(std::string_view data) {
 
 void HttpExchange::body_end(const http::Trailers& trailers) {
   if (body_.ended()) return;
+  const bool was_dropped = drops_body();
   body_.end(trailers);
   if (!active()) return;
+  if (was_dropped) return replay();
   if (upgrade_ != nullptr) return upgraded_body_end();
   if (upstream_ != nullptr) upstream_->send_end(trailers);
 }

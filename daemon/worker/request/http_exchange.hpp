@@ -215,7 +215,9 @@ class HttpExchange final : public RingWaiter,
   void hold_back(const http::ResponseHead&, bool end);
   void gather_answer(state::Change, const http::ResponseHead&, const ReplyNotes&, bool end);
   void reply_body_waits();
-  void keep_answer();
+  enum class Kept : unsigned char { whole, too_large, stream };
+  void keep_answer(Kept);
+  [[nodiscard]] bool drops_body() const;
   void replay();
   void state_has_changed(state::Fate);
   void leave_key_state();
@@ -226,9 +228,10 @@ class HttpExchange final : public RingWaiter,
   [[nodiscard]] bool enter_actor(const state::Seen&);
   void leave_actor();
 
-  // --- calls among keys, while they wait (http_exchange_calls.cpp)
-  void begin_call_wait();
-  void look_for_deadlock();
+  // --- calls among keys (http_exchange_calls.cpp)
+  void watch_call();
+  void look_at_call();
+  [[nodiscard]] bool gives_way(const state::WaitPaths&);
   void take_waits(std::string_view text);
   void tell_caller(std::string text);
   void end_call_wait();
@@ -282,9 +285,10 @@ class HttpExchange final : public RingWaiter,
     // What is to be stored once the whole response is here, because a repeat of the request is to get it. None: the
     // store has been asked.
     std::optional<state::Change> change{};
+    std::optional<net::Timer> patience{};  // for the whole response
   };
   std::unique_ptr<WaitingReply> waiting_reply_;
-  // Of a call among keys that waits, here or at the owner of its key.
+  // Of a call among keys, until it has a response.
   struct CallWait {
     net::Timer next_look;
     std::string told{};  // what the node of the caller knows: Ringside-Waits

@@ -1,6 +1,6 @@
 // A request that was sent by an app for another key's request (Ringside-Call-Chain) may wait for that request: a deadlock.
-// So while it waits for its key, its caller's node is told what it waits for, in interim responses, and state::CallWaits
-// finds the circle.
+// So its caller's node is told what it waits for, in interim responses, and state::CallWaits finds the circle. A call
+// waits for the request that has its key, and once it runs, for all that its own calls wait for.
 #include <algorithm>
 #include <charconv>
 #include <utility>
@@ -13,41 +13,55 @@ namespace ringside::worker {
 
 using api::Code;
 
-void HttpExchange::begin_call_wait() {
-  if (asked_.passport.callers.empty()) return;
-  call_wait_.reset(new CallWait{.next_look = net::Timer(context_.timers, [this] { look_for_deadlock(); })});
+// The call begins to wait for its key, or to run.
+void HttpExchange::watch_call() {
+  // The calls of a chain of actors share one ticket, so a running one has nothing to add.
+  const bool adds_nothing = asked_.actor && !request_.is<forward::AwaitingKey>();
+  if (asked_.passport.callers.empty() || adds_nothing) return end_call_wait();
+  tell_caller({});
+  call_wait_->pause = limits::deadlock_look;
+  call_wait_->is_in_deadlock = false;
   call_wait_->next_look.after(limits::deadlock_look);
 }
 
-// A call that has gone on a moment ago may still be known as waiting. So a deadlock has to be found twice. While others get
-// the key in turn there is none, and the pauses grow.
-void HttpExchange::look_for_deadlock() {
-  CallWait& wait = *call_wait_;
-  const auto paths = context_.state->service().waits_for(asked_.key);
-  const auto deadlock = state::find_deadlock(paths, asked_.passport.callers);
-  if (std::exchange(wait.is_in_deadlock, deadlock.is_victim) && deadlock.is_victim) {
-    std::string circle = quote(deadlock.keys.front());
-    for (const auto& key : deadlock.keys)
-      if (&key != &deadlock.keys.front()) circle += " waits for " + quote(key) + ", which";
-    return answer(problem(Code::deadlock, circle + " waits for " + quote(deadlock.keys.front())));
-  }
-  const int changes = wait.changes;
+void HttpExchange::look_at_call() {
+  StateService& service = context_.state->service();
+  const bool waits = request_.is<forward::AwaitingKey>();
+  const auto paths = waits ? service.waits_for(asked_.key) : service.waits_of(asked_.ticket);
+  if (waits && gives_way(paths)) return;
   tell_caller(write_waits(paths));
-  if (wait.changes > changes) wait.pause = std::min<Duration>(2 * wait.pause, limits::deadlock_look_longest);
+  // Behind many others that get the key in turn, the few messages that are left must last longer.
+  CallWait& wait = *call_wait_;
+  const bool saves = wait.changes > limits::deadlock_changes / 2;
+  wait.pause = std::min<Duration>(
+      2 * wait.pause, saves ? Duration(limits::deadlock_look_longest) : limits::deadlock_look_usual);
   wait.next_look.after(wait.is_in_deadlock ? limits::deadlock_look : wait.pause);
+}
+
+// True: it has been refused. A call that has gone on a moment ago may still be known as waiting. So a deadlock has to be
+// found twice.
+bool HttpExchange::gives_way(const state::WaitPaths& paths) {
+  const auto deadlock = state::find_deadlock(paths, asked_.passport.callers);
+  if (!std::exchange(call_wait_->is_in_deadlock, deadlock.is_victim) || !deadlock.is_victim) return false;
+  std::string circle = quote(deadlock.keys.front());
+  for (const auto& key : deadlock.keys)
+    if (&key != &deadlock.keys.front()) circle += " waits for " + quote(key) + ", which";
+  answer(problem(Code::deadlock, circle + " waits for " + quote(deadlock.keys.front())));
+  return true;
 }
 
 // Of the member that the call was forwarded to.
 void HttpExchange::take_waits(std::string_view text) {
   if (context_.state == nullptr || asked_.passport.callers.empty()) return;
-  if (!call_wait_) call_wait_.reset(new CallWait{.next_look = net::Timer(context_.timers, [] {})});
   tell_caller(std::string(text));
 }
 
 // The node of the caller is this one, unless a member has forwarded the call.
 void HttpExchange::tell_caller(std::string text) {
+  if (!call_wait_)
+    call_wait_.reset(new CallWait{.next_look = net::Timer(context_.timers, [this] { look_at_call(); })});
   CallWait& wait = *call_wait_;
-  if (wait.told == text || wait.changes == limits::deadlock_changes) return;
+  if (wait.told == text || (wait.changes >= limits::deadlock_changes && !text.empty())) return;
   ++wait.changes;
   wait.told = std::move(text);
   if (asked_.from_member) {
@@ -66,7 +80,6 @@ void HttpExchange::tell_caller(std::string text) {
 
 void HttpExchange::end_call_wait() {
   if (!call_wait_) return;
-  call_wait_->changes = 0;  // this has to be told in any case
   tell_caller({});
   call_wait_.reset();
 }

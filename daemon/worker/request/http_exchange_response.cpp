@@ -217,7 +217,7 @@ void HttpExchange::reply_body_of(net::Pipe& pipe) {
 
 void HttpExchange::reply_body_waits() {
   const auto most = static_cast<std::size_t>(context_.config.state.answer_max);
-  if (waiting_reply_->change && waiting_reply_->body.size() > most) keep_answer();
+  if (waiting_reply_->change && waiting_reply_->body.size() > most) keep_answer(Kept::too_large);
 }
 
 void HttpExchange::reply_body(std::string_view data) {
@@ -234,7 +234,7 @@ void HttpExchange::reply_end(const http::Trailers& trailers) {
   if (waiting_reply_) {
     upstream_ = nullptr;
     waiting_reply_->trailers.emplace().assign(trailers);
-    if (waiting_reply_->change) keep_answer();
+    if (waiting_reply_->change) keep_answer(Kept::whole);
     return;
   }
   if (upgrade_ != nullptr) return upgraded_reply_end();

@@ -1,5 +1,6 @@
 // The state of the request's key, at the node whose app serves it: the request waits for its turn and for the value,
 // and its response for the store.
+#include <algorithm>
 #include <utility>
 
 #include "daemon/base/limits.hpp"
@@ -8,6 +9,7 @@
 #include "daemon/dapr/request.hpp"
 #include "daemon/net/clock.hpp"
 #include "daemon/worker/dapr/actor_call.hpp"
+#include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/request/http_exchange.hpp"
 #include "daemon/worker/state/state_call.hpp"
 
@@ -60,11 +62,11 @@ bool HttpExchange::enter_key() {
                                  .callers = asked_.passport.callers,
                                  .repeat = asked_.repeat},
                                 seen)) {
-    case state::Begun::runs: return take_state(std::move(seen));
+    case state::Begun::runs: watch_call(); return take_state(std::move(seen));
     case state::Begun::waits:
       request_.key_taken(Clock::now());
       set_timer();
-      begin_call_wait();
+      watch_call();
       return false;
     case state::Begun::queue_full:
       limit_reached(Code::key_queue_full, context_.metrics.full_key,
@@ -82,7 +84,10 @@ bool HttpExchange::take_state(state::Seen&& seen) {
   if (asked_.actor) return enter_actor(seen);
   asked_.state = std::move(seen);
   if (asked_.state->answer) {
-    replay();
+    if (drops_body())
+      accepted();
+    else
+      replay();
     return false;
   }
   if (!asked_.alarm || *asked_.alarm == asked_.state->alarm) return true;
@@ -98,8 +103,8 @@ void HttpExchange::leave_key_state() {
 }
 
 void HttpExchange::state_is_here(state::Seen&& seen) {
-  end_call_wait();
   const auto next = request_.key_free(facts());
+  watch_call();
   if (!std::holds_alternative<forward::Proceed>(next))
     leave_key_state();
   else if (!take_state(std::move(seen)))
@@ -156,6 +161,7 @@ Result<std::optional<state::Change>, api::Problem> HttpExchange::change_of(const
 // True: the response may leave. Otherwise it waits for the store, or the request goes another way.
 bool HttpExchange::settle(const http::ResponseHead& head, const ReplyNotes& notes, bool end) {
   leave_actor();
+  end_call_wait();
   auto change = change_of(head, notes);
   if (!change) {
     cancel_attempt();
@@ -165,7 +171,7 @@ bool HttpExchange::settle(const http::ResponseHead& head, const ReplyNotes& note
   // An answer that changes the state is kept in any case: the request would change it once more if it ran again.
   if (asked_.repeat && (*change || is_final(head.status))) {
     hold_back(head, end);
-    gather_answer(change->value_or(state::Change{.over = asked_.state->version}), head, notes, end);
+    gather_answer(change->value_or(state::Change{}), head, notes, end);
     return false;
   }
   switch (context_.state->answer(*this, asked_.key, *change ? &**change : nullptr)) {
@@ -185,41 +191,66 @@ void HttpExchange::hold_back(const http::ResponseHead& head, bool end) {
   set_timer();
 }
 
-// The change is stored with the whole answer, or at once if the answer will be too large.
+// The change is stored with the whole answer, or without it as soon as the answer turns out to be too large or a stream.
 void HttpExchange::gather_answer(state::Change change, const http::ResponseHead& head,
                                  const ReplyNotes& notes, bool end) {
   waiting_reply_->change = std::move(change);
   const auto most = static_cast<std::uint64_t>(context_.config.state.answer_max);
-  const bool is_endless = notes.content_type.starts_with("text/event-stream") || head.status == 101;
-  const bool is_long = head.framing.kind == http::BodyKind::length && head.framing.length > most;
-  if (end || is_endless || is_long) keep_answer();
+  if (end) return keep_answer(Kept::whole);
+  if (notes.content_type.starts_with("text/event-stream") || head.status == 101)
+    return keep_answer(Kept::stream);
+  if (head.framing.kind == http::BodyKind::length && head.framing.length > most)
+    return keep_answer(Kept::too_large);
+  waiting_reply_->patience.emplace(context_.timers, [this] { keep_answer(Kept::stream); });
+  const Duration left = request_.deadline() - Clock::now();  // the store needs some of it
+  waiting_reply_->patience->after(std::min<Duration>(limits::answer_gather_time, left / 2));
 }
 
-// The whole response is here, or it will be too large. Now it can be stored with what it changes.
-void HttpExchange::keep_answer() {
+void HttpExchange::keep_answer(Kept kept) {
   auto& reply = *waiting_reply_;
   auto change = *std::exchange(reply.change, std::nullopt);
-  const bool is_whole = reply.complete || reply.trailers;
+  if (reply.patience) reply.patience->cancel();
   std::string response;
-  if (is_whole)
+  if (kept == Kept::whole) {
+    http::ResponseHead head = reply.head.get();
+    const std::string credentials = credentials_of(asked_.http(), asked_.repeat);
+    head.fields.push_back({credentials_field, credentials, http::Name::ringside});
     response =
-        to_bytes(reply.head.get(), reply.body, reply.trailers ? reply.trailers->get() : http::Trailers());
-  else
-    repeat_note_ = "too-large";
+        to_bytes(std::move(head), reply.body, reply.trailers ? reply.trailers->get() : http::Trailers());
+  }
+  repeat_note_ = kept == Kept::whole ? "" : kept == Kept::stream ? "stream" : "too-large";
   change.answer = std::make_shared<const state::KeptAnswer>(state::KeptAnswer{
       asked_.repeat, std::move(response), net::wall_now() + context_.config.state.answer_ttl});
   if (context_.state->answer(*this, asked_.key, &change) == state::Answered::changed)
     answer_settled(state::Fate::refused, {});
 }
 
+// The request is a repeat whose body is still coming. Many clients read no answer before they have sent all of it. A
+// stream of gRPC may do the opposite.
+bool HttpExchange::drops_body() const {
+  return uses_state() && request_.is<forward::Attempting>() && asked_.state && asked_.state->answer &&
+         !body_.ended() && !request_.awaits_continue() && !is_grpc(asked_.http().fields);
+}
+
 // The request has been answered before.
 void HttpExchange::replay() {
   context_.metrics.replays.add();
+  upstream_head_->count_hops(asked_);
+  asked_app_ = Clock::now();
   auto response = parse_response(asked_.state->answer->response);
   if (!response)
-    return answer(problem(Code::answer_not_kept, "the answer had more than " +
+    return answer(problem(Code::answer_not_kept, "the answer was a stream, or had more than " +
                                                      std::to_string(context_.config.state.answer_max) +
                                                      " bytes (state.answer_max)"));
+  if (http::find(response->head.get().fields, credentials_field) !=
+      credentials_of(asked_.http(), asked_.repeat)) {
+    auto refusal =
+        problem(Code::answer_not_kept,
+                "a request with this Idempotency-Key and another Authorization or Cookie has been answered");
+    refusal.remedy =
+        "Send a repeat with the fields of the first request, and a new request with a new Idempotency-Key.";
+    return answer(refusal);
+  }
   repeat_note_ = "replayed";
   const bool has_body = response->trailers.has_value();
   waiting_reply_.reset(new WaitingReply{std::move(*response), !has_body});
@@ -256,6 +287,7 @@ void HttpExchange::state_has_changed(state::Fate fate) {
   cancel_attempt();
   waiting_reply_.reset();
   state_changed_ = true;
+  repeat_note_ = {};
   // If it was stored, another attempt finds its answer.
   if (fate == state::Fate::unsure && !asked_.repeat)
     return answer(

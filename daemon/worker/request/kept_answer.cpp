@@ -1,5 +1,7 @@
 #include "daemon/worker/request/kept_answer.hpp"
 
+#include <algorithm>
+#include <array>
 #include <cstring>
 #include <variant>
 
@@ -8,14 +10,13 @@
 #include "proto/http1/writer.hpp"
 
 namespace ringside::worker {
+namespace {
 
-state::RepeatId repeat_id(const http::RequestHead& head, std::string_view key) {
-  if (http::is_safe(head.method)) return {};
-  const auto name = http::find(head.fields, http::Name::idempotency_key);
-  if (!name || name->empty()) return {};
-  std::string text;
-  for (const auto part : {key, *name, head.method, head.target})
-    text.append(std::to_string(part.size())).append(" ").append(part);
+void append_part(std::string& text, std::string_view part) {
+  text.append(std::to_string(part.size())).append(" ").append(part);
+}
+
+state::RepeatId digest_of(std::string_view text) {
   const auto digest = security::sha256(text);
   state::RepeatId id;
   static_assert(sizeof id <= sizeof digest);
@@ -23,8 +24,30 @@ state::RepeatId repeat_id(const http::RequestHead& head, std::string_view key) {
   return id;
 }
 
+}  // namespace
+
+state::RepeatId repeat_id(const http::RequestHead& head, std::string_view key) {
+  if (http::is_safe(head.method)) return {};
+  const auto name = http::find(head.fields, http::Name::idempotency_key);
+  if (!name || name->empty()) return {};
+  std::string text;
+  for (const auto part : {key, *name, head.method, head.target}) append_part(text, part);
+  return digest_of(text);
+}
+
+std::string credentials_of(const http::RequestHead& head, state::RepeatId id) {
+  std::string text = to_string(id);  // so the store does not show which answers have the same caller
+  for (const std::string_view name : {"authorization", "cookie"}) {
+    text += name;
+    for (const auto& field : head.fields)
+      if (http::equals_ignore_case(field.name, name)) append_part(text, field.value);
+  }
+  return to_string(digest_of(text));
+}
+
 bool is_final(int status) noexcept {
-  return status < 500 && status != 408 && status != 425 && status != 429;
+  constexpr std::array unfinished{401, 403, 407, 408, 425, 429};
+  return status < 500 && std::ranges::find(unfinished, status) == unfinished.end();
 }
 
 std::string to_bytes(http::ResponseHead head, std::string_view body, const http::Trailers& trailers) {

@@ -16,7 +16,13 @@ namespace ringside::worker {
 // zero.
 [[nodiscard]] state::RepeatId repeat_id(const http::RequestHead&, std::string_view key);
 
-// Whether a repeat is to get this answer, and not to run again: not if the answer asks for a repeat (408, 425, 429, 5xx).
+// A digest of the request's Authorization and Cookie fields, in hex. The app cannot check these for a repeat, so the stored
+// answer has the digest in this field, and goes only to a request with the same one.
+[[nodiscard]] std::string credentials_of(const http::RequestHead&, state::RepeatId);
+inline constexpr std::string_view credentials_field = "Ringside-Credentials";
+
+// Whether a repeat is to get this answer, and not to run again: not if the answer asks for credentials (401, 403, 407) or
+// for a repeat (408, 425, 429, 5xx).
 [[nodiscard]] bool is_final(int status) noexcept;
 
 // A response that has arrived as a whole, and owns its bytes.

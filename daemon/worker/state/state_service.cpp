@@ -75,7 +75,13 @@ void StateService::end(std::string_view key, state::AccessId id) {
 state::WaitPaths StateService::waits_for(const std::string& key) const {
   const std::lock_guard lock(mutex_);
   const std::uint64_t holder = table_.holder(key);
-  return holder == 0 ? state::WaitPaths() : call_waits_.from({holder, key});
+  return holder == 0 ? state::WaitPaths()
+                     : call_waits_.from({holder, key.substr(0, limits::deadlock_key_bytes)});
+}
+
+state::WaitPaths StateService::waits_of(std::uint64_t ticket) const {
+  const std::lock_guard lock(mutex_);
+  return call_waits_.of(ticket);
 }
 
 void StateService::set_waits(std::uint64_t caller, std::uint64_t call, state::WaitPaths paths) {
@@ -189,7 +195,7 @@ bool StateService::read_rows(Connection& connection, Lock& lock) {
 
 bool StateService::read_answers(Connection& connection, Lock& lock) {
   if (!table_.has_lookups()) return true;
-  const auto ids = table_.take_lookups();
+  const auto ids = table_.take_lookups(Clock::now());
   if (ids.empty()) return true;
   const auto answers =
       ask(connection, lock, [&](store::Store& store) { return store.answers(ids, net::wall_now()); });

@@ -376,14 +376,14 @@ TEST_CASE("a repeated request gets the first answer, from memory or from the sto
   const Access named{.repeat = {1, 2}};
   const auto answer = std::make_shared<const KeptAnswer>(KeptAnswer{{1, 2}, "done"});
   const auto look_up = [&](KeptAnswerPtr found) {
-    REQUIRE(node.table.take_lookups() == std::vector<RepeatId>{{1, 2}});
+    REQUIRE(node.table.take_lookups(node.now.steady) == std::vector<RepeatId>{{1, 2}});
     node.table.looked_up(std::vector{std::move(found)}, node.now);
   };
   REQUIRE(node.begin(1, "k", named) == Begun::waits);
   CHECK_FALSE(node.table.has_lookups());  // the row comes first
   node.read();
   REQUIRE(node.begin(2, "k", named) == Begun::waits);
-  REQUIRE(node.table.take_lookups() == std::vector<RepeatId>{{1, 2}, {1, 2}});
+  REQUIRE(node.table.take_lookups(node.now.steady) == std::vector<RepeatId>{{1, 2}, {1, 2}});
   node.table.looked_up(std::vector<KeptAnswerPtr>{nullptr, nullptr}, node.now);
   CHECK(node.events() == "1 runs");
   CHECK_FALSE(node.seen.answer);
@@ -409,7 +409,7 @@ TEST_CASE("after another member has changed the key, the store is asked again fo
   REQUIRE(node.begin(1) == Begun::waits);
   node.read();
   REQUIRE(node.begin(2, "k", {.repeat = {1, 2}}) == Begun::waits);
-  (void)node.table.take_lookups();
+  (void)node.table.take_lookups(node.now.steady);
   node.table.looked_up(std::vector<KeptAnswerPtr>{nullptr}, node.now);
   CHECK(node.events() == "1 runs");  // the other one waits for its turn
   node.others_write("theirs");
@@ -422,13 +422,57 @@ TEST_CASE("after another member has changed the key, the store is asked again fo
   REQUIRE(node.begin(3) == Begun::waits);
   REQUIRE(node.begin(4, "k", {.repeat = {1, 2}}) == Begun::waits);
   node.read();
-  (void)node.table.take_lookups();
+  (void)node.table.take_lookups(node.now.steady);
   node.table.looked_up(std::vector<KeptAnswerPtr>{nullptr}, node.now);
   node.others_write("more");
   node.tenure = 8;  // so the next request reads the row anew
   REQUIRE(node.begin(5) == Begun::waits);
   node.read();
-  CHECK(node.table.take_lookups() == std::vector<RepeatId>{{1, 2}});
+  CHECK(node.table.take_lookups(node.now.steady) == std::vector<RepeatId>{{1, 2}});
+}
+
+TEST_CASE(
+    "an answer that changes nothing is stored beside changes of this member, and refuses none of them") {
+  Node node({.concurrency = 0});
+  const auto keep = [&](std::uint64_t id) {
+    const Change change{.answer = std::make_shared<const KeptAnswer>(KeptAnswer{{1, id}, "done"})};
+    return node.table.answer("k", {id}, &change, node.now);
+  };
+  for (const std::uint64_t id : {1U, 2U, 3U})
+    REQUIRE(node.begin(id, "k", {.repeat = {1, id}}) == Begun::waits);
+  for (const std::uint64_t id : {4U, 5U}) REQUIRE(node.begin(id) == Begun::waits);
+  node.read();
+  node.table.looked_up(std::vector<KeptAnswerPtr>(node.table.take_lookups(node.now.steady).size()), node.now);
+  REQUIRE(node.events() == "4 runs, 5 runs, 1 runs, 2 runs, 3 runs");
+  CHECK(keep(1) == Answered::waits);
+  CHECK(node.change(4, "a") == Answered::waits);
+  CHECK(node.change(5, "b") == Answered::changed);
+  CHECK(keep(2) == Answered::waits);
+  node.write(node.take());
+  CHECK(node.events() == "1 stored, 4 stored, 2 stored");
+
+  node.others_write("theirs");  // perhaps with the answer to the same request
+  node.tenure = 8;
+  REQUIRE(node.begin(6) == Begun::waits);
+  node.read();
+  CHECK(keep(3) == Answered::changed);
+}
+
+TEST_CASE("while answers cannot be looked up, requests that need them are refused at once") {
+  Node node;
+  REQUIRE(node.begin(1, "k", {.repeat = {1, 1}}) == Begun::waits);
+  node.read();
+  REQUIRE(node.table.take_lookups(node.now.steady).size() == 1);
+  SECTION("the store fails") {
+    node.table.lookups_failed(node.now);
+    CHECK(node.events() == "1 refused");
+  }
+  SECTION("the store is silent") {
+    node.now.steady += 2s;
+    node.table.end("k", {1}, node.now);
+  }
+  CHECK(node.begin(2, "k", {.repeat = {1, 2}}) == Begun::store_away);
+  CHECK(node.begin(3, "k", {.reads_only = true}) == Begun::runs);
 }
 
 }  // namespace ringside::table_test

@@ -247,7 +247,7 @@ void World::start_read(std::size_t node) {
 }
 
 void World::start_lookup(std::size_t node) {
-  const std::vector<RepeatId> ids = nodes_[node].table->take_lookups();
+  const std::vector<RepeatId> ids = nodes_[node].table->take_lookups(now_);
   if (ids.empty()) return;
   nodes_[node].reading = true;
   const Trip trip = draw_trip(node);
