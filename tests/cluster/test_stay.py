@@ -17,6 +17,7 @@ class App:
     def __init__(self, test, name):
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
+            wbufsize = 65536  # one write: a response whose host is killed between head and body cannot be repeated
 
             def do_GET(self):
                 self.send_response(200)
