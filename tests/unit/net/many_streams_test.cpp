@@ -245,6 +245,7 @@ TEST_CASE("an io_uring sleeps until its time is over or bytes come, but not thos
   uring->receive(stopped[0], of_stopped);
   uring->receive(open[0], of_open);
   uring->forget(of_stopped);
+  REQUIRE(uring->next() == nullptr);
   REQUIRE(::write(stopped[1], "x", 1) == 1);
   int waits = 0;
   for (const auto end = steady_clock::now() + 50ms; steady_clock::now() < end; ++waits)
@@ -252,11 +253,12 @@ TEST_CASE("an io_uring sleeps until its time is over or bytes come, but not thos
   CHECK(waits < 10);  // a few may end early
 
   const auto bound = steady_clock::now() + 20s;
-  const std::jthread sender([&] { ::send(open[1], "y", 1, 0); });
+  std::jthread sender([&] { ::send(open[1], "y", 1, 0); });
   while (!uring->has_news()) uring->wait(silent, 20'000);
   CHECK(steady_clock::now() < bound);
   CHECK(of_open.bytes() == "y");
   uring->forget(of_open);
+  sender.join();
   for (const int end : {stopped[0], stopped[1], open[0], open[1]}) ::close(end);
 }
 
