@@ -69,6 +69,9 @@ async def send_all(ports, progress):
 
     await asyncio.gather(*(go(*pair) for pair in clients))
     everyone = [each for pair in clients for each in pair]
+    for each in everyone:
+        for _, writer in each.connections.values():
+            writer.close()
     return sum(each.sent for each in everyone), sum(each.failed for each in everyone), different
 
 
