@@ -18,7 +18,7 @@ routes:
   - {match: "/**", missing: local}
 """
 ROOMS = [f"/rooms/{number}/chat" for number in range(20)]
-COMMANDS = {"haproxy.cfg": ["haproxy", "-db", "-f"], "nginx.conf": ["nginx", "-g", "daemon off;", "-c"]}
+COMMANDS = {"haproxy.cfg": ["haproxy", "-db", "-f"], "nginx.conf": ["nginx", "-g", "daemon off; master_process off;", "-c"]}
 
 
 class App:
