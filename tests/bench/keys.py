@@ -2,7 +2,8 @@
 """The benchmark of alarms and of calls among keys: `scripts/dev bench keys`.
 
   alarms  many alarms are due within one second, at three members with an app in C++ each; beside GET requests for the same apps
-  calls   key A calls key B at another member, and B calls A (calling_app.py); beside the same calls from app to app without ringside
+  calls   key A calls key B at another member, and B calls A (calling_app.py); beside the same calls from app to app without ringside.
+          Each call gets a new connection to the app, unless state.only is set
 """
 import argparse
 import contextlib
@@ -26,12 +27,15 @@ CLIENTS = 64
 DAPR_REMINDERS = 15_463  # a second, as Dapr has published for a cluster
 
 
-def start(cluster, names, app):
+def start(ends, options, names, app, *flags):
+    """A cluster with a store of its own, until `ends` is closed."""
+    folder = ends.enter_context(tempfile.TemporaryDirectory(prefix="ringside-bench-"))
+    cluster = ends.enter_context(Cluster(options.build / "ringside", folder))
     for name in names:
-        cluster.add(name, app_command=app, flags=["--workers", "1", "--state-store", f"file:{cluster.folder}/state.db"])
+        cluster.add(name, app_command=app, flags=["--workers", "1", "--state-store", f"file:{folder}/state.db", *flags])
     cluster.start()
     cluster.wait_agreed()
-    return cluster.hosts
+    return cluster
 
 
 def burst(cluster, number, count):
@@ -44,9 +48,10 @@ def burst(cluster, number, count):
     return {"rps": count / (time.time() - first), "errors": 0}
 
 
-def alarms(cluster, options):
+def alarms(ends, options):
     app = ["sh", "-c", 'exec "$0" "$2" "$1"', options.build / "bench_app"]  # it takes the port first
-    entry = start(cluster, "abc", app)[0]
+    cluster = start(ends, options, "abc", app)
+    entry = cluster.hosts[0]
     requests = Scenario("requests", entry.api_port, KEYS, cluster.processes())
     results = {"alarms": [], "requests": []}
     for number in range(options.rounds):
@@ -77,10 +82,13 @@ def times_of(ports, keys, seconds):
     return times
 
 
-def calls(cluster, options):
-    a, b = start(cluster, "ab", [sys.executable, ROOT / "tests" / "bench" / "calling_app.py"])
+def calls(ends, options):
+    app = [sys.executable, ROOT / "tests" / "bench" / "calling_app.py"]
+    a, b = start(ends, options, "ab", app).hosts
+    only_a, only_b = start(ends, options, "ab", app, "--state-only", "true").hosts
     keys = [next(key for key in KEYS if a.owner(key) == name) for name in "ab"]
-    ways = {"from app to app": (a.app_port, b.app_port, a.app_port), "through ringside": (a.api_port, a.api_port, b.api_port)}
+    ways = {"from app to app": (a.app_port, b.app_port, a.app_port), "through ringside": (a.api_port, a.api_port, b.api_port),
+            "through ringside, state.only": (only_a.api_port, only_a.api_port, only_b.api_port)}
     results = {name: [] for name in ways}
     for number in range(options.rounds):
         print(f"round {number + 1} of {options.rounds}: calls", file=sys.stderr, flush=True)
@@ -115,8 +123,8 @@ def main():
     if not options.json:
         print(f"{options.rounds} interleaved rounds; medians, spread of the rounds in brackets")
     for name in options.only.split(","):
-        with tempfile.TemporaryDirectory(prefix="ringside-bench-") as folder, Cluster(options.build / "ringside", folder) as cluster:
-            PARTS[name](cluster, options)
+        with contextlib.ExitStack() as ends:
+            PARTS[name](ends, options)
 
 
 if __name__ == "__main__":
