@@ -270,9 +270,8 @@ inline constexpr int deadlock_changes = 80;  // that the caller's node is told, 
 inline constexpr std::size_t deadlock_key_bytes = 64;      // of a key that is named in a deadlock
 inline constexpr std::size_t deadlock_paths_bytes = 2048;  // of Ringside-Waits; no further path is added then
 
-// Answers for repeated requests
-inline constexpr auto answer_gather_time =
-    2s;  // from the head of a response to its end; a slower one is a stream
+// An answer for repeated requests has this time from its head to its end. A slower one is a stream.
+inline constexpr auto answer_gather_time = 2s;
 
 // State of keys
 inline constexpr std::size_t state_header_bytes =

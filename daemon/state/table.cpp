@@ -18,11 +18,8 @@ constexpr std::size_t spare_traffic = 256;
 
 // What is going on with a key. Entries that are not in use have none.
 struct Table::Traffic {
-  enum class Changed : std::uint8_t {
-    no,
-    here,
-    elsewhere
-  };  // the value or the alarm, since a request began to run
+  // Whether the value or the alarm has changed since a request began to run.
+  enum class Changed : std::uint8_t { no, here, elsewhere };
   struct Running {
     AccessId id;
     Version saw;

@@ -113,8 +113,8 @@ class Session {
   // Queues a copy of body bytes; `end` ends our half. Ignored for a closed stream.
   void send_data(StreamId, std::string_view data, bool end);
   // For `size` bytes of a body that are to be written without a copy: appends waiting control frames and the
-  // header of a DATA frame to `out`, and returns how many of them must follow there. 0: a frame of a useful size cannot leave now; use
-  // send_data().
+  // header of a DATA frame to `out`, and returns how many of them must follow there. 0: a frame of a useful
+  // size cannot leave now; use send_data().
   [[nodiscard]] std::size_t open_frame(StreamId, std::size_t size, std::string& out);
   [[nodiscard]] std::size_t send_window(StreamId) const;  // bytes of a body that flow control allows now
   // From now on, on_writable() also comes whenever the queue has become empty.

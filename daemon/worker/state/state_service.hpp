@@ -51,10 +51,9 @@ class StateService {
   [[nodiscard]] state::Answered answer(std::string_view key, state::AccessId, const state::Change*);
   void end(std::string_view key, state::AccessId);
 
-  // Calls among keys, as in state::CallWaits.
-  [[nodiscard]] state::WaitPaths waits_for(
-      const std::string& key) const;  // of a call that waits for the key's turn
-  [[nodiscard]] state::WaitPaths waits_of(std::uint64_t ticket) const;  // of a call that runs
+  // As in state::CallWaits: the paths of a call that waits for the key's turn, and those of a call that runs.
+  [[nodiscard]] state::WaitPaths waits_for(const std::string& key) const;
+  [[nodiscard]] state::WaitPaths waits_of(std::uint64_t ticket) const;
   void set_waits(std::uint64_t caller, std::uint64_t call, state::WaitPaths);
 
   // Keys that have a value in the store, as Store::list(). `answer` is called on another thread.
