@@ -39,7 +39,6 @@ void ActorCall::send_end(const http::Trailers&) {
 }
 
 void ActorCall::cancel() {
-  end();
   document_.cancel();
 }
 

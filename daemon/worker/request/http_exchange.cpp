@@ -136,11 +136,10 @@ bool HttpExchange::take_route_slot() {
 
 std::size_t HttpExchange::body_room() const {
   if (!active() || body_.ended()) return 0;
-  if (upgrade_ != nullptr)
-    return upstream_ == nullptr ? limits::stream_window_bytes : room_beside(upstream_->body_backlog());
+  if (upgrade_ != nullptr) return room_beside(attempt_.body_backlog());
   if (!request_.accepted()) return body_.room();
   if (drops_body()) return limits::stream_window_bytes;
-  return upstream_ == nullptr ? 0 : room_beside(upstream_->body_backlog());
+  return attempt_.active() ? room_beside(attempt_.body_backlog()) : 0;
 }
 
 void HttpExchange::body(std::string_view data) {
@@ -149,7 +148,7 @@ void HttpExchange::body(std::string_view data) {
   if (request_.body_arrived(Clock::now())) downstream_->send_continue();
   body_.add(data);
   if (request_.is<forward::Attempting>()) set_timer();
-  if (upstream_ != nullptr) upstream_->send_body(data);
+  attempt_.send_body(data);
 }
 
 void HttpExchange::body_end(const http::Trailers& trailers) {
@@ -159,7 +158,7 @@ void HttpExchange::body_end(const http::Trailers& trailers) {
   if (!active()) return;
   if (was_dropped) return replay();
   if (upgrade_ != nullptr) return upgraded_body_end();
-  if (upstream_ != nullptr) upstream_->send_end(trailers);
+  attempt_.send_end(trailers);
 }
 
 void HttpExchange::body_drained() {
@@ -168,21 +167,19 @@ void HttpExchange::body_drained() {
 
 bool HttpExchange::client_ended() {
   context_.admission->leave_key(*this);
-  if (upstream_ != nullptr) upstream_->client_ended();
+  attempt_.client_ended();
   if (const forward::Flow* response = request_.flow()) return !response->endless;
   return !asked_.waits_for_news(context_);
 }
 
 void HttpExchange::cancel() {
-  if (!active()) return;
-  cancel_attempt();
-  finish();
+  if (active()) finish();
 }
 
 bool HttpExchange::outlives_client() const {
   const bool runs = request_.is<forward::Attempting>() || request_.is<forward::AwaitingStore>();
   return runs && uses_state() && body_.ended() && !http::is_safe(asked_.http().method) &&
-         (upstream_ == nullptr || upstream_->sent());
+         (!attempt_.active() || attempt_.sent());
 }
 
 // --- events and actions
@@ -210,7 +207,7 @@ void HttpExchange::set_timer() {
 
 void HttpExchange::out_of_time() {
   act(request_.timeout(facts(), {.client_is_slow = !body_.ended() && body_room() > 0,
-                                 .sent = upstream_ == nullptr || upstream_->sent(),
+                                 .sent = !attempt_.active() || attempt_.sent(),
                                  .backlog = downstream_->reply_backlog()}));
 }
 
@@ -264,7 +261,7 @@ void HttpExchange::carry_out(const forward::Proceed& proceed) {
 
 // Requests that wait count neither as under way nor as being at the app. Context::waiting_limit bounds them.
 void HttpExchange::carry_out(const forward::Wait&) {
-  assert(upstream_ == nullptr);
+  assert(!attempt_.active());
   if (RingWaiters::contains(*this)) return;
   leave_key_state();
   context_.restart_queue->leave(*this);
@@ -274,7 +271,7 @@ void HttpExchange::carry_out(const forward::Wait&) {
 }
 
 void HttpExchange::carry_out(const forward::AwaitApp&) {
-  assert(upstream_ == nullptr);
+  assert(!attempt_.active());
   leave_key_state();
   context_.admission->leave(*this);
   if (!context_.restart_queue->enter(*this, held_bytes()))
@@ -306,7 +303,6 @@ void HttpExchange::carry_out(const forward::BecomeStream&) {
 // for a status. Half of any other response must not be taken for the whole.
 void HttpExchange::carry_out(const forward::EndEarly&) {
   if (upgrade_ != nullptr) return close_upgrade(UpgradeEnd::draining);
-  cancel_attempt();
   finish();
   switch (ending_) {
     case Ending::anywhere: return downstream_->send_reply_end({});
@@ -317,16 +313,12 @@ void HttpExchange::carry_out(const forward::EndEarly&) {
 }
 
 void HttpExchange::carry_out(const forward::Abort&) {
-  cancel_attempt();
   finish();
   downstream_->abort_reply();
 }
 
-void HttpExchange::cancel_attempt() {
-  if (Upstream* out = std::exchange(upstream_, nullptr)) out->cancel();
-}
-
 void HttpExchange::finish() {
+  attempt_.cancel();
   request_.ended();
   timer_.cancel();
   count_at_app();
@@ -451,23 +443,22 @@ void HttpExchange::ask_app() {
 void HttpExchange::send_to_app() {
   upstream_head_->compose(UpstreamHead::Towards::app, context_, asked_, request_, body_.ended(), false);
   const bool h2c = context_.view->app_settings.protocol == config::AppProtocol::h2c;
-  Upstream* out = h2c ? context_.app_links->start(*this, without_body())
-                      : context_.app->start(*this, without_body(), request_.was_sent_before());
-  if (out == nullptr) return answer(problem(Code::overloaded, "the app takes no more streams"));
-  send_to(*out);
+  if (!h2c)
+    context_.app->start(*this, without_body(), request_.was_sent_before());
+  else if (!context_.app_links->start(*this, without_body()))
+    return answer(problem(Code::overloaded, "the app takes no more streams"));
+  attempt_began();
 }
 
 void HttpExchange::ask_other_app() {
   upstream_head_->compose(UpstreamHead::Towards::app, context_, asked_, request_, body_.ended(), false);
-  Upstream* const out = context_.other_apps->start(*this, asked_.other_app, without_body());
-  if (out == nullptr)
+  if (!context_.other_apps->start(*this, asked_.other_app, without_body()))
     return answer(
         problem(Code::overloaded, "the ringside of " + asked_.other_app + " takes no more streams"));
-  send_to(*out);
+  attempt_began();
 }
 
 void HttpExchange::app_unreachable(const std::string& why, bool nobody_listens) {
-  upstream_ = nullptr;
   if (!asked_.other_app.empty())
     return answer(problem(Code::peer_unreachable, "the ringside of " + asked_.other_app + ": " + why));
   last_failure_ = why;
@@ -477,7 +468,6 @@ void HttpExchange::app_unreachable(const std::string& why, bool nobody_listens) 
 }
 
 void HttpExchange::refused_by_app(const std::string& why) {
-  upstream_ = nullptr;
   last_failure_ = why;
   act(request_.app_refused(facts()));
 }
@@ -485,7 +475,6 @@ void HttpExchange::refused_by_app(const std::string& why) {
 void HttpExchange::kept_connection_lost(std::string_view why) {
   if (!may_run_twice()) return failed(Outcome::maybe_executed, why);
   assert(body_.replayable());
-  upstream_ = nullptr;
   last_failure_ = why;
   act(request_.stale_connection());
 }
@@ -535,26 +524,27 @@ void HttpExchange::send_to_member(const std::string& address) {
   upstream_head_->compose(to_node ? UpstreamHead::Towards::ringpop_node : UpstreamHead::Towards::ringside,
                           context_, asked_, request_, body_.ended(), detour_);
   bool full = false;
-  Upstream* out = to_node ? context_.proxy->start(*this, address, without_body())
-                          : context_.peers->start(*this, address, without_body(), full);
+  if (to_node)
+    context_.proxy->start(*this, address, without_body());
+  else
+    context_.peers->start(*this, address, without_body(), full);
   if (full)
     return limit_reached(Code::overloaded, context_.metrics.full_owner,
                          std::to_string(context_.config.forward.in_flight_per_owner) + " requests to " +
                              receiver() + " are under way (forward.in_flight_per_owner)");
-  if (out == nullptr) return failed(Outcome::not_sent, "it does not answer at present");
+  if (!attempt_.active()) return failed(Outcome::not_sent, "it does not answer at present");
   context_.metrics.requests_forwarded.add();
   if (request_.routing().attempts() > 1) context_.metrics.retries.add();
   context_.load->count(request_.routing().owner_address(), asked_.key);
-  send_to(*out);
+  attempt_began();
 }
 
 // A new attempt begins with what has come of the body.
-void HttpExchange::send_to(Upstream& upstream) {
-  upstream_ = &upstream;
+void HttpExchange::attempt_began() {
   if (asked_.passport.held) join_open();
   if (without_body()) return;
-  if (!body_.kept().empty()) upstream_->send_body(body_.kept());
-  if (body_.ended()) upstream_->send_end(body_.trailers());
+  if (!body_.kept().empty()) attempt_.send_body(body_.kept());
+  if (body_.ended()) attempt_.send_end(body_.trailers());
 }
 
 void HttpExchange::accepted() {
@@ -562,18 +552,16 @@ void HttpExchange::accepted() {
 }
 
 void HttpExchange::failed(Outcome outcome, std::string_view why) {
-  upstream_ = nullptr;
   last_failure_ = why;
+  attempt_.cancel();
   act(request_.failed(facts(), outcome));
 }
 
 void HttpExchange::failed_for_good(Code code, std::string why) {
-  upstream_ = nullptr;
   answer(problem(code, std::move(why)));
 }
 
 void HttpExchange::refuse_call(api::Problem refusal) {
-  upstream_ = nullptr;
   auto all = problem(refusal.code, std::move(refusal.detail));
   all.remedy = refusal.remedy;
   answer(all);
@@ -584,14 +572,13 @@ void HttpExchange::refuse_call(api::Problem refusal) {
 void HttpExchange::cut(Cut what) {
   if (!active()) return;
   if (what == Cut::hanging) {
-    if (upstream_ == nullptr) return;
+    if (!attempt_.active()) return;
     const std::string_view method = asked_.http().method;
-    const bool sent = upstream_->sent();
+    const bool sent = attempt_.sent();
     const auto outcome = request_.leaves_hung_app(facts(), method == "GET" || method == "HEAD", sent);
     // An app that does one thing at a time may be busy with the request that it has had for longest. The next
     // owner would have to begin it again.
     if (!outcome || context_.app->first_exchange() == this) return;
-    cancel_attempt();
     return failed(*outcome, "the app does not answer any more");
   }
   if (what == Cut::at_app && !request_.at_app()) return;

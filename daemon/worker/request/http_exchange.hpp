@@ -21,6 +21,7 @@
 #include "daemon/worker/context.hpp"
 #include "daemon/worker/downstream/client.hpp"
 #include "daemon/worker/request/admission.hpp"
+#include "daemon/worker/request/attempt.hpp"
 #include "daemon/worker/request/incoming_request.hpp"
 #include "daemon/worker/request/kept_answer.hpp"
 #include "daemon/worker/request/reply_links.hpp"
@@ -51,21 +52,6 @@ class Downstream {
 
  protected:
   ~Downstream() = default;
-};
-
-// The side that answers one attempt. It makes no more calls into the HttpExchange after reply_end, failed or cancel().
-class Upstream {
- public:
-  virtual void send_body(std::string_view) = 0;
-  virtual void send_end(const http::Trailers&) = 0;
-  [[nodiscard]] virtual std::size_t body_backlog() const = 0;
-  [[nodiscard]] virtual bool sent() const = 0;  // some of the request may have left this process
-  virtual void more_reply() = 0;                // reply_room() has grown
-  virtual void cancel() = 0;                    // the asker is gone or out of time
-  virtual void client_ended() {}  // HttpExchange::client_ended() was called: another ringside wants to know
-
- protected:
-  ~Upstream() = default;
 };
 
 // What a hop's buffer takes now beside what it holds. Nearly full counts as full: handing on crumbs would
@@ -108,7 +94,8 @@ class HttpExchange final : public RingWaiter,
   [[nodiscard]] bool active() const { return request_.active(); }
   [[nodiscard]] bool body_finished() const { return body_.ended(); }
 
-  // --- from the Upstream
+  // --- from the Upstream. It detaches itself before it reports the end of the response or a failure.
+  [[nodiscard]] Attempt& attempt() { return attempt_; }
   void accepted();                    // the request is being executed, or passed on and accepted there
   void interim(http::ResponseHead&);  // of the app, but no 101
   void reply(http::ResponseHead&, bool end);       // the head is changed on its way
@@ -198,7 +185,7 @@ class HttpExchange final : public RingWaiter,
   void ask_other_app();
   void send_to_member(const std::string& address);
   [[nodiscard]] std::string way_to(const std::string& owner);
-  void send_to(Upstream&);
+  void attempt_began();
   void limit_reached(api::Code, obs::Counter&, std::string why);
   void leave_owner_queue();
   [[nodiscard]] std::size_t held_bytes() const;
@@ -242,7 +229,6 @@ class HttpExchange final : public RingWaiter,
   void add_fields(http::ResponseHead&, const ReplyNotes&, Instant now, LinkStore&, routes::Store&);
   void add_routing_fields(http::ResponseHead&);
   void write_server_timing(Instant now);
-  void cancel_attempt();
   void finish();
 
   // --- answers of this node (http_exchange_errors.cpp)
@@ -269,7 +255,7 @@ class HttpExchange final : public RingWaiter,
 
   Context& context_;
   Downstream* downstream_;
-  Upstream* upstream_ = nullptr;  // of the attempt or the response under way
+  Attempt attempt_{*this};  // also while its response is passed on
 
   IncomingRequest asked_;
   RequestBody body_;

@@ -13,7 +13,6 @@ using api::Code;
 using forward::Failure;
 
 void HttpExchange::carry_out(const forward::GiveUp& end) {
-  cancel_attempt();
   if (end.why == Failure::no_slot)
     return refuse(Code::overloaded, context_.metrics.full_queue_wait,
                   "no slot at the app within forward.queue_wait (app.max_concurrency)");

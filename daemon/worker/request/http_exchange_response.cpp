@@ -54,20 +54,17 @@ bool HttpExchange::takes_refusal(std::string_view error) {
                               : ends_sessions(code);
   if (look_again) {
     if (to_holder) context_.held_keys->forget(asked_.key);
-    cancel_attempt();
     failed(forward::Outcome::ring_differs, refusal->name);
     return true;
   }
   const bool too_many = code == Code::key_queue_full || code == Code::overloaded;
   if (too_many && request_.routing().has_waited() && body_.replayable()) {
-    cancel_attempt();
     context_.admission->leave_app(*this);
     failed(forward::Outcome::not_executed, refusal->name);
     return true;
   }
   // "executed: no" is true of this attempt, but not of the request.
   if (refusal->executed_maybe || !request_.routing().executed_maybe()) return false;
-  cancel_attempt();
   answer(problem(code, "an earlier try was lost under way, and " + request_.routing().owner() +
                            " answered the last one with " + std::string(refusal->name)));
   return true;
@@ -94,7 +91,6 @@ void HttpExchange::pass_on(http::ResponseHead& head, const ReplyNotes& notes, bo
   if (!at_app && !detour_) context_.breakers->answered(request_.routing().owner_address());
   context_.admission->leave_key(*this);
   if (end) {
-    upstream_ = nullptr;
     finish();
     return downstream_->send_reply(head, true);
   }
@@ -232,19 +228,16 @@ void HttpExchange::reply_body(std::string_view data) {
 
 void HttpExchange::reply_end(const http::Trailers& trailers) {
   if (waiting_reply_) {
-    upstream_ = nullptr;
     waiting_reply_->trailers.emplace().assign(trailers);
     if (waiting_reply_->change) keep_answer(Kept::whole);
     return;
   }
   if (upgrade_ != nullptr) return upgraded_reply_end();
-  upstream_ = nullptr;
   finish();
   downstream_->send_reply_end(trailers);
 }
 
 void HttpExchange::reply_broken() {
-  upstream_ = nullptr;
   if (waiting_reply_ && waiting_reply_->change) {  // nothing is stored of half an answer
     waiting_reply_.reset();
     request_.response_settled();
@@ -259,7 +252,7 @@ void HttpExchange::reply_broken() {
 }
 
 void HttpExchange::reply_drained() {
-  if (upstream_ != nullptr && request_.has_response()) upstream_->more_reply();
+  if (request_.has_response()) attempt_.more_reply();
 }
 
 }  // namespace ringside::worker

@@ -36,11 +36,10 @@ void HttpExchange::call_state() {
       key_call_ = std::make_unique<StateCall>(context_, *this);
     key_call_of_actor_ = of_actor;
   }
-  upstream_ = &*key_call_;
   key_call_->start(asked_, without_body());
-  if (upstream_ != nullptr) send_to(*upstream_);
-  if (upstream_ != nullptr && !body_.ended())
-    accepted();  // more of the body may come than is kept for another attempt
+  if (attempt_.active()) attempt_began();
+  // More of the body may come than is kept for another attempt.
+  if (attempt_.active() && !body_.ended()) accepted();
 }
 
 // False: it waits, or has been answered.
@@ -164,7 +163,6 @@ bool HttpExchange::settle(const http::ResponseHead& head, const ReplyNotes& note
   end_call_wait();
   auto change = change_of(head, notes);
   if (!change) {
-    cancel_attempt();
     answer(std::move(change).error());
     return false;
   }
@@ -185,7 +183,6 @@ bool HttpExchange::settle(const http::ResponseHead& head, const ReplyNotes& note
 
 void HttpExchange::hold_back(const http::ResponseHead& head, bool end) {
   waiting_reply_.reset(new WaitingReply{{.head = OwnedReply(head)}, end});
-  if (end) upstream_ = nullptr;
   context_.admission->leave_key(*this);
   request_.response_waits();
   set_timer();
@@ -266,7 +263,6 @@ void HttpExchange::replay() {
 void HttpExchange::answer_settled(state::Fate fate, state::Version) {
   request_.response_settled();
   if (fate == state::Fate::late) {
-    cancel_attempt();
     waiting_reply_.reset();
     return answer(problem(Code::state_unconfirmed, context_.state->service().trouble()));
   }
@@ -279,12 +275,11 @@ void HttpExchange::answer_settled(state::Fate fate, state::Version) {
   if (!active()) return;
   if (reply->broken) return reply_broken();
   if (reply->trailers) return reply_end(reply->trailers->get());
-  if (upstream_ != nullptr) upstream_->more_reply();
+  attempt_.more_reply();
 }
 
 // What the app has answered is void. It may run again if that does no harm, and if the store surely has nothing of it.
 void HttpExchange::state_has_changed(state::Fate fate) {
-  cancel_attempt();
   waiting_reply_.reset();
   state_changed_ = true;
   repeat_note_ = {};

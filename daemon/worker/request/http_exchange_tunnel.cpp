@@ -54,12 +54,12 @@ void HttpExchange::upgraded_body(std::string_view data) {
   auto& way = upgrade_->to_app;
   if (way.ended) return;  // closed by us: nobody wants it any more
   if (upgrade_->closing) {
-    upstream_->send_body(data.substr(0, way.frames.next(data)));
+    attempt_.send_body(data.substr(0, way.frames.next(data)));
     return close_to_app();
   }
   if (!request_.flow()->endless) (void)request_.piece_passed(Clock::now(), data.size());
   if (upgrade_->is_websocket) way.frames.pass(data);
-  upstream_->send_body(data);
+  attempt_.send_body(data);
 }
 
 void HttpExchange::upgraded_reply(std::string_view data) {
@@ -83,15 +83,13 @@ void HttpExchange::upgraded_body_end() {
 
 void HttpExchange::upgraded_reply_end() {
   upgrade_->app_ended = true;
-  if (upgrade_->to_app.ended) upstream_ = nullptr;
   if (!upgrade_->to_asker.ended) end_to_asker();
   half_ended();
 }
 
 void HttpExchange::end_to_app() {
   upgrade_->to_app.ended = true;
-  upstream_->send_end({});
-  if (upgrade_->app_ended) upstream_ = nullptr;
+  attempt_.send_end({});
 }
 
 void HttpExchange::end_to_asker() {
@@ -101,7 +99,6 @@ void HttpExchange::end_to_asker() {
 
 void HttpExchange::half_ended() {
   if (body_.ended() && upgrade_->app_ended) {
-    upstream_ = nullptr;
     finish();
     return downstream_->send_reply_end({});
   }
@@ -123,7 +120,7 @@ void HttpExchange::ring_moved() {
   if (upgrade_ != nullptr) return close_upgrade(owner ? UpgradeEnd::moved : UpgradeEnd::draining);
   if (request_.has_response()) return act(request_.cut());
   if (!request_.is<forward::Attempting>()) return;  // it waits, and goes to the new owner
-  cancel_attempt();
+  attempt_.cancel();
   if (!owner)
     return answer(problem(api::Code::draining, context_.view->name + " is the last member, and it leaves"));
   // A browser gives an event stream up for ever if it gets an error. Nothing of this one has come, so it can begin anew.
@@ -150,7 +147,7 @@ void HttpExchange::close_to_app() {
   const auto& way = upgrade_->to_app;
   if (way.ended || !(way.frames.open() || way.frames.closed())) return;
   if (way.frames.open())
-    upstream_->send_body(websocket::close_frame(websocket::service_restart, reason(upgrade_->why), true));
+    attempt_.send_body(websocket::close_frame(websocket::service_restart, reason(upgrade_->why), true));
   end_to_app();
 }
 

@@ -27,7 +27,7 @@ ringpop::Rejection rejection_of(std::string_view body) {
 // --- one call
 
 void RingpopClientStream::send_body(std::string_view data) {
-  if (over_cap_ || exchange_ == nullptr) return;
+  if (over_cap_ || exchange() == nullptr) return;
   if (body_.size() + data.size() > limits::proxy_body_bytes) {
     over_cap_ = true;
     return calls_.later(id_, [](RingpopClientStream& stream, HttpExchange&) {
@@ -42,12 +42,12 @@ void RingpopClientStream::send_body(std::string_view data) {
 }
 
 void RingpopClientStream::send_end(const http::Trailers&) {  // /proxy/req has no place for trailers
-  if (over_cap_ || exchange_ == nullptr) return;
+  if (over_cap_ || exchange() == nullptr) return;
   post_call();
 }
 
 void RingpopClientStream::post_call() {
-  const http::RequestHead& from = exchange_->head();
+  const http::RequestHead& from = exchange()->head();
   ringpop::ProxyRequest head;
   head.method = from.method;
   head.url = from.target;
@@ -56,13 +56,13 @@ void RingpopClientStream::post_call() {
   if (from.framing.kind != http::BodyKind::none)
     head.fields.emplace_back("content-length", std::to_string(body_.size()));
   head.checksum = calls_.context_.view->ring->checksum();
-  if (is_utf8(exchange_->key())) head.keys.push_back(exchange_->key());
+  if (is_utf8(exchange()->key())) head.keys.push_back(exchange()->key());
   calls_.context_.metrics.proxy_egress.add();
   auto& io = calls_.context_.io;
   calls_.context_.control->proxy({.address = address_,
                                   .head = ringpop::encode(head),
                                   .body = std::move(body_),
-                                  .deadline = exchange_->deadline(),
+                                  .deadline = exchange()->deadline(),
                                   .done = [&io, &calls = calls_, id = id_](net::CallResult result) {
                                     boost::asio::post(io, [&calls, id, result = std::move(result)]() mutable {
                                       const auto found = calls.open_.find(id);
@@ -111,7 +111,7 @@ void RingpopClientStream::start_reply() {
   http::ResponseHead head;
   head.status = reply_.status;
   for (const auto& [name, value] : reply_.fields) head.fields.push_back({name, value});
-  if (exchange_->to_head()) {
+  if (exchange()->to_head()) {
     head.framing.length = http::length_unknown;
     if (const auto length = http::find(head.fields, http::Name::content_length))
       std::from_chars(length->data(), length->data() + length->size(), head.framing.length);
@@ -121,33 +121,32 @@ void RingpopClientStream::start_reply() {
   const bool end = head.framing.kind == http::BodyKind::none || reply_body_.empty();
   if (end) return done().reply(head, true);
   replying_ = true;
-  exchange_->reply(head, false);
+  exchange()->reply(head, false);
   more_reply();
 }
 
 void RingpopClientStream::more_reply() {
-  while (exchange_ != nullptr && replying_) {
-    const std::string_view piece = std::string_view(reply_body_).substr(given_, exchange_->reply_room());
+  while (exchange() != nullptr && replying_) {
+    const std::string_view piece = std::string_view(reply_body_).substr(given_, exchange()->reply_room());
     if (piece.empty()) return;
     given_ += piece.size();
-    exchange_->reply_body(piece);
-    if (exchange_ != nullptr && given_ == reply_body_.size()) done().reply_end({});
+    exchange()->reply_body(piece);
+    if (exchange() != nullptr && given_ == reply_body_.size()) done().reply_end({});
   }
 }
 
 void RingpopClientStream::cancel() {
-  done();
+  calls_.discard(*this);
 }
 
 HttpExchange& RingpopClientStream::done() {
-  HttpExchange& exchange = *std::exchange(exchange_, nullptr);
   calls_.discard(*this);
-  return exchange;
+  return detach();
 }
 
 // --- all calls of a worker
 
-Upstream* RingpopClient::start(HttpExchange& exchange, std::string_view address, bool end) {
+void RingpopClient::start(HttpExchange& exchange, std::string_view address, bool end) {
   const std::uint64_t id = next_id_++;
   auto& stream = open_[id];
   stream = std::make_unique<RingpopClientStream>(*this, id, exchange, std::string(address));
@@ -162,7 +161,6 @@ Upstream* RingpopClient::start(HttpExchange& exchange, std::string_view address,
   } else {  // all of the body is wanted, before anybody at the other end has seen the head
     later(id, [](RingpopClientStream&, HttpExchange& waiting) { waiting.accepted(); });
   }
-  return stream.get();
 }
 
 void RingpopClient::on_view() {
@@ -176,7 +174,7 @@ void RingpopClient::on_view() {
   }
   for (const std::uint64_t id : dead) {
     const auto found = open_.find(id);
-    if (found != open_.end() && found->second->exchange_ != nullptr)
+    if (found != open_.end() && found->second->exchange() != nullptr)
       found->second->done().failed(forward::Outcome::maybe_executed, "the members have given it up");
   }
 }
@@ -184,7 +182,7 @@ void RingpopClient::on_view() {
 void RingpopClient::later(std::uint64_t id, void (*what)(RingpopClientStream&, HttpExchange&)) {
   boost::asio::post(context_.io, [this, id, what] {
     const auto found = open_.find(id);
-    if (found != open_.end()) what(*found->second, *found->second->exchange_);
+    if (found != open_.end()) what(*found->second, *found->second->exchange());
   });
 }
 

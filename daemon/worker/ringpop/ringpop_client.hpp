@@ -21,7 +21,9 @@ class RingpopClient;
 class RingpopClientStream final : public Upstream, public Deletable {
  public:
   RingpopClientStream(RingpopClient& calls, std::uint64_t id, HttpExchange& exchange, std::string address)
-      : calls_(calls), id_(id), exchange_(&exchange), address_(std::move(address)) {}
+      : calls_(calls), id_(id), address_(std::move(address)) {
+    attach(exchange.attempt());
+  }
   void send_body(std::string_view) override;
   void send_end(const http::Trailers&) override;
   [[nodiscard]] std::size_t body_backlog() const override { return 0; }  // what comes is gathered
@@ -40,7 +42,6 @@ class RingpopClientStream final : public Upstream, public Deletable {
 
   RingpopClient& calls_;
   std::uint64_t id_;
-  HttpExchange* exchange_;  // nullptr: it ended, this object dies at the end of the turn
   std::string address_;
   std::string body_;
   std::size_t held_ = 0;  // bytes of the body, here or on their way
@@ -56,7 +57,7 @@ class RingpopClient {
   explicit RingpopClient(Context& context) : context_(context) {}
 
   // Starts the call's current try at that ringpop-node.
-  Upstream* start(HttpExchange&, std::string_view address, bool end);
+  void start(HttpExchange&, std::string_view address, bool end);
   void on_view();  // ends what is under way at members that have been declared dead
 
  private:

@@ -11,32 +11,29 @@ void KeyCall::reply(http::ResponseHead head, std::string body) {
   sent_ = 0;
   const bool may_have_body = !http::has_no_body(head.status);
   if (may_have_body) head.framing = {http::BodyKind::length, reply_.size()};
-  const bool whole = !may_have_body || reply_.empty() || exchange_.to_head();
+  const bool whole = !may_have_body || reply_.empty() || exchange()->to_head();
   if (whole) {
-    if (exchange_.to_head()) head.framing.kind = http::BodyKind::none;
-    active_ = false;
-    return exchange_.reply(head, true);
+    if (exchange()->to_head()) head.framing.kind = http::BodyKind::none;
+    return detach().reply(head, true);
   }
-  exchange_.reply(head, false);
+  exchange()->reply(head, false);
   more_reply();
 }
 
 void KeyCall::more_reply() {
-  while (active_ && replying_ && sent_ < reply_.size()) {
-    const std::size_t count = std::min(exchange_.reply_room(), reply_.size() - sent_);
+  while (is_active() && replying_ && sent_ < reply_.size()) {
+    const std::size_t count = std::min(exchange()->reply_room(), reply_.size() - sent_);
     if (count == 0) return;
     const auto piece = std::string_view(reply_).substr(sent_, count);
     sent_ += count;
-    exchange_.reply_body(piece);
+    exchange()->reply_body(piece);
   }
-  if (!active_ || !replying_) return;
-  active_ = false;
-  exchange_.reply_end({});
+  if (!is_active() || !replying_) return;
+  detach().reply_end({});
 }
 
 void KeyCall::refuse(api::Problem problem) {
-  active_ = false;
-  exchange_.refuse_call(std::move(problem));
+  detach().refuse_call(std::move(problem));
 }
 
 }  // namespace ringside::worker

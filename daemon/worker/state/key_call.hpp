@@ -11,7 +11,7 @@ namespace ringside::worker {
 
 class KeyCall : public Upstream {
  public:
-  virtual ~KeyCall() = default;
+  ~KeyCall() override = default;
 
   // `end`: the request has no body.
   virtual void start(const IncomingRequest&, bool end) = 0;
@@ -21,24 +21,23 @@ class KeyCall : public Upstream {
   void more_reply() override;
 
  protected:
-  KeyCall(Context& context, HttpExchange& exchange) : context_(context), exchange_(exchange) {}
+  KeyCall(Context& context, HttpExchange& exchange) : context_(context), attempt_(exchange.attempt()) {}
 
   void begin() {
-    active_ = true;
+    attach(attempt_);
     replying_ = false;
   }
-  void end() { active_ = false; }
-  [[nodiscard]] bool is_active() const { return active_; }
+  [[nodiscard]] bool is_active() const { return exchange() != nullptr; }
   [[nodiscard]] bool is_replying() const { return replying_; }
   // The last thing that a call does. `head` has all fields but the framing.
   void reply(http::ResponseHead head, std::string body);
   void refuse(api::Problem);
 
   Context& context_;
-  HttpExchange& exchange_;
 
  private:
-  bool active_ = false, replying_ = false;
+  Attempt& attempt_;  // of the request that owns this call
+  bool replying_ = false;
   std::string reply_;
   std::size_t sent_ = 0;
 };

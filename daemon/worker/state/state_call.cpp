@@ -163,7 +163,6 @@ void StateCall::reply_with(int status, std::string body, std::string_view type, 
 }
 
 void StateCall::cancel() {
-  end();
   page_.reset();
   if (uses_state()) context_.state->end(*this, key_);
 }

@@ -44,9 +44,9 @@ void AppConnection::connect(const std::vector<Address>& app) {
 void AppConnection::on_connected(Result<net::Socket> socket) {
   if (!socket) {
     const auto error = socket.error();
-    HttpExchange& exchange = detach();
+    HttpExchange& served = detach();
     close();
-    return exchange.app_unreachable(error.message(), net::nobody_listens(error));
+    return served.app_unreachable(error.message(), net::nobody_listens(error));
   }
   stream_.emplace(std::move(*socket), *this, reply_buffer_max);
   stream_->read();
@@ -55,8 +55,8 @@ void AppConnection::on_connected(Result<net::Socket> socket) {
 }
 
 void AppConnection::start(HttpExchange& exchange, bool end, bool last) {
-  assert(phase_ == Phase::idle && exchange_ == nullptr);
-  exchange_ = &exchange;
+  assert(phase_ == Phase::idle);
+  attach(exchange.attempt());
   phase_ = Phase::asked;
   number_ = ++pool_.requests_;
   kept_ = stream_.has_value();
@@ -78,7 +78,7 @@ void AppConnection::start(HttpExchange& exchange, bool end, bool last) {
 }
 
 void AppConnection::write_head() {
-  http1::write(out(), exchange_->head());
+  http1::write(out(), exchange()->head());
   request_ = Request::written;
 }
 
@@ -89,7 +89,7 @@ void AppConnection::wants_flush() {
 void AppConnection::send_body(std::string_view data) {
   if (request_ == Request::gathered) {
     gathered_.append(data);
-    if (exchange_->body_room() > 0) return;
+    if (exchange()->body_room() > 0) return;
     send_gathered();  // the client may send no more until the app has the head
   } else {
     append_body(data);
@@ -110,7 +110,7 @@ void AppConnection::append_body(std::string_view data) {
 // Sends the head, with a length if the body is complete, and the body so far.
 void AppConnection::send_gathered() {
   if (request_ended_) {
-    http::RequestHead& head = exchange_->head();
+    http::RequestHead& head = exchange()->head();
     head.framing = {gathered_.empty() ? http::BodyKind::none : http::BodyKind::length, gathered_.size()};
     chunked_request_ = false;
   }
@@ -144,14 +144,13 @@ std::size_t AppConnection::body_backlog() const {
 }
 
 void AppConnection::more_reply() {
-  if (exchange_ == nullptr || (phase_ != Phase::body && phase_ != Phase::tunnel)) return;
+  if (exchange() == nullptr || (phase_ != Phase::body && phase_ != Phase::tunnel)) return;
   read_reply();
   // Without room it stays paused: a reset must not be read before the buffered bytes are passed on.
-  if (phase_ != Phase::closed && (exchange_ == nullptr || exchange_->reply_room() > 0)) stream_->read();
+  if (phase_ != Phase::closed && (exchange() == nullptr || exchange()->reply_room() > 0)) stream_->read();
 }
 
 void AppConnection::cancel() {
-  exchange_ = nullptr;
   if (phase_ == Phase::tunnel) stream_->flush();  // the app still gets what the client sent before it left
   close();                                        // nobody awaits the rest of the reply
 }
@@ -165,7 +164,7 @@ void AppConnection::head_leaves() {
 }
 
 net::Stream* AppConnection::stream_to_flush() {
-  if (!stream_ || phase_ == Phase::closed || exchange_ == nullptr) return nullptr;
+  if (!stream_ || phase_ == Phase::closed || exchange() == nullptr) return nullptr;
   head_leaves();
   return &*stream_;
 }
@@ -173,23 +172,22 @@ net::Stream* AppConnection::stream_to_flush() {
 void AppConnection::flush() {
   if (!stream_ || phase_ == Phase::closed) return;
   if (phase_ == Phase::asked && request_ == Request::gathered) {
-    if (exchange_->body_room() > 0) return timer_.after(limits::app_body_time);
+    if (exchange()->body_room() > 0) return timer_.after(limits::app_body_time);
     send_gathered();
   }
   stream_->flush();
-  if (phase_ == Phase::tunnel && exchange_ == nullptr) return end_tunnel();
-  if (phase_ == Phase::closed || exchange_ == nullptr) return;
+  if (phase_ == Phase::tunnel && exchange() == nullptr) return end_tunnel();
+  if (phase_ == Phase::closed || exchange() == nullptr) return;
   head_leaves();
   if (request_ended_) return;
-  exchange_
-      ->accepted();  // the app has the head: from here on it may be running. The body that follows may end
-                     // the call
-  if (phase_ != Phase::closed && exchange_ != nullptr && stream_->backlog() == 0) exchange_->body_drained();
+  // The app has the head, so it may be running. The body that follows may end the attempt.
+  exchange()->accepted();
+  if (phase_ != Phase::closed && exchange() != nullptr && stream_->backlog() == 0) exchange()->body_drained();
 }
 
 void AppConnection::on_drained() {
-  if (phase_ == Phase::tunnel && exchange_ == nullptr) return end_tunnel();
-  if (phase_ != Phase::closed && exchange_ != nullptr && !request_ended_) exchange_->body_drained();
+  if (phase_ == Phase::tunnel && exchange() == nullptr) return end_tunnel();
+  if (phase_ != Phase::closed && exchange() != nullptr && !request_ended_) exchange()->body_drained();
 }
 
 // --- the answer
@@ -206,7 +204,7 @@ void AppConnection::on_bytes() {
     case Phase::tunnel: break;
   }
   read_reply();
-  if (exchange_ != nullptr && phase_ != Phase::closed) stream_->expect_more();
+  if (exchange() != nullptr && phase_ != Phase::closed) stream_->expect_more();
 }
 
 void AppConnection::answer_begins() {
@@ -217,7 +215,7 @@ void AppConnection::answer_begins() {
 }
 
 void AppConnection::read_reply() {
-  while (exchange_ != nullptr && phase_ != Phase::closed) {
+  while (exchange() != nullptr && phase_ != Phase::closed) {
     const bool again = phase_ == Phase::heading ? read_head() : read_body();
     if (!again) return;
   }
@@ -228,7 +226,7 @@ bool AppConnection::read_head() {
   // A reply that comes before the request was sent would be paired with this request, and its own reply with
   // the next one.
   if (request_ != Request::sent) return spoilt("the app spoke before it was asked");
-  auto step = parser_.next(stream_->buffered(), exchange_->to_head());
+  auto step = parser_.next(stream_->buffered(), exchange()->to_head());
   if (std::holds_alternative<http1::NeedMore>(step)) return false;
   if (const auto* refusal = std::get_if<http1::Refusal>(&step))
     return spoilt("the app's reply is malformed: " + std::string(refusal->reason));
@@ -236,12 +234,12 @@ bool AppConnection::read_head() {
   reply_ = *complete.head;
   http::ResponseHead& head = reply_;
   if (head.status < 200) {
-    if (head.status == 101 && !exchange_->head().upgrade.empty()) return read_switch(head, complete.length);
+    if (head.status == 101 && !exchange()->head().upgrade.empty()) return read_switch(head, complete.length);
     if (head.status == 101) return refuse_head("the app switched protocols without being asked");
     if (++interim_ > limits::interim_replies) return refuse_head("the app sent too many interim replies");
-    exchange_->interim(head);
+    exchange()->interim(head);
     if (phase_ != Phase::closed) stream_->consume(complete.length);
-    return exchange_ != nullptr;
+    return exchange() != nullptr;
   }
   // An app sends this to an idle connection, not in reply to our request (RFC 9110 15.5.9).
   if (head.status == 408 && kept_ && !head.keep_alive) return spoilt("the app closed the connection");
@@ -259,15 +257,15 @@ bool AppConnection::read_head() {
   }
   phase_ = Phase::body;
   body_ = http1::BodyReader(head.framing, http_limits);
-  exchange_->reply(head, false);
+  exchange()->reply(head, false);
   if (phase_ != Phase::closed) stream_->consume(complete.length);
-  return exchange_ != nullptr;
+  return exchange() != nullptr;
 }
 
 bool AppConnection::refuse_head(std::string why) {
-  HttpExchange& exchange = detach();
+  HttpExchange& served = detach();
   close();
-  exchange.failed_for_good(api::Code::app_error, std::move(why));
+  served.failed_for_good(api::Code::app_error, std::move(why));
   return false;
 }
 
@@ -275,33 +273,33 @@ bool AppConnection::refuse_head(std::string why) {
 // only the connection has failed, not the request.
 bool AppConnection::spoilt(std::string why) {
   if (!kept_ || interim_ > 0) return refuse_head(std::move(why));
-  HttpExchange& exchange = detach();
+  HttpExchange& served = detach();
   close();
   pool_.found_spoilt();
-  exchange.kept_connection_lost(why);
+  served.kept_connection_lost(why);
   return false;
 }
 
 // The app has accepted the upgrade. From here on the connection is a tunnel.
 bool AppConnection::read_switch(http::ResponseHead& head, std::size_t length) {
-  if (!http::equals_ignore_case(head.upgrade, exchange_->head().upgrade))
+  if (!http::equals_ignore_case(head.upgrade, exchange()->head().upgrade))
     return refuse_head("the app switched to another protocol than it was asked for");
   phase_ = Phase::tunnel;
   reply_over_ = request_ended_ = chunked_request_ = false;
   body_ = http1::BodyReader({http::BodyKind::until_close, 0});
-  exchange_->reply(head, false);
+  exchange()->reply(head, false);
   if (phase_ != Phase::closed) stream_->consume(length);
-  return exchange_ != nullptr;
+  return exchange() != nullptr;
 }
 
 // Both sides have ended the tunnel; the last output must still be written.
 void AppConnection::end_tunnel() {
-  exchange_ = nullptr;
+  release();
   if (stream_->backlog() == 0) close();
 }
 
 bool AppConnection::read_body() {
-  const std::size_t room = exchange_->reply_room();
+  const std::size_t room = exchange()->reply_room();
   if (room == 0) {
     stream_->pause();
     return false;
@@ -312,26 +310,26 @@ bool AppConnection::read_body() {
     lost("the app's reply is malformed");
     return false;
   }
-  if (!piece->data.empty()) exchange_->reply_body(piece->data);
+  if (!piece->data.empty()) exchange()->reply_body(piece->data);
   if (phase_ == Phase::closed) return false;
   stream_->consume(piece->consumed);
   if (!piece->finished) return piece->consumed > 0;
-  HttpExchange& exchange = detach();
+  HttpExchange& served = detach();
   finished();
-  exchange.reply_end(body_.trailers());
+  served.reply_end(body_.trailers());
   return false;
 }
 
 // The last byte is always read: then read_body() finds the end.
 std::size_t AppConnection::passes_on() const {
-  if (phase_ != Phase::body || exchange_ == nullptr || body_.announced() == 0) return 0;
-  return static_cast<std::size_t>(std::min<std::uint64_t>(exchange_->reply_room(), body_.announced() - 1));
+  if (phase_ != Phase::body || exchange() == nullptr || body_.announced() == 0) return 0;
+  return static_cast<std::size_t>(std::min<std::uint64_t>(exchange()->reply_room(), body_.announced() - 1));
 }
 
 void AppConnection::on_piped(net::Pipe& pipe) {
   context_.metrics.app_reads.add();
   body_.skip(pipe.size());
-  exchange_->reply_body_of(pipe);
+  exchange()->reply_body_of(pipe);
   if (phase_ != Phase::closed) stream_->expect_more();
 }
 
@@ -393,20 +391,20 @@ void AppConnection::on_eof() {
     case Phase::idle:
     case Phase::parting: return close();
     case Phase::tunnel:
-      if (exchange_ == nullptr) return close();
+      if (exchange() == nullptr) return close();
       reply_over_ = true;
       if (request_ended_) {
-        HttpExchange& exchange = *exchange_;
+        HttpExchange& served = detach();
         end_tunnel();
-        return exchange.reply_end({});
+        return served.reply_end({});
       }
-      return exchange_->reply_end({});
+      return exchange()->reply_end({});
     case Phase::body:
       if (!body_.at_eof()) break;
       {
-        HttpExchange& exchange = detach();
+        HttpExchange& served = detach();
         close();
-        return exchange.reply_end({});
+        return served.reply_end({});
       }
     case Phase::asked:
     case Phase::heading: break;
@@ -420,20 +418,20 @@ void AppConnection::on_broken(boost::system::error_code error) {
 
 void AppConnection::lost(std::string_view why) {
   if (phase_ == Phase::closed) return;
-  HttpExchange* exchange = std::exchange(exchange_, nullptr);
+  HttpExchange* const served = exchange();
+  release();
   const Phase phase = phase_;
   close();
-  if (exchange == nullptr) return;
+  if (served == nullptr) return;
   switch (phase) {
     case Phase::asked:
-      if (!kept_) return exchange->failed(forward::Outcome::maybe_executed, why);
+      if (!kept_) return served->failed(forward::Outcome::maybe_executed, why);
       pool_.found_spoilt();
-      return exchange->kept_connection_lost(why);
+      return served->kept_connection_lost(why);
     case Phase::heading:
-      return exchange->failed_for_good(api::Code::app_error,
-                                       "the app's reply broke off: " + std::string(why));
+      return served->failed_for_good(api::Code::app_error, "the app's reply broke off: " + std::string(why));
     case Phase::body:
-    case Phase::tunnel: return exchange->reply_broken();
+    case Phase::tunnel: return served->reply_broken();
     case Phase::idle:
     case Phase::parting:
     case Phase::closed: return;

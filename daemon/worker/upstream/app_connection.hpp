@@ -29,7 +29,6 @@ class AppConnection final : public Upstream, public net::StreamEvents, public Fl
   void start(HttpExchange&, bool end, bool last);
   void close();
   [[nodiscard]] int moves() const { return moves_; }
-  [[nodiscard]] const HttpExchange* exchange() const { return exchange_; }
   [[nodiscard]] std::uint64_t number() const { return number_; }  // of its request, counted by the pool
   [[nodiscard]] bool awaits_answer() const { return phase_ == Phase::asked && sent(); }
 
@@ -85,7 +84,6 @@ class AppConnection final : public Upstream, public net::StreamEvents, public Fl
   void part();
   void lost(std::string_view why);
   void out_of_time();
-  [[nodiscard]] HttpExchange& detach() { return *std::exchange(exchange_, nullptr); }
 
   Context& context_;
   AppPool& pool_;
@@ -95,8 +93,7 @@ class AppConnection final : public Upstream, public net::StreamEvents, public Fl
   std::string waiting_output_;  // until connected
   http1::ResponseParser parser_;
   http1::BodyReader body_;
-  http::ResponseHead reply_;          // the reply that is being passed on
-  HttpExchange* exchange_ = nullptr;  // its Upstream is this; nullptr before and after
+  http::ResponseHead reply_;  // the reply that is being passed on
   Phase phase_ = Phase::idle;
 
   // of the current request

@@ -7,12 +7,10 @@
 
 namespace ringside::worker {
 
-Upstream* AppLinks::start(HttpExchange& exchange, bool end) {
-  for (const auto& link : links_) {
-    if (!link->takes_streams()) continue;
-    if (Upstream* stream = link->start(exchange, end)) return stream;
-  }
-  if (links_.size() >= limits::app_links) return nullptr;
+bool AppLinks::start(HttpExchange& exchange, bool end) {
+  for (const auto& link : links_)
+    if (link->takes_streams() && link->start(exchange, end)) return true;
+  if (links_.size() >= limits::app_links) return false;
   links_.push_back(std::make_unique<Http2Link>(context_, Http2Link::To::app, std::string(),
                                                context_.view->app_at,
                                                [this](Http2Link& closed) { discard(closed); }));

@@ -13,8 +13,8 @@ class AppLinks {
  public:
   explicit AppLinks(Context& context) : context_(context) {}
 
-  // Starts the call's current attempt. Returns nullptr if limits::app_links connections are full.
-  Upstream* start(HttpExchange&, bool end);
+  // Starts the call's current attempt. Returns false if limits::app_links connections are full.
+  [[nodiscard]] bool start(HttpExchange&, bool end);
   // The app has a new address (api::View::app_at). Current requests finish at the old one.
   void leave();
 

@@ -16,14 +16,13 @@ AppPool::~AppPool() {
   room_->count(worker_, 0, 0);  // the other workers may run a little longer
 }
 
-Upstream* AppPool::start(HttpExchange& exchange, bool end, bool fresh) {
+void AppPool::start(HttpExchange& exchange, bool end, bool fresh) {
   const bool keeps = exchange.may_use_kept_connection();
   if (keeps && !fresh && !idle_.empty()) {
     AppConnection* connection = idle_.back();
     idle_.pop_back();
     count();
-    connection->start(exchange, end, exchange.to_head());
-    return connection;
+    return connection->start(exchange, end, exchange.to_head());
   }
   auto made = std::make_unique<AppConnection>(context_, *this, moves_);
   AppConnection* connection = made.get();
@@ -33,7 +32,6 @@ Upstream* AppPool::start(HttpExchange& exchange, bool end, bool fresh) {
   connection->connect(context_.view->app_at);
   connection->start(exchange, end, !keeps || exchange.to_head() || room_->paused());
   room_->opened();
-  return connection;
 }
 
 const HttpExchange* AppPool::first_exchange() const {

@@ -25,7 +25,7 @@ class AppPool {
 
   // Starts the call's current attempt. `end`: the request has no body, or no more of it. `fresh`: always on a
   // new connection.
-  Upstream* start(HttpExchange&, bool end, bool fresh);
+  void start(HttpExchange&, bool end, bool fresh);
   void close_idle();
   // The call that has waited longest for its answer; nullptr if none waits.
   [[nodiscard]] const HttpExchange* first_exchange() const;

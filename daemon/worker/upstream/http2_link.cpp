@@ -14,7 +14,7 @@ namespace ringside::worker {
 
 void LinkStream::begin(http2::StreamId id, HttpExchange& exchange, bool end) {
   id_ = id;
-  exchange_ = &exchange;
+  attach(exchange.attempt());
   request_ended_ = end;
   replying_ = upgraded_ = reply_over_ = false;
   unanswered_ = true;
@@ -40,7 +40,7 @@ void LinkStream::send_end(const http::Trailers& trailers) {
   request_ended_ = true;
   link_.session_.send_end(id_, trailers);
   link_.wants_flush();
-  if (reply_over_) exchange_ = nullptr;
+  if (reply_over_) release();
 }
 
 bool LinkStream::sent() const {
@@ -53,14 +53,13 @@ std::size_t LinkStream::body_backlog() const {
 
 // Gives the sender window for the bytes that the receiver of the reply has taken.
 void LinkStream::more_reply() {
-  const std::size_t more = window_.give_back(limits::stream_window_bytes - exchange_->reply_window());
+  const std::size_t more = window_.give_back(limits::stream_window_bytes - exchange()->reply_window());
   if (more == 0) return;
   link_.session_.consume(id_, more);
   link_.wants_flush();
 }
 
 void LinkStream::cancel() {
-  exchange_ = nullptr;
   link_.count_answer(*this);
   if (upgraded_) {
     link_.leaving_.push_back(id_);
@@ -151,16 +150,16 @@ bool Http2Link::doubtful() {
 
 // --- requests
 
-Upstream* Http2Link::start(HttpExchange& exchange, bool end) {
+bool Http2Link::start(HttpExchange& exchange, bool end) {
   if (!exchange.head().upgrade.empty()) {
     waiting_.push_back(std::make_unique<LinkStream>(*this));
     waiting_.back()->begin(0, exchange, false);
     begin_watch();
     wants_flush();
-    return waiting_.back().get();
+    return true;
   }
   const auto id = session_.submit_request(exchange.head(), end);
-  if (!id) return nullptr;
+  if (!id) return false;
   auto& stream = streams_[*id];
   if (spent_.empty()) {
     stream = std::make_unique<LinkStream>(*this);
@@ -172,7 +171,7 @@ Upstream* Http2Link::start(HttpExchange& exchange, bool end) {
   begin_watch();
   if (to_ == To::app && !end) unsent_.push_back(*id);
   wants_flush();
-  return stream.get();
+  return true;
 }
 
 // Upgrades begin in flush(), not in start(): the peer may be known not to allow them, and then the call
@@ -181,27 +180,25 @@ void Http2Link::start_waiting() {
   const auto takes = session_.takes_upgrades();
   if (!takes) return;
   for (auto& stream : std::exchange(waiting_, {})) {
-    HttpExchange* exchange = stream->exchange_;
+    HttpExchange* exchange = stream->exchange();
     if (exchange == nullptr) continue;
     if (!*takes) {
       count_answer(*stream);
-      stream->exchange_ = nullptr;
-      exchange->failed_for_good(api::Code::app_protocol,
-                                "the owner's ringside is too old to pass on upgrades");
+      stream->detach().failed_for_good(api::Code::app_protocol,
+                                       "the owner's ringside is too old to pass on upgrades");
     } else if (const auto id = session_.submit_request(exchange->head(), false)) {
       stream->id_ = *id;
       streams_[*id] = std::move(stream);
     } else {
       count_answer(*stream);
-      stream->exchange_ = nullptr;
-      exchange->failed(forward::Outcome::not_executed, "its link takes no more requests");
+      stream->detach().failed(forward::Outcome::not_executed, "its link takes no more requests");
     }
   }
 }
 
 LinkStream* Http2Link::find(http2::StreamId id) const {
   const auto found = streams_.find(id);
-  return found == streams_.end() || found->second->exchange_ == nullptr ? nullptr : found->second.get();
+  return found == streams_.end() || found->second->exchange() == nullptr ? nullptr : found->second.get();
 }
 
 void Http2Link::flush() {
@@ -229,7 +226,7 @@ void Http2Link::write() {
 // The app has these heads, and may execute the requests from here on.
 void Http2Link::accept_sent() {
   for (const auto id : std::exchange(unsent_, {}))
-    if (LinkStream* stream = find(id)) stream->exchange_->accepted();
+    if (LinkStream* stream = find(id)) stream->exchange()->accepted();
 }
 
 void Http2Link::on_bytes() {
@@ -259,7 +256,7 @@ std::size_t Http2Link::passes_on() const {
   const auto incoming = session_.incoming();
   const LinkStream* stream = incoming.bytes > 0 ? find(incoming.stream) : nullptr;
   if (stream == nullptr || !stream->replying_ || stream->upgraded_) return 0;
-  return std::min(incoming.bytes - 1, stream->exchange_->reply_room());
+  return std::min(incoming.bytes - 1, stream->exchange()->reply_room());
 }
 
 void Http2Link::on_piped(net::Pipe& pipe) {
@@ -267,8 +264,8 @@ void Http2Link::on_piped(net::Pipe& pipe) {
   LinkStream& stream = *find(session_.incoming().stream);
   session_.skip(pipe.size());
   stream.window_.received(pipe.size());
-  stream.exchange_->reply_body_of(pipe);
-  if (stream.exchange_ != nullptr) stream.more_reply();
+  stream.exchange()->reply_body_of(pipe);
+  if (stream.exchange() != nullptr) stream.more_reply();
 }
 
 void Http2Link::on_eof() {
@@ -302,8 +299,8 @@ void Http2Link::not_opened(boost::system::error_code error) {
   const auto streams = take_all();
   close();
   for (const auto& stream : streams) {
-    HttpExchange* exchange = std::exchange(stream->exchange_, nullptr);
-    if (exchange == nullptr) continue;
+    if (stream->exchange() == nullptr) continue;
+    HttpExchange* exchange = &stream->detach();
     switch (to_) {
       case To::peer: exchange->failed(forward::Outcome::not_executed, why); break;
       case To::app: exchange->app_unreachable(why, net::nobody_listens(error)); break;
@@ -319,12 +316,12 @@ void Http2Link::lost(std::string_view why) {
   const bool in_order = streams.empty() && (going_away_ || retired_);
   close();
   const bool asked = std::ranges::any_of(
-      streams, [](const auto& stream) { return stream->exchange_ != nullptr && !stream->replying_; });
+      streams, [](const auto& stream) { return stream->exchange() != nullptr && !stream->replying_; });
   if (to_ == To::peer && asked) context_.breakers->failed(target_, reason);
   if (to_ == To::peer && !in_order) context_.control->peer_lost(target_);
   for (const auto& stream : streams) {
-    HttpExchange* exchange = std::exchange(stream->exchange_, nullptr);
-    if (exchange == nullptr) continue;
+    if (stream->exchange() == nullptr) continue;
+    HttpExchange* exchange = &stream->detach();
     if (stream->replying_) {
       exchange->reply_broken();
     } else if (stream->id_ == 0) {
@@ -355,7 +352,7 @@ void Http2Link::on_request(http2::StreamId, const http::RequestHead&, bool) {}  
 void Http2Link::on_response(http2::StreamId id, const http::ResponseHead& head, bool end) {
   LinkStream* stream = find(id);
   if (stream == nullptr) return;
-  HttpExchange* exchange = stream->exchange_;
+  HttpExchange* exchange = stream->exchange();
   reply_ = head;
   if (head.status < 200 && head.status != 101) return interim(*stream);
   count_answer(*stream);
@@ -363,7 +360,7 @@ void Http2Link::on_response(http2::StreamId id, const http::ResponseHead& head, 
   stream->upgraded_ = head.status == 101;
   // Some apps end the answer to a HEAD, a 204 or a 304 with an empty frame, or with a body.
   const bool over = end || (head.status != 101 && head.framing.kind == http::BodyKind::none);
-  if (over) stream->exchange_ = nullptr;
+  if (over) stream->release();
   const bool request_ended = stream->request_ended_;
   exchange->reply(reply_, over);
   if (over) end_early(id, request_ended);
@@ -371,12 +368,11 @@ void Http2Link::on_response(http2::StreamId id, const http::ResponseHead& head, 
 
 // A peer's interim 100 means that it has accepted the request.
 void Http2Link::interim(LinkStream& stream) {
-  if (to_ == To::peer && reply_.status == 100) return stream.exchange_->accepted();
-  if (++stream.interim_ <= limits::interim_replies) return stream.exchange_->interim(reply_);
+  if (to_ == To::peer && reply_.status == 100) return stream.exchange()->accepted();
+  if (++stream.interim_ <= limits::interim_replies) return stream.exchange()->interim(reply_);
   session_.reset(stream.id_, http2::Code::cancel);
   wants_flush();
-  std::exchange(stream.exchange_, nullptr)
-      ->failed_for_good(api::Code::app_error, name() + " sent too many interim replies");
+  stream.detach().failed_for_good(api::Code::app_error, name() + " sent too many interim replies");
 }
 
 // The reply is complete. If the request is not, nobody will complete it: without a reset the stream would
@@ -391,8 +387,8 @@ void Http2Link::on_data(http2::StreamId id, std::string_view data) {
   LinkStream* stream = find(id);
   if (stream == nullptr) return session_.consume(id, data.size());
   stream->window_.received(data.size());
-  stream->exchange_->reply_body(data);
-  if (stream->exchange_ != nullptr) stream->more_reply();
+  stream->exchange()->reply_body(data);
+  if (stream->exchange() != nullptr) stream->more_reply();
 }
 
 void Http2Link::on_end(http2::StreamId id, const http::Trailers& trailers) {
@@ -401,17 +397,17 @@ void Http2Link::on_end(http2::StreamId id, const http::Trailers& trailers) {
   const bool request_ended = stream->request_ended_;
   if (stream->upgraded_ && !request_ended) {
     stream->reply_over_ = true;
-    return stream->exchange_->reply_end(trailers);
+    return stream->exchange()->reply_end(trailers);
   }
-  HttpExchange* exchange = std::exchange(stream->exchange_, nullptr);
-  exchange->reply_end(trailers);
+  stream->detach().reply_end(trailers);
   end_early(id, request_ended);
 }
 
 void Http2Link::on_close(http2::StreamId id, http2::Code code, bool unprocessed) {
   const auto found = streams_.find(id);
   if (found == streams_.end()) return;
-  HttpExchange* exchange = std::exchange(found->second->exchange_, nullptr);
+  HttpExchange* exchange = found->second->exchange();
+  found->second->release();
   const bool replying = found->second->replying_;
   count_answer(*found->second);
   if (spent_.size() < limits::link_streams_kept) spent_.push_back(std::move(found->second));
@@ -432,7 +428,7 @@ void Http2Link::on_close(http2::StreamId id, http2::Code code, bool unprocessed)
 }
 
 void Http2Link::on_writable(http2::StreamId id) {
-  if (LinkStream* stream = find(id)) stream->exchange_->body_drained();
+  if (LinkStream* stream = find(id)) stream->exchange()->body_drained();
 }
 
 void Http2Link::on_settings() {

@@ -29,7 +29,7 @@ namespace ringside::worker {
 
 class Http2Link;
 
-// One request on the connection.
+// One request on the connection. After the end of its attempt it waits for the end of the stream.
 class LinkStream final : public Upstream {
  public:
   explicit LinkStream(Http2Link& link) : link_(link) {}
@@ -46,13 +46,12 @@ class LinkStream final : public Upstream {
   friend class Http2Link;
   Http2Link& link_;
   http2::StreamId id_ = 0;
-  HttpExchange* exchange_ = nullptr;  // nullptr: cancelled, waits for the stream's end
-  bool request_ended_ = false;        // END_STREAM has been submitted
-  bool replying_ = false;             // the reply's head has been passed on
-  bool upgraded_ = false;             // a tunnel until both sides have ended it
-  bool reply_over_ = false;           // for a tunnel: only the other side has ended it
-  bool unanswered_ = true;            // counted in Http2Link::unanswered_
-  bool held_ = false;                 // and in Http2Link::held_, if it waits for news
+  bool request_ended_ = false;  // END_STREAM has been submitted
+  bool replying_ = false;       // the reply's head has been passed on
+  bool upgraded_ = false;       // a tunnel until both sides have ended it
+  bool reply_over_ = false;     // for a tunnel: only the other side has ended it
+  bool unanswered_ = true;      // counted in Http2Link::unanswered_
+  bool held_ = false;           // and in Http2Link::held_, if it waits for news
   int interim_ = 0;
   StreamWindow window_{StreamWindow::Grows::no};
 };
@@ -69,7 +68,7 @@ class Http2Link final : public net::StreamEvents,
   Http2Link(Context&, To, std::string target, const std::vector<Address>&, OnClosed);
   ~Http2Link() override;
 
-  Upstream* start(HttpExchange&, bool end);
+  bool start(HttpExchange&, bool end);  // false: the connection takes no more streams
   [[nodiscard]] bool takes_streams() const {
     return !closed_ && !going_away_ && !watch_.silent() && session_.takes_requests();
   }

@@ -21,15 +21,13 @@ const std::string* OtherApps::address_of(std::string_view app) const {
   return found == apps_.end() ? nullptr : &found->second.address;
 }
 
-Upstream* OtherApps::start(HttpExchange& exchange, std::string_view name, bool end) {
+bool OtherApps::start(HttpExchange& exchange, std::string_view name, bool end) {
   const auto found = apps_.find(name);
   assert(found != apps_.end());
   App& app = found->second;
-  for (const auto& link : app.links) {
-    if (!link->takes_streams()) continue;
-    if (Upstream* stream = link->start(exchange, end)) return stream;
-  }
-  if (app.links.size() >= limits::app_links) return nullptr;
+  for (const auto& link : app.links)
+    if (link->takes_streams() && link->start(exchange, end)) return true;
+  if (app.links.size() >= limits::app_links) return false;
   app.links.push_back(std::make_unique<Http2Link>(context_, Http2Link::To::app, std::string(),
                                                   app.host.addresses(),
                                                   [this, &app](Http2Link& closed) { discard(app, closed); }));

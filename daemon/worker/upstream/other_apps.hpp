@@ -19,8 +19,8 @@ class OtherApps {
 
   // As dapr.apps has it; null: the app is not there.
   [[nodiscard]] const std::string* address_of(std::string_view app) const;
-  // Starts the call's current attempt. Returns nullptr if limits::app_links connections are full.
-  Upstream* start(HttpExchange&, std::string_view app, bool end);
+  // Starts the call's current attempt. Returns false if limits::app_links connections are full.
+  [[nodiscard]] bool start(HttpExchange&, std::string_view app, bool end);
 
  private:
   struct App {

@@ -19,7 +19,7 @@ PeerLinks::PeerLinks(Context& context) : context_(context) {}
 
 PeerLinks::~PeerLinks() = default;
 
-Upstream* PeerLinks::start(HttpExchange& exchange, std::string_view address, bool end, bool& full) {
+void PeerLinks::start(HttpExchange& exchange, std::string_view address, bool end, bool& full) {
   const auto found = open_.find(address);
   Http2Link* link = found == open_.end() ? nullptr : found->second;
   if (link == nullptr || !link->takes_streams()) {
@@ -28,7 +28,7 @@ Upstream* PeerLinks::start(HttpExchange& exchange, std::string_view address, boo
   }
   const bool much = link->unanswered() >= context_.config.forward.in_flight_per_owner;
   full = much && !link->doubtful();
-  return much ? nullptr : link->start(exchange, end);
+  if (!much) link->start(exchange, end);
 }
 
 Http2Link& PeerLinks::open(const std::string& address) {

@@ -21,9 +21,9 @@ class PeerLinks {
   explicit PeerLinks(Context&);
   ~PeerLinks();
 
-  // Starts the call's current attempt at the server with that address. Returns nullptr if the server does not
+  // Starts the call's current attempt at the server with that address. None begins if the server does not
   // answer at present, or (`full`) if it already has forward.in_flight_per_owner requests.
-  Upstream* start(HttpExchange&, std::string_view address, bool end, bool& full);
+  void start(HttpExchange&, std::string_view address, bool end, bool& full);
   // Call after a new view: closes links that are no longer needed, and ends the requests at silent members
   // that have been declared dead.
   void on_view();

@@ -1,0 +1,107 @@
+// The connection between a request and the side that answers its current attempt. It has two ends, Attempt and
+// Upstream. Ending it at one end, or destroying one end, clears both. So neither can reach the other after the end,
+// and neither has a pointer of its own that could become stale.
+#pragma once
+
+#include <cassert>
+#include <cstddef>
+#include <string_view>
+#include <utility>
+
+#include "proto/http/message.hpp"
+
+namespace ringside::worker {
+
+class HttpExchange;
+class Attempt;
+
+// The side that answers one attempt: a connection or stream to an app or a member, or a call that this node serves.
+class Upstream {
+ public:
+  Upstream(const Upstream&) = delete;
+  Upstream& operator=(const Upstream&) = delete;
+
+  // The request that it serves; null before attach() and after the end of the attempt.
+  [[nodiscard]] HttpExchange* exchange() const;
+
+ protected:
+  Upstream() = default;
+  virtual ~Upstream() { release(); }
+
+  void attach(Attempt&);  // neither may be in use
+  // Ends the attempt, and returns the request for the last call: the end of the response, or a failure.
+  [[nodiscard]] HttpExchange& detach();
+  void release();  // ends the attempt, if there is one, without a call
+
+ private:
+  friend class Attempt;
+  virtual void send_body(std::string_view) = 0;
+  virtual void send_end(const http::Trailers&) = 0;
+  [[nodiscard]] virtual std::size_t body_backlog() const = 0;
+  [[nodiscard]] virtual bool sent() const = 0;  // some of the request may have left this process
+  virtual void more_reply() = 0;                // HttpExchange::reply_room() has grown
+  virtual void cancel() = 0;      // the request has ended the attempt; exchange() is null already
+  virtual void client_ended() {}  // HttpExchange::client_ended() was called: another ringside wants to know
+
+  Attempt* attempt_ = nullptr;
+};
+
+// The request's end. Every function may be called at any time: without an Upstream it does nothing.
+class Attempt {
+ public:
+  explicit Attempt(HttpExchange& exchange) : exchange_(exchange) {}
+  ~Attempt() { cancel(); }
+  Attempt(const Attempt&) = delete;
+  Attempt& operator=(const Attempt&) = delete;
+
+  [[nodiscard]] bool active() const { return upstream_ != nullptr; }
+  [[nodiscard]] bool sent() const { return active() && upstream_->sent(); }
+  [[nodiscard]] std::size_t body_backlog() const { return active() ? upstream_->body_backlog() : 0; }
+
+  void send_body(std::string_view data) {
+    if (active()) upstream_->send_body(data);
+  }
+  void send_end(const http::Trailers& trailers) {
+    if (active()) upstream_->send_end(trailers);
+  }
+  void more_reply() {
+    if (active()) upstream_->more_reply();
+  }
+  void client_ended() {
+    if (active()) upstream_->client_ended();
+  }
+  void cancel() {
+    if (!active()) return;
+    Upstream& upstream = *upstream_;
+    upstream.release();
+    upstream.cancel();
+  }
+
+ private:
+  friend class Upstream;
+  HttpExchange& exchange_;
+  Upstream* upstream_ = nullptr;
+};
+
+inline HttpExchange* Upstream::exchange() const {
+  return attempt_ == nullptr ? nullptr : &attempt_->exchange_;
+}
+
+inline void Upstream::attach(Attempt& attempt) {
+  assert(attempt_ == nullptr && !attempt.active());
+  attempt_ = &attempt;
+  attempt.upstream_ = this;
+}
+
+inline HttpExchange& Upstream::detach() {
+  assert(attempt_ != nullptr);
+  HttpExchange& served = attempt_->exchange_;
+  release();
+  return served;
+}
+
+inline void Upstream::release() {
+  if (attempt_ != nullptr) std::exchange(attempt_, nullptr)->upstream_ = nullptr;
+}
+
+}  // namespace ringside::worker
