@@ -267,7 +267,8 @@ app:
   # NUMBER, 0 to 1000000 requests. Default 0: an app that reads and changes the state of a key needs
   # it for itself.
   key_concurrency: 0
-  # Path of the POST request that the app gets when the alarm of a key is due (Ringside-Alarm).
+  # Path of the POST request that the app gets when the alarm of a key is due (Ringside-Alarm). With
+  # app.protocol h2c, a path such as /shop.Cart/Alarm is called by gRPC.
   # PATH. Default /alarm: it names what it is for.
   alarm_path: /alarm
   # Time that requests wait for a restarting app before its keys move to other members.
@@ -413,7 +414,8 @@ forward:
   # clients that retry.
   queue_wait: 50ms
   # Maximum number of responses per worker that last longer than a second after their head, such as
-  # downloads and event streams. Further ones count in forward.in_flight.
+  # downloads and event streams, and of requests that wait long for the turn of their key. Further
+  # ones count in forward.in_flight.
   # NUMBER, 0 to 1000000 streams. Default 10000: an event stream needs memory, not processor time.
   # Ten thousand need some tens of MiB.
   streams: 10000

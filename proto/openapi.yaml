@@ -1838,6 +1838,7 @@ components:
         - state_changed
         - state_too_large
         - answer_not_kept
+        - idempotency_mismatch
         - store_unreachable
         - state_unconfirmed
         - circuit_open

@@ -69,6 +69,10 @@ constexpr std::array table{
             "Read what the request has changed with another request; to have larger answers kept, raise "
             "state.answer_max.",
             maybe, 0},
+    CodeRow{Code::idempotency_mismatch, "idempotency_mismatch", 422,
+            "The Idempotency-Key has been used for a request with another body",
+            "Send a new request with a new Idempotency-Key, and a repeat with the body of the first request.",
+            no, 0},
     CodeRow{Code::store_unreachable, "store_unreachable", 503, "The store of the keys' state does not answer",
             "Send it again in a moment; if it lasts, check the database that state.store names and the log "
             "of this "

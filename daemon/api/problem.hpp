@@ -29,6 +29,7 @@ enum class Code : std::uint8_t {
   state_changed,
   state_too_large,
   answer_not_kept,
+  idempotency_mismatch,
   store_unreachable,
   state_unconfirmed,
   circuit_open,

@@ -270,8 +270,14 @@ inline constexpr int deadlock_changes = 80;  // that the caller's node is told, 
 inline constexpr std::size_t deadlock_key_bytes = 64;      // of a key that is named in a deadlock
 inline constexpr std::size_t deadlock_paths_bytes = 2048;  // of Ringside-Waits; no further path is added then
 
-// An answer for repeated requests has this time from its head to its end. A slower one is a stream.
+// Turns
+inline constexpr auto queued_grace = 100ms;  // of waiting for a key, before only that key's limit applies
+inline constexpr auto grpc_end_time = 10ms;  // after the first message of a call, for the end of a unary one
+// A response that is committed as a whole (Idempotency-Key, gRPC) has this time from its head to its end. A slower one
+// is a stream.
 inline constexpr auto answer_gather_time = 2s;
+inline constexpr auto duplex_gather_time =
+    100ms;  // the same while the client of a gRPC call is still sending
 
 // State of keys
 inline constexpr std::size_t state_header_bytes =
@@ -287,10 +293,13 @@ inline constexpr int state_list = 1000;  // keys on one page of GET /v1/state
 // What state.answer_max and state.value_max may be set to, in bytes.
 inline constexpr std::int64_t state_answer_max = 1 << 20;
 inline constexpr std::int64_t state_value_max = 64 << 20;
-inline constexpr std::size_t alarms_at_once = 64;    // that the app has not answered yet
-inline constexpr auto alarm_look = 1s;               // between two looks into the store
-inline constexpr auto alarm_ahead = 2s;              // what a look takes along
-inline constexpr int alarm_page = 1000;              // of a look, and of GET /v1/alarms
+inline constexpr std::size_t alarms_at_once = 64;  // that the app has not answered yet
+inline constexpr auto alarm_slow_time =
+    5s;  // without an answer, before an alarm no longer counts among these
+inline constexpr std::size_t alarms_slow = 448;  // such alarms; all together take half of forward.in_flight
+inline constexpr auto alarm_look = 1s;           // between two looks into the store
+inline constexpr auto alarm_ahead = 2s;          // what a look takes along
+inline constexpr int alarm_page = 1000;          // of a look, and of GET /v1/alarms
 inline constexpr std::size_t alarms_known = 20'000;  // with more, a look pauses
 
 // Actors of Dapr

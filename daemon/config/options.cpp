@@ -67,8 +67,9 @@ const std::array node_options = {
            .unit = "requests"},
     Option{.path = "app.alarm_path",
            .field = RINGSIDE_FIELD(app.alarm_path),
-           .help = "Path of the POST request that the app gets when the alarm of a key is due "
-                   "(Ringside-Alarm).",
+           .help =
+               "Path of the POST request that the app gets when the alarm of a key is due "
+               "(Ringside-Alarm). With app.protocol h2c, a path such as /shop.Cart/Alarm is called by gRPC.",
            .reason = "it names what it is for.",
            .check = check_path,
            .unit = "PATH"},
@@ -263,13 +264,16 @@ const std::array node_options = {
            .help = "Maximum time that a request waits for app.max_concurrency. Then it gets 503.",
            .reason = "short bursts are smoothed. Longer waits add to the load of clients that retry.",
            .range = {0, minute}},
-    Option{.path = "forward.streams",
-           .field = RINGSIDE_FIELD(forward.streams),
-           .help = "Maximum number of responses per worker that last longer than a second after their head, "
-                   "such as downloads and event streams. Further ones count in forward.in_flight.",
-           .reason = "an event stream needs memory, not processor time. Ten thousand need some tens of MiB.",
-           .range = {0, 1'000'000},
-           .unit = "streams"},
+    Option{
+        .path = "forward.streams",
+        .field = RINGSIDE_FIELD(forward.streams),
+        .help =
+            "Maximum number of responses per worker that last longer than a second after their head, "
+            "such as downloads and event streams, and of requests that wait long for the turn of their key. "
+            "Further ones count in forward.in_flight.",
+        .reason = "an event stream needs memory, not processor time. Ten thousand need some tens of MiB.",
+        .range = {0, 1'000'000},
+        .unit = "streams"},
     Option{.path = "forward.body_max",
            .field = RINGSIDE_FIELD(forward.body_max),
            .help = "Maximum size of a request body. Larger requests get 413.",

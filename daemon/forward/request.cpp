@@ -18,20 +18,22 @@ constexpr std::uint32_t set_of(std::initializer_list<Event> events) {
 }
 
 // What can happen in each state, in the order of Request::State.
-constexpr std::array<std::uint32_t, 10> allowed{
+constexpr std::array<std::uint32_t, 11> allowed{
     set_of({Event::start}),
     set_of({Event::ring_changed, Event::body_arrived, Event::timeout, Event::ended, Event::cut}),
     set_of({Event::app_is_back, Event::key_moved, Event::body_arrived, Event::timeout, Event::ended,
             Event::cut}),
     set_of({Event::slot_free, Event::body_arrived, Event::timeout, Event::ended, Event::cut}),
+    set_of({Event::body_ready, Event::body_arrived, Event::timeout, Event::ended, Event::cut}),
     set_of({Event::key_free, Event::body_arrived, Event::timeout, Event::ended, Event::cut}),
     set_of({Event::body_arrived, Event::timeout, Event::ended, Event::cut}),
-    set_of({Event::app_restarts, Event::slots_taken, Event::key_taken, Event::limit_reached,
-            Event::fault_injected, Event::body_arrived, Event::accepted, Event::failed,
-            Event::app_unreachable, Event::app_refused, Event::stale_connection, Event::response_waits,
-            Event::response_began, Event::upgraded, Event::timeout, Event::ended, Event::cut}),
-    set_of({Event::response_settled, Event::body_arrived, Event::accepted, Event::timeout, Event::ended,
+    set_of({Event::app_restarts, Event::slots_taken, Event::body_awaited, Event::key_taken,
+            Event::limit_reached, Event::fault_injected, Event::body_arrived, Event::accepted, Event::failed,
+            Event::app_unreachable, Event::app_refused, Event::stale_connection, Event::client_left,
+            Event::response_waits, Event::response_began, Event::upgraded, Event::timeout, Event::ended,
             Event::cut}),
+    set_of({Event::response_settled, Event::client_left, Event::body_arrived, Event::accepted, Event::timeout,
+            Event::ended, Event::cut}),
     set_of({Event::body_arrived, Event::accepted, Event::piece_passed, Event::timeout, Event::ended,
             Event::cut}),
     set_of({Event::accepted, Event::piece_passed, Event::half_closed, Event::tunnel_closed, Event::timeout,
@@ -52,6 +54,7 @@ void Request::renew(const Policy& policy, const Subject& subject, std::string_vi
   routing_.renew(policy, subject, self_address);
   times_ = times;
   awaits_continue_ = awaits_continue;
+  has_client_ = true;
   sent_again_ = false;
 }
 
@@ -117,27 +120,53 @@ void Request::slots_taken(Instant until) {
   enter(AwaitingSlot{}, std::min(deadline(), until));
 }
 
-// The ring may have changed meanwhile, and the app gets only requests for its own keys.
-Action Request::slot_free(const Facts& facts) {
-  assert(allows(Event::slot_free));
+// After a wait. The ring may have changed meanwhile, and the app gets only requests for its own keys.
+Action Request::proceed(const Facts& facts, Proceed::From from) {
   if (!routing_.is_ours(facts.cluster))
     return follow(routing_.on_failure(facts.now, Outcome::not_executed, facts.replayable, facts.cluster));
   enter(Attempting{}, deadline());
-  return Proceed{Proceed::From::slot};
+  return Proceed{from};
+}
+
+Action Request::slot_free(const Facts& facts) {
+  assert(allows(Event::slot_free));
+  return proceed(facts, Proceed::From::slot);
+}
+
+void Request::body_awaited(Instant now) {
+  assert(allows(Event::body_awaited) && at_app());
+  enter(AwaitingBody{}, std::min<Instant>(deadline(), now + limits::continue_time));
+}
+
+Action Request::body_ready(const Facts& facts) {
+  assert(allows(Event::body_ready));
+  if (!times_.limited) routing_.extend(facts.now + times_.response);
+  return proceed(facts, Proceed::From::limits);
+}
+
+// The client's connection limits a slow body (limits::body_grace). A member that forwards the request stops at its own
+// forward.retry.buffer, which may be smaller than this node's, until it is told that more may come.
+Action Request::body_timeout(Instant now) {
+  if (times_.limited && now >= deadline()) return give_up(Failure::body_late);
+  wake_at_ = times_.limited ? deadline() : never;
+  return AllowBody{};
 }
 
 void Request::key_taken(Instant now) {
   assert(allows(Event::key_taken) && at_app());
-  enter(AwaitingKey{}, last_moment(now));
+  const Instant until = last_moment(now);
+  enter(AwaitingKey{until}, std::min<Instant>(until, now + limits::queued_grace));
 }
 
-// As for slot_free(). A slot comes next.
+Action Request::key_timeout(Instant now) {
+  wake_at_ = std::get<AwaitingKey>(state_).until;
+  return now >= wake_at_ ? give_up(Failure::key_busy) : CountAsQueued{};
+}
+
+// A slot comes next.
 Action Request::key_free(const Facts& facts) {
   assert(allows(Event::key_free));
-  if (!routing_.is_ours(facts.cluster))
-    return follow(routing_.on_failure(facts.now, Outcome::not_executed, facts.replayable, facts.cluster));
-  enter(Attempting{}, deadline());
-  return Proceed{Proceed::From::limits};
+  return proceed(facts, Proceed::From::limits);
 }
 
 // Requests that have waited for an owner come to it together. Those that find no room wait on.
@@ -174,6 +203,7 @@ Action Request::accepted(Instant now, bool body_ended) {
 
 Action Request::failed(const Facts& facts, Outcome outcome) {
   assert(allows(Event::failed));
+  if (!has_client_) return give_up(Failure::maybe_executed);
   return follow(routing_.on_failure(facts.now, outcome, facts.replayable, facts.cluster));
 }
 
@@ -193,7 +223,8 @@ Action Request::app_unreachable(const Facts& facts, bool busy, bool may_wait) {
 
 Action Request::app_refused(const Facts& facts) {
   assert(allows(Event::app_refused) && at_app());
-  if (!facts.replayable || std::exchange(sent_again_, true)) return give_up(Failure::app_refused);
+  if (!has_client_ || !facts.replayable || std::exchange(sent_again_, true))
+    return give_up(Failure::app_refused);
   enter(Attempting{}, deadline());  // nobody has accepted it yet
   return Proceed{Proceed::From::limits};
 }
@@ -204,7 +235,15 @@ Action Request::stale_connection() {
   assert(allows(Event::stale_connection) && at_app() && !sent_again_);
   sent_again_ = true;
   routing_.may_have_run();
-  return Proceed{Proceed::From::connection};
+  return has_client_ ? Proceed{Proceed::From::connection} : give_up(Failure::maybe_executed);
+}
+
+// The client may send its next request now. A repeat of this one could overtake that.
+void Request::client_left(Instant until) {
+  assert(allows(Event::client_left) && at_app());
+  has_client_ = false;
+  routing_.extend(until);
+  wake_at_ = until;
 }
 
 void Request::response_waits() {
@@ -328,7 +367,8 @@ Action Request::timeout(const Facts& facts, const Progress& progress) {
   if (is<AwaitingOwner>()) return follow(routing_.on_wake(facts.now, facts.cluster));
   if (is<AwaitingApp>()) return give_up(Failure::app_not_back);
   if (is<AwaitingSlot>()) return give_up(Failure::no_slot);
-  if (is<AwaitingKey>()) return give_up(Failure::key_busy);
+  if (is<AwaitingBody>()) return body_timeout(facts.now);
+  if (is<AwaitingKey>()) return key_timeout(facts.now);
   if (is<AwaitingStore>()) {
     routing_.may_have_run();
     return give_up(Failure::not_stored);

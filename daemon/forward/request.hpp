@@ -1,13 +1,10 @@
 // The life of one forwarded request, from its head to the end of its response, as a value. A shell reports
-// each event and carries out the action that it gets back: worker::Call for HTTP/1, HTTP/2 and gRPC,
+// each event and carries out the action that it gets back: worker::HttpExchange for HTTP/1, HTTP/2 and gRPC,
 // worker::RelayCall for TChannel. There is no I/O and no clock here.
 //
 // Routing chooses the member for each attempt. Request decides what an event means in the present state:
 // whether the request waits, is sent again, is passed on or has to end. The table of all states and events is
 // in README.md beside this file; request_test.cpp checks it against the code.
-//
-// Later states fit in as AwaitingSlot does: a request that waits until the state of its key has been read,
-// and a response that waits until a change has been stored.
 #pragma once
 
 #include <algorithm>
@@ -27,9 +24,12 @@ struct Idle {};           // no request, or its response is complete
 struct AwaitingOwner {};  // no member takes the request yet
 struct AwaitingApp {};    // this node's app restarts
 struct AwaitingSlot {};   // this node's app has as many requests as it takes (app.max_concurrency)
-struct AwaitingKey {};    // the key's turn, or its state (app.key_concurrency, state.store)
-struct Delayed {          // on the way to another member, by an injected fault (/v1/faults)
-  bool lost = false;      // and it does not arrive
+struct AwaitingBody {};   // the key's turn begins only when a small body is complete
+struct AwaitingKey {      // the key's turn, or its state (app.key_concurrency, state.store)
+  Instant until;
+};
+struct Delayed {      // on the way to another member, by an injected fault (/v1/faults)
+  bool lost = false;  // and it does not arrive
 };
 struct Attempting {       // an attempt is under way, and no response head has come
   bool accepted = false;  // the receiver has the head and takes the rest of the body
@@ -63,6 +63,8 @@ enum class Event : std::uint8_t {
   key_moved,         // while the request waited for the app, the ring gave its key to another member
   slots_taken,       // the attempt has to wait for a slot at the app
   slot_free,         // it has one
+  body_awaited,      // the attempt has to wait for its body before it asks for its key's turn
+  body_ready,        // enough of the body has come
   key_taken,         // the attempt has to wait for its key's turn or state
   key_free,          // it has both
   limit_reached,     // the receiver has as many requests as it may have, and none may wait
@@ -73,6 +75,7 @@ enum class Event : std::uint8_t {
   app_unreachable,   // no connection to this node's app
   app_refused,       // the app is done with the connection, and has surely not run the request
   stale_connection,  // the app closed a kept connection instead of answering on it
+  client_left,       // nobody waits for the response, but the app is running the request in its key's turn
   response_waits,    // the response has to wait for the store
   response_settled,  // the store has answered: the response goes on, or the attempt fails
   response_began,    // the head of a response has come
@@ -114,6 +117,9 @@ struct AllowBody {  // tell the client that its body may come
 struct BecomeStream {  // try to count it as a stream, then call became_stream()
   friend bool operator==(const BecomeStream&, const BecomeStream&) = default;
 };
+struct CountAsQueued {  // it waits long for its key: from now on it counts only in the limits of that key
+  friend bool operator==(const CountAsQueued&, const CountAsQueued&) = default;
+};
 struct EndEarly {  // end the response in the way that its protocol has for it
   friend bool operator==(const EndEarly&, const EndEarly&) = default;
 };
@@ -121,7 +127,7 @@ struct Abort {  // break the response off: nobody must take it for whole
   friend bool operator==(const Abort&, const Abort&) = default;
 };
 using Action = std::variant<Nothing, SendToPeer, SendToApp, Wait, AwaitApp, Proceed, Deliver, AllowBody,
-                            BecomeStream, EndEarly, Abort, GiveUp>;
+                            BecomeStream, CountAsQueued, EndEarly, Abort, GiveUp>;
 
 // --- what the shell knows when it reports an event
 
@@ -162,6 +168,8 @@ class Request {
   Action key_moved(const Facts&);
   void slots_taken(Instant until);
   Action slot_free(const Facts&);
+  void body_awaited(Instant now);
+  Action body_ready(const Facts&);
   void key_taken(Instant now);
   Action key_free(const Facts&);
   Action limit_reached(const Facts&);
@@ -174,6 +182,8 @@ class Request {
   Action app_unreachable(const Facts&, bool busy, bool may_wait);
   Action app_refused(const Facts&);
   Action stale_connection();
+  // The attempt has until then, and there is no further one.
+  void client_left(Instant until);
   void response_waits();
   void response_settled();
   void response_began(Instant now, bool endless);
@@ -217,13 +227,16 @@ class Request {
   [[nodiscard]] bool allows(Event) const;
 
  private:
-  using State = std::variant<Idle, AwaitingOwner, AwaitingApp, AwaitingSlot, AwaitingKey, Delayed, Attempting,
-                             AwaitingStore, Replying, Tunnel>;
+  using State = std::variant<Idle, AwaitingOwner, AwaitingApp, AwaitingSlot, AwaitingBody, AwaitingKey,
+                             Delayed, Attempting, AwaitingStore, Replying, Tunnel>;
 
   Action follow(const Step&);
   // It is at this node's app, and another member can serve it as well.
   [[nodiscard]] bool owner_is_other() const { return routing_.preferred() || routing_.substitutes(); }
   Action give_up(Failure);
+  Action proceed(const Facts&, Proceed::From);
+  Action body_timeout(Instant now);
+  Action key_timeout(Instant now);
   Action attempt_timeout(const Facts&, const Progress&);
   Action flow_timeout(Instant now, std::size_t backlog);
   void enter(State state, Instant wake_at) {
@@ -240,6 +253,7 @@ class Request {
   Times times_;
   Instant wake_at_ = never;
   bool awaits_continue_ = false;
+  bool has_client_ = true;
   bool sent_again_ = false;  // by app_refused() or stale_connection(), which is allowed once
 };
 

@@ -47,7 +47,7 @@ Step Routing::try_owner(Instant now, const Cluster& cluster) {
   preferred_ = false;
   if (owner->address == self_address_) {
     if (!cluster.holder_unknown) return to_app();
-    return now < last_moment() ? wait(State::no_owner, last_moment()) : give_up(Failure::no_owner);
+    return now < last_moment() ? wait(State::no_owner, last_moment()) : give_up(Failure::handover);
   }
   if (subject_.place == Place::local_only) return give_up(Failure::kept_here);
   if (subject_.place == Place::prefer_local && attempts_ == 0) {
@@ -175,7 +175,10 @@ Step Routing::on_wake(Instant now, const Cluster& cluster) {
   assert(state_ == State::no_owner || state_ == State::refused || state_ == State::backoff);
   if (now >= subject_.deadline && executed_maybe_) return give_up(Failure::timed_out);
   if (now >= subject_.deadline && state_ == State::refused) return give_up(Failure::unreachable);
-  if (now >= subject_.deadline) return give_up(cluster.joined ? Failure::no_owner : Failure::not_joined);
+  if (now >= subject_.deadline) {
+    if (!cluster.joined) return give_up(Failure::not_joined);
+    return give_up(find_owner(cluster) ? Failure::handover : Failure::no_owner);
+  }
   if (state_ == State::no_owner) return try_owner(now, cluster);
   if (has_moved(cluster)) {
     has_waited_ = true;

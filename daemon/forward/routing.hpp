@@ -1,5 +1,5 @@
 // Decides for one keyed request where it is sent, when it is sent again, and when it is given up. The shell
-// (worker::Call, worker::RelayCall) carries out each action and reports how it ended. There is no I/O here.
+// (worker::HttpExchange, worker::RelayCall) carries out each action and reports how it ended. There is no I/O here.
 //
 // The rules (proto/spec/forwarding.md):
 //
@@ -106,6 +106,7 @@ struct Wait {  // call on_wake when the ring changed, the node has joined, or at
 enum class Failure : std::uint8_t {
   not_joined,      // this node does not know the members yet
   no_owner,        // the ring is empty
+  handover,        // the time ended before the other members had said whether they still use the key
   kept_here,       // not ours, and for this node alone
   not_owner,       // not ours, and at the hop limit or refused by the owner we know: the entry looks again
   unreachable,     // the owner does not take it, and the ring has not moved
@@ -114,6 +115,7 @@ enum class Failure : std::uint8_t {
   // Of Request:
   limit,          // the receiver has as many requests as it may have
   no_slot,        // no slot at the app within forward.queue_wait
+  body_late,      // the caller's time ended before the body was complete
   key_busy,       // earlier requests for the key took all the time
   not_stored,     // the app has answered, and the store did not take the change in time
   app_down,       // nobody listens at this node's app, and waiting does not help

@@ -130,7 +130,9 @@ constexpr Row metric_catalog[] = {
      &W::bad_requests},
     {"ringside_requests_in_flight", "Requests under way, up to a second after the head of their answer.",
      &W::in_flight},
-    {"ringside_request_streams", "Answers that last longer than a second after their head.", &W::streams},
+    {"ringside_request_streams",
+     "Answers that last longer than a second after their head, and requests that wait long for their key.",
+     &W::streams},
     {"ringside_app_requests", "Requests at the app; counted with app.max_concurrency only.", &W::at_app},
     {"ringside_app_requests_open",
      "Requests and calls at this member's app or waiting for it, to the end of their answer: what a drain "

@@ -130,6 +130,27 @@ Digest sha256(std::string_view bytes) {
   return digest;
 }
 
+void Sha256::Free::operator()(evp_md_ctx_st* state) const {
+  ::EVP_MD_CTX_free(state);
+}
+
+Sha256::Sha256() : state_(::EVP_MD_CTX_new()) {
+  if (!state_ || ::EVP_DigestInit_ex(state_.get(), ::EVP_sha256(), nullptr) != 1) std::abort();
+}
+
+void Sha256::add(std::string_view bytes) {
+  if (::EVP_DigestUpdate(state_.get(), bytes.data(), bytes.size()) != 1) std::abort();
+}
+
+Digest Sha256::digest() const {
+  const State copy(::EVP_MD_CTX_new());
+  Digest result;
+  if (!copy || ::EVP_MD_CTX_copy_ex(copy.get(), state_.get()) != 1 ||
+      ::EVP_DigestFinal_ex(copy.get(), result.data(), nullptr) != 1)
+    std::abort();
+  return result;
+}
+
 Digest hmac_sha256(std::string_view secret, std::string_view bytes) {
   Digest digest;
   ::HMAC(::EVP_sha256(), secret.data(), static_cast<int>(secret.size()),

@@ -7,6 +7,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -14,6 +15,8 @@
 #include <vector>
 
 #include "daemon/base/result.hpp"
+
+struct evp_md_ctx_st;
 
 namespace ringside::security {
 
@@ -42,6 +45,21 @@ using Digest = std::array<unsigned char, 32>;
 [[nodiscard]] Digest hmac_sha256(std::string_view secret, std::string_view bytes);  // RFC 2104
 [[nodiscard]] bool equal(const Digest&, const Digest&) noexcept;                    // in constant time
 [[nodiscard]] std::string hex(std::span<const unsigned char>);
+
+// SHA-256 (FIPS 180-4) of bytes that come in pieces. For one thread. Aborts the process if OpenSSL has no memory.
+class Sha256 {
+ public:
+  Sha256();
+  void add(std::string_view bytes);
+  [[nodiscard]] Digest digest() const;  // of the bytes so far
+
+ private:
+  struct Free {
+    void operator()(evp_md_ctx_st*) const;
+  };
+  using State = std::unique_ptr<evp_md_ctx_st, Free>;
+  State state_;
+};
 
 void fill_random(std::span<unsigned char>);  // from the system's generator; aborts the process if that fails
 template <std::size_t size>

@@ -4,6 +4,8 @@
 #include <cassert>
 #include <chrono>
 
+#include "daemon/base/limits.hpp"
+
 namespace ringside::state {
 namespace {
 
@@ -36,10 +38,13 @@ void Alarms::add(std::string_view key, WallTime due) {
 }
 
 std::optional<Alarm> Alarms::next(WallTime now) {
-  if (under_way_ == at_once_ || waiting_.empty() || waiting_.begin()->first > now) return std::nullopt;
+  if (wake_at() > now) return std::nullopt;
+  if (recent_.size() == at_once_) recent_.erase(recent_.begin());
   const auto found = entries_.find(waiting_.begin()->second);
   waiting_.erase(waiting_.begin());
   found->second.sent = true;
+  found->second.send_at = now;
+  recent_.emplace(now, found->first);
   ++under_way_;
   return Alarm{found->first, found->second.due};
 }
@@ -49,6 +54,7 @@ void Alarms::ended(std::string_view key, End end, WallTime now) {
   assert(found != entries_.end() && found->second.sent);
   Entry& entry = found->second;
   --under_way_;
+  recent_.erase({entry.send_at, found->first});
   entry.sent = false;
   if (entry.next) {
     entry = {.due = *entry.next, .send_at = *entry.next};
@@ -59,7 +65,10 @@ void Alarms::ended(std::string_view key, End end, WallTime now) {
 }
 
 WallTime Alarms::wake_at() const {
-  return waiting_.empty() || under_way_ == at_once_ ? WallTime::max() : waiting_.begin()->first;
+  if (waiting_.empty()) return WallTime::max();
+  if (recent_.size() < at_once_) return waiting_.begin()->first;
+  if (slow() == limits::alarms_slow) return WallTime::max();
+  return std::max<WallTime>(waiting_.begin()->first, recent_.begin()->first + limits::alarm_slow_time);
 }
 
 }  // namespace ringside::state

@@ -3,6 +3,9 @@
 // The store has the alarms of all keys. Looks into it add those of this node's keys that are due soon. Each is sent as a
 // request, whose answer stores that the alarm is over, or its next time. One that fails is sent again after 1, 2, 4 ...
 // 300 seconds, without end.
+//
+// Only so many are in flight at once. One that has no answer after limits::alarm_slow_time is slow: it gives its place
+// to the next one, so that handlers that hang do not stop the alarms of other keys.
 #pragma once
 
 #include <boost/unordered/unordered_map.hpp>
@@ -43,12 +46,13 @@ class Alarms {
 
   // When next() has to be called again; WallTime::max(): when one has ended, or was added.
   [[nodiscard]] WallTime wake_at() const;
+  [[nodiscard]] std::size_t slow() const { return under_way_ - recent_.size(); }
   [[nodiscard]] std::size_t size() const { return entries_.size(); }
 
  private:
   struct Entry {
     WallTime due;
-    WallTime send_at;
+    WallTime send_at;  // or when it was sent
     int failures = 0;
     bool sent = false;
     std::optional<WallTime> next{};  // set while this one is under way
@@ -59,7 +63,8 @@ class Alarms {
 
   std::size_t at_once_, under_way_ = 0;
   Entries entries_;
-  std::set<std::pair<WallTime, std::string_view>> waiting_;  // by time; the keys are those of `entries_`
+  // By Entry::send_at; the keys are those of `entries_`. Recent ones are in flight and not slow.
+  std::set<std::pair<WallTime, std::string_view>> waiting_, recent_;
 };
 
 }  // namespace ringside::state

@@ -18,7 +18,7 @@ constexpr std::size_t spare_traffic = 256;
 
 // What is going on with a key. Entries that are not in use have none.
 struct Table::Traffic {
-  // Whether the value or the alarm has changed since a request began to run.
+  // Whether the value has changed since a request began to run.
   enum class Changed : std::uint8_t { no, here, elsewhere };
   struct Running {
     AccessId id;
@@ -28,10 +28,14 @@ struct Table::Traffic {
     RepeatId repeat;
     bool void_ = false;  // it has seen a change that was refused later
     Changed changed = Changed::no;
+    bool was_shown = false;  // Table::note_shown()
 
-    // A version that was made only for an answer has the same value as the one before it.
+    [[nodiscard]] bool is_among(std::string_view callers) const {
+      return ticket != 0 && callers.find(hex(ticket, 16)) != callers.npos;
+    }
+    // A version that was made only for an answer or an alarm has the same value as the one before it.
     [[nodiscard]] bool comes_too_late(const Change& change, Version latest) const {
-      if (change.is_answer_only()) return changed == Changed::elsewhere;  // its answer may be stored already
+      if (!change.value) return changed == Changed::elsewhere;  // its answer may be stored already
       return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);
     }
   };
@@ -72,9 +76,8 @@ struct Table::Traffic {
   std::int64_t tenure_wanted = 0, tenure_reading = 0;
 
   [[nodiscard]] bool runs_caller(std::string_view callers) const {
-    return !callers.empty() && std::ranges::any_of(running, [callers](const Running& run) {
-      return run.ticket != 0 && callers.find(hex(run.ticket, 16)) != callers.npos;
-    });
+    return !callers.empty() &&
+           std::ranges::any_of(running, [callers](const Running& run) { return run.is_among(callers); });
   }
   void note(Changed changed) {
     for (auto& run : running) run.changed = std::max(run.changed, changed);
@@ -253,12 +256,15 @@ void Table::change(Entry& entry, const Change& change, Now now) {
   entry.row.version = entry.row.version.next(rng_);
   if (change.value) {
     entry.row.value = *change.value;
-    entry.row.expires = change.lifetime == Millis::zero() ? WallTime{} : now.wall + change.lifetime;
+    entry.row.expires = {};
     if (entry.row.value == nullptr) entry.row.alarm = {};
   }
+  if (change.lifetime && entry.row.value_at(now.wall) != nullptr)
+    entry.row.expires = *change.lifetime == Millis::zero() ? WallTime{} : now.wall + *change.lifetime;
   if (entry.row.value == nullptr) entry.row.expires = now.wall;
+  if (change.ends_alarm == entry.row.alarm) entry.row.alarm = {};
   if (change.alarm) entry.row.alarm = *change.alarm;
-  if (!change.is_answer_only()) entry.traffic->note(Traffic::Changed::here);
+  if (change.value) entry.traffic->note(Traffic::Changed::here);
   if (change.answer) entry.traffic->kept.push_back({change.answer, entry.row.version});
   resize(entry);
   want_write(entry);
@@ -274,6 +280,19 @@ void Table::end(std::string_view key, AccessId id, Now now) {
   std::erase_if(traffic.held, is_it);
   give_turns(found->second, now);
   rest(found->second);
+}
+
+void Table::note_shown(std::string_view key, std::string_view callers) {
+  const auto found = entries_.find(key);
+  if (found == entries_.end() || !found->second.traffic) return;
+  for (auto& run : found->second.traffic->running) run.was_shown = run.was_shown || run.is_among(callers);
+}
+
+bool Table::was_shown(std::string_view key, AccessId id) const {
+  const auto found = entries_.find(key);
+  assert(found != entries_.end() && found->second.traffic);
+  return std::ranges::any_of(found->second.traffic->running,
+                             [id](const auto& run) { return run.id == id && run.was_shown; });
 }
 
 // --- the store

@@ -64,15 +64,17 @@ struct Seen {
   KeptAnswerPtr answer{};  // the request has been answered before, and is not to run again
 };
 
+// A change without a value overwrites nothing that the app has computed, so `over` does not apply to it. Only a change
+// by another member makes it stale.
 struct Change {
   std::optional<ValuePtr> value{};  // null: deletes it, and the alarm with it; none: stays as it is
-  Millis lifetime{};                // deletes it after this time without a change; 0: never
+  // The value is deleted after this time without a change; 0: never; none: never for a new value, else as it is.
+  std::optional<Millis> lifetime{};
   std::optional<Version> over{};    // counts only if this is still the version
   std::optional<WallTime> alarm{};  // the epoch: there is none any more; none: stays as it is
   KeptAnswerPtr answer{};           // for repeats of the request; null: they run again
-
-  // It overwrites nothing, so `over` does not apply. Only a change by another member makes it void.
-  [[nodiscard]] bool is_answer_only() const { return answer && !value && !alarm; }
+  std::optional<WallTime>
+      ends_alarm{};  // removes the alarm, unless it has been set to another time meanwhile
 };
 
 enum class Begun : std::uint8_t {
@@ -136,6 +138,10 @@ class Table {
   [[nodiscard]] Answered answer(std::string_view key, AccessId, const Change*, Now);
   // It has no answer, or nobody waits for it any more. A change that was answered is stored all the same.
   void end(std::string_view key, AccessId, Now);
+
+  // A call has given the app the key's value. This holds for the running accesses among `callers` (Access::callers).
+  void note_shown(std::string_view key, std::string_view callers);
+  [[nodiscard]] bool was_shown(std::string_view key, AccessId) const;  // of a running access
 
   // --- from the store's thread: keys to read, and rows to write. One batch of each may be under way. The views
   // and pointers are valid until the batch has been answered.

@@ -1,6 +1,7 @@
 // What the parts of one worker share. Everything in here belongs to one thread.
 #pragma once
 
+#include <array>
 #include <boost/asio/io_context.hpp>
 #include <list>
 #include <memory>
@@ -67,7 +68,8 @@ inline constexpr http2::Settings client_settings{.streams_max = limits::client_s
 // for no more than the least that RFC 9113 5.1.2 recommends.
 inline constexpr http2::Settings app_settings{.streams_max = 100,
                                               .stream_window = limits::stream_window_bytes,
-                                              .trailer_bytes_max = limits::h2_trailer_bytes};
+                                              .trailer_bytes_max = limits::h2_trailer_bytes,
+                                              .trailers_of = http::TrailersOf::app};
 
 class ActorService;
 class OtherApps;
@@ -125,7 +127,8 @@ struct Credentials {
 
 // Log lines that strangers can cause.
 struct StrangersLog {
-  obs::LogPace bad_proxy_headers, bad_handshakes, turned_away;
+  obs::LogPace bad_proxy_headers, bad_handshakes, turned_away, large_heads;
+  std::array<obs::LogPace, 256> response_fields;  // by a hash of the field's name and of the cause
 };
 
 // Memory that each request uses again.

@@ -208,6 +208,7 @@ struct Worker::State {
     for (ClientSession* session : sessions) session->cut(what);
     for (const auto* servers : {&http2_clients, &peers})
       for (const auto& entry : *servers) entry.first->cut(what);
+    detached.cut(what);
     if (alarms) alarms->cut(what);
     if (callbacks) callbacks->cut(what);
   }

@@ -72,7 +72,8 @@ void remove_hop_by_hop(std::vector<Field>& fields, std::string_view kept) {
   });
 }
 
-bool is_forbidden_trailer(const Field& field) noexcept {
+bool is_forbidden_trailer(const Field& field, TrailersOf sender) noexcept {
+  if (sender == TrailersOf::app && is_ringside(field.known)) return false;
   return is_forbidden_in_trailers(field.known) || imitates_reserved_name(field);
 }
 

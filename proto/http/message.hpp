@@ -105,8 +105,10 @@ void remove_hop_by_hop(std::vector<Field>&, std::string_view kept = {});
 
 // Fields that are not allowed as trailers (RFC 9110 6.5.1): those that decide framing, routing, access or how
 // the content is read, and those of ringsides and proxies (Ringside-*, X-Forwarded-*). Merged into the head
-// they would enable attacks.
-[[nodiscard]] bool is_forbidden_trailer(const Field&) noexcept;
+// they would enable attacks. Ringside-* trailers of an app's response are for the reader itself, which must not pass
+// them on.
+enum class TrailersOf : bool { anybody, app };
+[[nodiscard]] bool is_forbidden_trailer(const Field&, TrailersOf = TrailersOf::anybody) noexcept;
 // As in syntax.hpp, but known names are not checked again.
 [[nodiscard]] bool imitates_reserved_name(const Field&) noexcept;
 

@@ -169,13 +169,13 @@ std::optional<Refusal> BodyReader::trailer(char c) {
   return std::nullopt;
 }
 
-http::Trailers BodyReader::trailers() const {
+http::Trailers BodyReader::trailers(http::TrailersOf sender) const {
   http::Trailers fields;
   for (std::string_view lines = trailer_lines_; !lines.empty();) {
     const auto line = lines.substr(0, lines.find('\r'));
     const auto name = line.substr(0, line.find(':'));
     const http::Field field(name, http::trim(line.substr(name.size() + 1)));
-    if (!http::is_forbidden_trailer(field)) fields.push_back(field);
+    if (!http::is_forbidden_trailer(field, sender)) fields.push_back(field);
     lines.remove_prefix(line.size() + 2);
   }
   return fields;

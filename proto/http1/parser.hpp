@@ -105,7 +105,7 @@ class BodyReader {
     payload_ += bytes;
   }
   // After the end of a chunked body; views into the reader.
-  [[nodiscard]] http::Trailers trailers() const;
+  [[nodiscard]] http::Trailers trailers(http::TrailersOf = http::TrailersOf::anybody) const;
 
  private:
   enum class State : unsigned char {

@@ -222,14 +222,14 @@ const http::ResponseHead* HeadReader::response(bool end, bool to_head, bool conn
   return &head;
 }
 
-const http::Trailers* HeadReader::trailers(std::size_t bytes_max) {
+const http::Trailers* HeadReader::trailers(std::size_t bytes_max, http::TrailersOf sender) {
   if (bytes_ > bytes_max ||
       std::ranges::any_of(pseudo_, [](const Span& span) { return span.name_length != 0; }))
     return nullptr;
   trailers_.clear();
   for (const Span& span : spans_) {
     const auto trailer = field(span);
-    if (!http::is_forbidden_trailer(trailer)) trailers_.push_back(trailer);
+    if (!http::is_forbidden_trailer(trailer, sender)) trailers_.push_back(trailer);
   }
   return &trailers_;
 }

@@ -33,7 +33,7 @@ class HeadReader {
   // `connect`: the reply to an extended CONNECT.
   const http::ResponseHead* response(bool end, bool to_head, bool connect);
   // Null: malformed, or over that limit.
-  const http::Trailers* trailers(std::size_t bytes_max);
+  const http::Trailers* trailers(std::size_t bytes_max, http::TrailersOf);
 
  private:
   struct Span {

@@ -48,8 +48,9 @@ struct Settings {
   // There is room for an HTTP/1 head at its limit and the fields that we add.
   std::uint32_t head_bytes_max = 80 * 1024;
   std::size_t fields_max = 128;
-  std::size_t trailer_bytes_max = 16 * 1024;  // counted the same way
-  bool upgrades = false;                      // server: SETTINGS_ENABLE_CONNECT_PROTOCOL
+  std::size_t trailer_bytes_max = 16 * 1024;                 // counted the same way
+  http::TrailersOf trailers_of = http::TrailersOf::anybody;  // the other side
+  bool upgrades = false;                                     // server: SETTINGS_ENABLE_CONNECT_PROTOCOL
   // Server: limits the streams that end with a reset. A cancelled stream costs the client little and the
   // server a request (CVE-2023-44487); malformed and refused requests count as well. The burst lets a peer
   // that has just lost its clients cancel everything it had open.

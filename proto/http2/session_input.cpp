@@ -308,7 +308,7 @@ void Session::State::on_reply_block(Stream& stream, bool end) {
 
 void Session::State::on_trailers(Stream& stream, bool end) {
   const StreamId id = stream.id;
-  const auto* fields = reader.trailers(settings.trailer_bytes_max);
+  const auto* fields = reader.trailers(settings.trailer_bytes_max, settings.trailers_of);
   if (fields == nullptr || !end || stream.body_left.value_or(0) != 0)
     return refuse(stream, Code::protocol_error);
   stream.remote_closed = true;

@@ -1,9 +1,7 @@
 """The state that ringside keeps for an app: what the app sees and may answer, /v1/state, and a store that is away."""
 import concurrent.futures
 import contextlib
-import http.client
 import http.server
-import itertools
 import json
 import pathlib
 import re
@@ -15,51 +13,19 @@ import tempfile
 import threading
 import time
 import unittest
-from urllib.parse import quote
 
 from support import BINARY, ROOT, ClusterTest, SharedClusterTest, clean_environment, fetch, metric, route, run, serve, wait_until
+from keyed import PATIENCE, App, TwoHosts, state
 from postgres import Postgres, programs
 from processes import Process
 
 COUNTER = ["python3", ROOT / "tests" / "apps" / "counter.py"]
-PATIENCE = 20  # seconds: a bound, not an expectation
 
 
 def count(host, key):
     """Adds one; returns the number, or the error."""
     answer = host.get(route(key), method="POST", timeout=PATIENCE)
     return int(answer.body) if answer.status == 200 else answer["Ringside-Error"]
-
-
-def state(host, key, method="GET", body=None, **headers):
-    return host.get(f"/v1/state/{quote(key, safe='')}", method=method, body=body, timeout=PATIENCE,
-                    headers={name.replace("_", "-"): value for name, value in headers.items()})
-
-
-class App:
-    """An app in this process: `answer(method, headers, body)` returns the headers, the body and perhaps the status of its
-    answer. A body that is no bytes gives the chunks of one."""
-
-    def __init__(self, test, answer):
-        class Handler(http.server.BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-
-            def do_GET(self):
-                headers, body, *status = answer(self.command, self.headers, self.rfile.read(int(self.headers.get("Content-Length", 0))))
-                self.send_response(*status or [200])
-                is_whole = isinstance(body, bytes)
-                for name, value in (headers | ({"Content-Length": len(body)} if is_whole else {"Transfer-Encoding": "chunked"})).items():
-                    self.send_header(name, str(value))
-                self.end_headers()
-                for piece in [body] if is_whole else (b"%x\r\n%s\r\n" % (len(chunk), chunk) for chunk in itertools.chain(body, [b""])):
-                    self.wfile.write(piece)
-
-            do_POST = do_GET
-
-            def log_message(self, *_):
-                pass
-
-        self.address = serve(test, Handler)
 
 
 class Counter(ClusterTest):
@@ -225,7 +191,8 @@ class AppsView(ClusterTest):
         self.assertEqual(host.get(route("k"), method="POST", timeout=PATIENCE).body, b"204")
         stored = state(host, "k")
         self.assertEqual(stored.body, large)
-        self.assertEqual(host.get(route("k")).json(), {"ringside-state-version": stored["ETag"].strip('"')})
+        self.assertEqual(host.get(route("k")).json(), {"ringside-state-version": stored["ETag"].strip('"'),
+                                                       "ringside-state-length": str(len(large))})
 
     def test_an_answer_that_overwrites_a_newer_state_is_refused(self):
         def answer(_, headers, __):
@@ -243,120 +210,6 @@ class AppsView(ClusterTest):
         reply = host.get(route("k"), method="POST", body=b"4097")
         self.assertEqual((reply.status, reply["Ringside-Error"], reply["Ringside-Executed"]), (502, "app_error", "maybe"))
         self.assertEqual(state(host, "k").body, b"v" * 4096)
-
-
-class TwoHosts(ClusterTest):
-    """Two hosts, and an app for both that the test plays."""
-
-    def start(self, answer, *flags):
-        address = App(self, answer).address
-        for name in "ab":
-            self.cluster.add(name, app_address=address, flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1", *flags])
-        self.cluster.start()
-        self.cluster.wait_agreed()
-        return self.cluster.hosts
-
-    def owner(self, key):
-        name = self.cluster.hosts[0].owner(key)
-        return next(host for host in self.cluster.hosts if host.name == name)
-
-
-class Repeats(TwoHosts):
-    """Requests with an Idempotency-Key run once."""
-
-    @staticmethod
-    def send(host, body, name="1", path="/pay", **headers):
-        reply = host.get(route("k") + path, method="POST", body=body, headers={"Idempotency-Key": name, **headers}, timeout=PATIENCE)
-        return reply.status, reply.body, reply["Ringside-Repeat"] or reply["Ringside-Error"]
-
-    def test_a_repeat_gets_the_first_answer_at_every_member_and_after_the_death_of_the_owner(self):
-        runs = []
-
-        def answer(_, headers, body):
-            runs.append(body)
-            count = int(headers.get("Ringside-State", 0)) + 1
-            return {"Ringside-State": count, "X-Count": count}, b"paid " + body
-
-        hosts = self.start(answer)
-        self.assertEqual(self.send(hosts[0], b"1"), (200, b"paid 1", None))
-        self.assertEqual([self.send(host, b"2") for host in hosts], [(200, b"paid 1", "replayed")] * 2)
-        owner = self.owner("k")
-        other = next(host for host in hosts if host is not owner)
-        owner.daemon.stop()
-        self.assertEqual(self.send(other, b"3"), (200, b"paid 1", "replayed"))
-        self.assertEqual(self.send(other, b"4", name="2"), (200, b"paid 4", None))
-        self.assertEqual(self.send(other, b"5", path="/refund"), (200, b"paid 5", None))
-        self.assertEqual((runs, state(other, "k").body), ([b"1", b"4", b"5"], b"3"))
-
-    def test_an_answer_that_is_too_large_is_given_once_and_an_unfinished_one_runs_again(self):
-        runs = []
-
-        def answer(_, __, body):
-            runs.append(body)
-            if body == b"busy":
-                return {}, b"", 503
-            return {}, b"x" * int(body)
-
-        host = self.start(answer, "--state-answer-max", "1000")[0]
-        self.assertEqual(self.send(host, b"1000")[2], None)
-        self.assertEqual(self.send(host, b"1000")[1:], (b"x" * 1000, "replayed"))
-        self.assertEqual(self.send(host, b"300000", name="2"), (200, b"x" * 300000, "too-large"))
-        self.assertEqual(self.send(host, b"300000", name="2")[::2], (409, "answer_not_kept"))
-        self.assertEqual([self.send(host, b"busy", name="3")[0] for _ in range(2)], [503] * 2)
-        self.assertEqual(runs, [b"1000", b"300000", b"busy", b"busy"])
-
-    def test_a_request_whose_app_stores_the_state_by_put_runs_once(self):
-        runs = []
-
-        def answer(*_):
-            runs.append(state(host, "k", "PUT", b"large").status)
-            return {}, b"stored"
-
-        host = self.start(answer)[0]
-        self.assertEqual([self.send(host, b"") for _ in range(2)], [(200, b"stored", None), (200, b"stored", "replayed")])
-        self.assertEqual(runs, [204])
-
-    def test_an_answer_goes_only_to_a_repeat_with_the_same_credentials(self):
-        runs = []
-
-        def answer(_, headers, __):
-            runs.append(headers["Authorization"])
-            return ({}, b"receipt") if headers["Authorization"] else ({}, b"", 401)
-
-        host = self.start(answer)[0]
-        self.assertEqual(self.send(host, b""), (401, b"", None))
-        self.assertEqual(self.send(host, b"", Authorization="Bearer 1"), (200, b"receipt", None))
-        for others in ({}, {"Authorization": "Bearer 2"}, {"Authorization": "Bearer 1", "Cookie": "user=2"}):
-            self.assertEqual(self.send(host, b"", **others)[::2], (409, "answer_not_kept"))
-        again = host.get(route("k") + "/pay", method="POST", headers={"Idempotency-Key": "1", "Authorization": "Bearer 1"})
-        self.assertEqual((again.body, again["Ringside-Credentials"], runs), (b"receipt", None, [None, "Bearer 1"]))
-
-    def test_a_stream_changes_the_state_once_and_is_passed_on_before_its_end(self):
-        was_read = threading.Event()
-
-        def lines():
-            yield b"first\n"
-            was_read.wait(PATIENCE)
-            yield b"last\n"
-
-        host = self.start(lambda *_: ({"Ringside-State": "begun"}, lines()))[0]
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", host.api_port, timeout=PATIENCE / 2)) as client:
-            client.request("POST", route("k") + "/pay", headers={"Idempotency-Key": "1"})
-            reply = client.getresponse()
-            self.assertEqual((reply.headers["Ringside-Repeat"], reply.readline()), ("stream", b"first\n"))
-            self.assertEqual(state(host, "k").body, b"begun")
-            was_read.set()
-            self.assertEqual(reply.read(), b"last\n")
-        self.assertEqual(self.send(host, b"")[::2], (409, "answer_not_kept"))
-
-    def test_the_repeat_of_a_long_upload_gets_its_answer_and_says_which_way_it_took(self):
-        hosts = self.start(lambda _, __, body: ({}, b"%d" % len(body)))
-        upload = bytes(16_000_000)
-        self.assertEqual(self.send(hosts[0], upload), (200, b"16000000", None))
-        for host in hosts * 2:
-            again = host.get(route("k") + "/pay", method="POST", body=upload, headers={"Idempotency-Key": "1"}, timeout=PATIENCE)
-            self.assertEqual((again.body, again["Ringside-Repeat"], again["Ringside-Hops"]),
-                             (b"16000000", "replayed", "0" if host is self.owner("k") else "1"))
 
 
 class Deadlock(TwoHosts):

@@ -11,7 +11,7 @@
 #include "daemon/obs/log.hpp"
 #include "daemon/worker/dapr/actor_document.hpp"
 #include "daemon/worker/dapr/hosts.hpp"
-#include "daemon/worker/request/http_exchange.hpp"
+#include "daemon/worker/request/exchange_handle.hpp"
 
 namespace ringside::worker {
 
@@ -59,7 +59,7 @@ class ActorCallbacks::Call final : public Downstream {
         });
   }
 
-  void cut(Cut what) { exchange_.cut(what); }
+  void cut(Cut what) { exchange_->cut(what); }
 
   [[nodiscard]] const OwnResult& result() const { return result_; }
   [[nodiscard]] bool store_away() const { return store_away_; }
@@ -99,11 +99,11 @@ class ActorCallbacks::Call final : public Downstream {
   [[nodiscard]] std::size_t reply_backlog() const override { return 0; }
   void more_body() override {
     while (body_sent_ < body_.size()) {
-      const std::size_t count = std::min(exchange_.body_room(), body_.size() - body_sent_);
+      const std::size_t count = std::min(exchange_->body_room(), body_.size() - body_sent_);
       if (count == 0) return;
-      exchange_.body(std::string_view(body_).substr(std::exchange(body_sent_, body_sent_ + count), count));
+      exchange_->body(std::string_view(body_).substr(std::exchange(body_sent_, body_sent_ + count), count));
     }
-    if (!exchange_.body_finished()) exchange_.body_end({});
+    if (!exchange_->body_finished()) exchange_->body_end({});
   }
 
  private:
@@ -127,8 +127,8 @@ class ActorCallbacks::Call final : public Downstream {
     chain_ = hex(all_.context_.rng.next(), 16);
     request.chain = chain_;
     request.body = body_.size();
-    exchange_.start_from_node(request);
-    if (!body_.empty() && exchange_.active()) more_body();
+    exchange_->start_from_node(request);
+    if (!body_.empty() && exchange_->active()) more_body();
   }
 
   // The reminder is over here: there was none to send, or its next time is stored.
@@ -153,7 +153,7 @@ class ActorCallbacks::Call final : public Downstream {
   bool cancelled_ = false;   // by the app
   std::optional<dapr::Reminder> reminder_;
   ActorDocument document_;
-  HttpExchange exchange_;
+  ExchangeHandle exchange_;
 };
 
 ActorCallbacks::ActorCallbacks(Context& context, ActorService& service)

@@ -11,7 +11,6 @@
 #include "daemon/worker/dapr/hosts.hpp"
 #include "daemon/worker/downstream/api_request.hpp"
 #include "daemon/worker/downstream/web_guard.hpp"
-#include "daemon/worker/request/detached_requests.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/upstream/other_apps.hpp"
 
@@ -42,7 +41,7 @@ bool is_of_this_hop(const http::Field& field, bool is_rpc) {
 DaprRequest::DaprRequest(Context& context, Downstream& client)
     : context_(context),
       client_(client),
-      exchange_(std::make_unique<HttpExchange>(context, *this)),
+      exchange_(context, *this),
       timer_(context.timers, [this] { look_for_host(); }) {}
 
 DaprRequest::~DaprRequest() = default;
@@ -256,9 +255,7 @@ void DaprRequest::drained() {
 void DaprRequest::cancel() {
   timer_.cancel();
   phase_ = Phase::none;
-  if (!exchange_->outlives_client()) return exchange_->cancel();
-  context_.detached->take(std::move(exchange_));
-  exchange_ = std::make_unique<HttpExchange>(context_, *this);
+  exchange_.leave();
 }
 
 // --- the response

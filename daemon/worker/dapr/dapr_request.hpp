@@ -12,7 +12,7 @@
 #include "daemon/dapr/request.hpp"
 #include "daemon/dapr/rpc.hpp"
 #include "daemon/net/timers.hpp"
-#include "daemon/worker/request/http_exchange.hpp"
+#include "daemon/worker/request/exchange_handle.hpp"
 
 namespace ringside::worker {
 
@@ -68,7 +68,7 @@ class DaprRequest final : public Downstream {
   Context& context_;
   Downstream& client_;
   const Client* from_ = nullptr;
-  std::unique_ptr<HttpExchange> exchange_;
+  ExchangeHandle exchange_;
   Phase phase_ = Phase::none;
   bool to_head_ = false, body_ended_ = false;
   std::string method_;

@@ -4,7 +4,6 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
-#include "daemon/worker/request/detached_requests.hpp"
 #include "daemon/worker/request/grpc.hpp"
 
 namespace ringside::worker {
@@ -28,7 +27,7 @@ ClientRequest::ClientRequest(Context& context, Downstream& connection)
     : context_(context),
       connection_(connection),
       timer_(context.timers, [this] { check_body(); }),
-      exchange_(std::make_unique<HttpExchange>(context, connection)) {}
+      exchange_(context, connection) {}
 
 void ClientRequest::begin(const http::RequestHead& head, const Client& client, bool end) {
   kind_ = Kind::exchange;
@@ -133,8 +132,7 @@ void ClientRequest::check_body() {
 }
 
 void ClientRequest::fail(const api::Problem& problem) {
-  exchange_->cancel();
-  if (kind_ == Kind::dapr) dapr_->cancel();
+  leave_exchange();
   if (response_began_) return connection_.abort_reply();
   refuse(problem);
 }
@@ -241,12 +239,9 @@ void ClientRequest::client_ended_and_waits() {
                                 "if it may run twice."}));
 }
 
-// The client is gone.
 void ClientRequest::leave_exchange() {
   if (kind_ == Kind::dapr) dapr_->cancel();
-  if (!exchange_->outlives_client()) return exchange_->cancel();
-  context_.detached->take(std::move(exchange_));
-  exchange_ = std::make_unique<HttpExchange>(context_, connection_);
+  exchange_.leave();
 }
 
 void ClientRequest::cancel() {

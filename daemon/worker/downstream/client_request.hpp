@@ -15,7 +15,7 @@
 #include "daemon/worker/downstream/scatter_call.hpp"
 #include "daemon/worker/downstream/watch.hpp"
 #include "daemon/worker/pending_command.hpp"
-#include "daemon/worker/request/http_exchange.hpp"
+#include "daemon/worker/request/exchange_handle.hpp"
 
 namespace ringside::worker {
 
@@ -100,12 +100,12 @@ class ClientRequest {
   Instant body_since_{};             // when the body began to be awaited
   std::unique_ptr<ApiRequest> api_;  // of a request for the API; most connections never have one
   PendingCommand command_;
-  std::unique_ptr<Watch> watch_;            // until the next request
-  std::unique_ptr<ScatterCall> scatter_;    // likewise
-  std::unique_ptr<DaprRequest> dapr_;       // of the listener for it
-  std::unique_ptr<AccessRecord> record_;    // none: the request gets no line in the access log
-  net::Timer timer_;                        // of a body that comes too slowly
-  std::unique_ptr<HttpExchange> exchange_;  // never null
+  std::unique_ptr<Watch> watch_;          // until the next request
+  std::unique_ptr<ScatterCall> scatter_;  // likewise
+  std::unique_ptr<DaprRequest> dapr_;     // of the listener for it
+  std::unique_ptr<AccessRecord> record_;  // none: the request gets no line in the access log
+  net::Timer timer_;                      // of a body that comes too slowly
+  ExchangeHandle exchange_;
 };
 
 }  // namespace ringside::worker

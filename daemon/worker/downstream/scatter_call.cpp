@@ -8,8 +8,7 @@
 #include "daemon/api/api.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
-#include "daemon/worker/request/detached_requests.hpp"
-#include "daemon/worker/request/http_exchange.hpp"
+#include "daemon/worker/request/exchange_handle.hpp"
 
 namespace ringside::worker {
 
@@ -27,15 +26,13 @@ class ScatterCall::Part final : public Downstream {
     failed,  // no app has answered
   };
 
-  explicit Part(ScatterCall& call) : call_(call) {}
+  explicit Part(ScatterCall& call) : call_(call), exchange_(call.context_, *this) {}
 
   void ask(const std::string& target);
   void expire();
-  void leave();
+  void leave() { exchange_.leave(); }
   void free();
-  void cut(Cut what) {
-    if (exchange_) exchange_->cut(what);
-  }
+  void cut(Cut what) { exchange_->cut(what); }
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool is_full() const { return state_ == State::answers && room_beside(reply_backlog()) == 0; }
@@ -75,7 +72,7 @@ class ScatterCall::Part final : public Downstream {
   std::size_t taken_ = 0;      // ... without these first bytes
   std::size_t body_sent_ = 0;  // of the request
   std::optional<api::AnswerLine> line_;
-  std::unique_ptr<HttpExchange> exchange_;
+  ExchangeHandle exchange_;
 };
 
 void ScatterCall::Part::ask(const std::string& target) {
@@ -98,7 +95,6 @@ void ScatterCall::Part::ask(const std::string& target) {
   route.node = member_;
   route.target = ask.path;
   route.upgrades = Upgrades::none;
-  if (!exchange_) exchange_ = std::make_unique<HttpExchange>(call_.context_, *this);
   exchange_->start_from_client(head, route, call_.from_, ask.body.empty());
   more_body();
 }
@@ -140,11 +136,6 @@ void ScatterCall::Part::expire() {
   error_ = api::row(api::Code::timeout).name;
   buffer_.clear();
   complete(State::failed);
-}
-
-void ScatterCall::Part::leave() {
-  if (exchange_ && exchange_->outlives_client()) return call_.context_.detached->take(std::move(exchange_));
-  if (exchange_) exchange_->cancel();
 }
 
 void ScatterCall::Part::free() {

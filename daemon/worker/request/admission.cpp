@@ -54,10 +54,8 @@ void Admission::leave_key(Request& request) {
 }
 
 bool Admission::become_stream(Request& request) {
-  if (request.stream_) return true;
-  if (streams_ >= context_.config.forward.streams) return false;
-  request.stream_ = true;
-  context_.metrics.streams.set(++streams_);
+  if (!request.stream_ && streams_ >= context_.config.forward.streams) return false;
+  if (!std::exchange(request.stream_, true)) context_.metrics.streams.set(++streams_);
   if (std::exchange(request.in_flight_, false)) context_.metrics.in_flight.add(-1);
   leave_app(request);
   return true;

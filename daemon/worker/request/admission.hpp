@@ -3,7 +3,8 @@
 // share a count; with the default limits that takes two hot ones).
 //
 //   in flight   from the head of the request to the end of its reply, or to a second after the reply's head
-//   streams     replies that go on after that second; when there are too many, they stay in flight
+//   streams     replies that go on after that second, and requests that wait long for their key's turn; when there are
+//               too many, they stay in flight
 //   of a key    at this node's app, without a reply's head yet
 //   at the app  from being sent to it to the end of its reply, or to becoming a stream (app.max_concurrency)
 #pragma once

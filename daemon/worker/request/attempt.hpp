@@ -42,6 +42,7 @@ class Upstream {
   virtual void more_reply() = 0;                // HttpExchange::reply_room() has grown
   virtual void cancel() = 0;      // the request has ended the attempt; exchange() is null already
   virtual void client_ended() {}  // HttpExchange::client_ended() was called: another ringside wants to know
+  virtual void is_queued() {}     // the member has said that the request waits for its key
 
   Attempt* attempt_ = nullptr;
 };
@@ -69,6 +70,9 @@ class Attempt {
   }
   void client_ended() {
     if (active()) upstream_->client_ended();
+  }
+  void is_queued() {
+    if (active()) upstream_->is_queued();
   }
   void cancel() {
     if (!active()) return;

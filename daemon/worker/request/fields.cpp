@@ -326,7 +326,6 @@ void take_passport(http::RequestHead& head, bool from_peer, Passport& passport, 
 
 void fit_head(http::RequestHead& head, std::size_t own) {
   // uWSGI (4 KiB) counts its own variables, too, and each field as if its name were longer.
-  constexpr std::array<std::size_t, 3> usual_limits = {4096, 8192, 16384};
   constexpr std::size_t margin = 320, most_of_ours = 1024;
   constexpr std::size_t fields_max = 100 - 3;  // beside Host, the framing and Connection
   constexpr std::array<std::string_view, 7> dispensable = {
@@ -336,13 +335,13 @@ void fit_head(http::RequestHead& head, std::size_t own) {
   auto& fields = head.fields;
   std::size_t size = head.method.size() + head.target.size() + head.authority.size() + 24;
   for (std::size_t i = 0; i < own; ++i) size += bytes(fields[i]);
-  const auto limit = std::ranges::lower_bound(usual_limits, size);
-  const std::size_t room = limit == usual_limits.end() ? most_of_ours : *limit - size;
+  const auto limit = std::ranges::lower_bound(usual_head_limits, size);
+  const std::size_t room = limit == usual_head_limits.end() ? most_of_ours : *limit - size;
   if (room >= margin + most_of_ours && fields.size() <= fields_max) return;
   std::size_t ours = margin;
   for (std::size_t i = own; i < fields.size(); ++i) ours += bytes(fields[i]);
   for (const auto name : dispensable) {
-    if ((limit == usual_limits.end() || ours <= room) && fields.size() <= fields_max) return;
+    if ((limit == usual_head_limits.end() || ours <= room) && fields.size() <= fields_max) return;
     const auto found = std::find_if(fields.begin() + static_cast<std::ptrdiff_t>(own), fields.end(),
                                     [name](const http::Field& field) { return field.name == name; });
     if (found == fields.end()) continue;
@@ -364,9 +363,6 @@ ReplyNotes take_reply(http::ResponseHead& head) {
       case http::Name::ringside_hops: notes.hops = value; return true;
       case http::Name::ringside_error: notes.error = value; return true;
       case http::Name::ringside_executed: notes.executed = value; return true;
-      case http::Name::ringside_state: notes.state = value; return true;
-      case http::Name::ringside_state_ttl: notes.state_ttl = value; return true;
-      case http::Name::ringside_alarm: notes.alarm = value; return true;
       case http::Name::ringside:
         if (http::equals_ignore_case(name, "ringside-repeat")) notes.repeat = value;
         if (http::equals_ignore_case(name, "ringside-waits")) notes.waits = value;
@@ -376,6 +372,11 @@ ReplyNotes take_reply(http::ResponseHead& head) {
   });
   if (nominated) http::remove_hop_by_hop(head.fields);
   return notes;
+}
+
+http::Trailers without_own_fields(http::Trailers trailers) {
+  std::erase_if(trailers, [](const http::Field& field) { return http::is_ringside(field.known); });
+  return trailers;
 }
 
 std::string write_waits(const state::WaitPaths& paths) {

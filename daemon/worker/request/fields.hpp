@@ -2,6 +2,7 @@
 // or reply and what is added towards the next ringside, the app and the caller. Pure.
 #pragma once
 
+#include <array>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -99,6 +100,9 @@ void append_via(std::string& via, std::string_view version, std::string_view nam
 // HTTP's, that the request came in.
 [[nodiscard]] std::string_view version_of(const http::RequestHead&) noexcept;
 
+// Of app servers, for the head of a request, in bytes.
+inline constexpr std::array<std::size_t, 3> usual_head_limits = {4096, 8192, 16384};
+
 // Takes out of a head for the app what is only good to know, if the head has no room for it: many apps limit
 // a head to 4, 8 or 16 KiB and 100 fields, and what a client sends must not be too much only because of us.
 // `own`: so many of the fields, from the first on, are the client's; they and what an app relies on (its key,
@@ -108,13 +112,11 @@ void fit_head(http::RequestHead&, std::size_t own);
 // What a reply says that matters here; views into its head.
 struct ReplyNotes {
   std::string_view content_type;
-  // Of a ringside; an app's Ringside-* are nobody's business.
+  // Of a ringside. Those of an app are read by state_fields.hpp.
   std::string_view served_by, hops, error, executed;
   bool has_request_id = false;
   std::string_view repeat{};                // Ringside-Repeat of a ringside
   std::optional<std::string_view> waits{};  // Ringside-Waits of an interim response of a ringside
-  // Of an app: the new state of the request's key, how long it is to be kept, and when its alarm is due.
-  std::optional<std::string_view> state{}, state_ttl{}, alarm{};
 };
 
 // The value of Ringside-Alarm in a response or in a PUT of state: "30s" from now, an RFC 3339 time, or "off", which is the
@@ -138,6 +140,7 @@ class OwnedReply {
 
 // The same for a reply: reads it and takes out what belongs to one connection, and all Ringside-*.
 ReplyNotes take_reply(http::ResponseHead&);
+[[nodiscard]] http::Trailers without_own_fields(http::Trailers);  // without Ringside-*
 
 // An OPTIONS that is to go no further (Max-Forwards: 0): we are its last recipient, RFC 9110 7.6.2. All
 // members together count as one.

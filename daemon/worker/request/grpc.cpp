@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "daemon/base/limits.hpp"
+#include "proto/http/syntax.hpp"
 
 namespace ringside::worker {
 namespace {
@@ -17,6 +18,7 @@ GrpcStatus status_of(api::Code code) {
     case api::Code::unknown_node:
     case api::Code::unknown_app:
     case api::Code::no_route:
+    case api::Code::idempotency_mismatch:
     case api::Code::wrong_host: return GrpcStatus::invalid_argument;
     case api::Code::wrong_origin:
     case api::Code::forbidden: return GrpcStatus::permission_denied;
@@ -88,6 +90,24 @@ bool is_grpc_type(std::string_view content_type) noexcept {
 bool is_grpc(const std::vector<http::Field>& fields) noexcept {
   const auto found = http::find(fields, http::Name::content_type);
   return found && is_grpc_type(*found);
+}
+
+std::string_view grpc_status_of(const http::ResponseHead& head, const http::Trailers& trailers) noexcept {
+  return http::find(trailers, "grpc-status").value_or(http::find(head.fields, "grpc-status").value_or(""));
+}
+
+bool has_grpc_message(std::string_view body) noexcept {
+  if (body.size() < empty_grpc_message.size()) return false;
+  std::size_t length = 0;
+  for (const char byte : body.substr(1, 4)) length = length << 8 | static_cast<unsigned char>(byte);
+  return body.size() - empty_grpc_message.size() >= length;
+}
+
+bool is_grpc_method(std::string_view path) noexcept {
+  if (!path.starts_with('/') || std::ranges::count(path, '/') != 2 || path.ends_with('/')) return false;
+  const auto service = path.substr(1, path.rfind('/') - 1);
+  return service.find('.') != service.npos ||
+         (!service.empty() && service.front() != http::lower(service.front()));
 }
 
 std::optional<Millis> parse_grpc_timeout(std::string_view text) noexcept {

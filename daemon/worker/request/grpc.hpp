@@ -30,6 +30,13 @@ enum class GrpcStatus : std::uint8_t {
 
 [[nodiscard]] bool is_grpc_type(std::string_view content_type) noexcept;
 [[nodiscard]] bool is_grpc(const std::vector<http::Field>&) noexcept;  // by the content type
+// Of a complete response, from its trailers or from a head that ends it. "0" is OK; empty: it has none.
+[[nodiscard]] std::string_view grpc_status_of(const http::ResponseHead&, const http::Trailers&) noexcept;
+// A message has a prefix of five bytes: a flag, and its length (gRPC over HTTP2, "Length-Prefixed-Message").
+inline constexpr std::string_view empty_grpc_message{"\0\0\0\0\0", 5};
+[[nodiscard]] bool has_grpc_message(std::string_view body) noexcept;  // the first one is complete
+// /SERVICE/METHOD, where the service has a package or begins with a capital letter: /shop.Cart/Alarm, /Cart/Alarm.
+[[nodiscard]] bool is_grpc_method(std::string_view path) noexcept;
 [[nodiscard]] std::optional<Millis> parse_grpc_timeout(std::string_view) noexcept;
 [[nodiscard]] std::string encode_grpc_message(std::string_view);  // for the field grpc-message
 [[nodiscard]] api::Response render_for_grpc(const api::Problem&);

@@ -9,6 +9,9 @@
 #include "daemon/worker/held_keys.hpp"
 #include "daemon/worker/load.hpp"
 #include "daemon/worker/request/cluster.hpp"
+#include "daemon/worker/request/detached_requests.hpp"
+#include "daemon/worker/request/exchange_handle.hpp"
+#include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/ringpop/ringpop_client.hpp"
 #include "daemon/worker/state/key_call.hpp"
 #include "daemon/worker/upstream/app_links.hpp"
@@ -28,14 +31,15 @@ std::size_t room_beside(std::size_t backlog) {
   return room < least ? 0 : room;
 }
 
-HttpExchange::HttpExchange(Context& context, Downstream& downstream)
+HttpExchange::HttpExchange(Context& context, ExchangeHandle& handle)
     : context_(context),
-      downstream_(&downstream),
+      handle_(&handle),
+      downstream_(&handle.downstream()),
       request_(context.self_address, &context.retry_budget, &context.rng, &context.past_rings),
       timer_(context.timers, [this] { out_of_time(); }) {}
 
 HttpExchange::~HttpExchange() {
-  cancel();
+  if (active()) finish();
 }
 
 // --- the request
@@ -69,7 +73,7 @@ void HttpExchange::start(bool end) {
   body_.begin(end, context_.replay_bytes());
   upstream_head_ = context_.upstream_heads->take();
   last_failure_.clear();
-  state_changed_ = false;
+  state_changed_ = told_queued_ = false;
   repeat_note_ = {};
   decide_anew(asked_.http().expect_continue && !end);
   const auto& config = context_.config.forward;
@@ -147,6 +151,8 @@ void HttpExchange::body(std::string_view data) {
   if (upgrade_ != nullptr) return upgraded_body(data);
   if (request_.body_arrived(Clock::now())) downstream_->send_continue();
   body_.add(data);
+  if (fingerprint_) fingerprint_->add_body(data);
+  if (request_.is<forward::AwaitingBody>()) return awaited_body_grew();
   if (request_.is<forward::Attempting>()) set_timer();
   attempt_.send_body(data);
 }
@@ -156,7 +162,9 @@ void HttpExchange::body_end(const http::Trailers& trailers) {
   const bool was_dropped = drops_body();
   body_.end(trailers);
   if (!active()) return;
+  if (request_.is<forward::AwaitingBody>()) return act(request_.body_ready(facts()));
   if (was_dropped) return replay();
+  if (gathers()) time_gathering();
   if (upgrade_ != nullptr) return upgraded_body_end();
   attempt_.send_end(trailers);
 }
@@ -170,16 +178,6 @@ bool HttpExchange::client_ended() {
   attempt_.client_ended();
   if (const forward::Flow* response = request_.flow()) return !response->endless;
   return !asked_.waits_for_news(context_);
-}
-
-void HttpExchange::cancel() {
-  if (active()) finish();
-}
-
-bool HttpExchange::outlives_client() const {
-  const bool runs = request_.is<forward::Attempting>() || request_.is<forward::AwaitingStore>();
-  return runs && uses_state() && body_.ended() && !http::is_safe(asked_.http().method) &&
-         (!attempt_.active() || attempt_.sent());
 }
 
 // --- events and actions
@@ -206,9 +204,15 @@ void HttpExchange::set_timer() {
 }
 
 void HttpExchange::out_of_time() {
-  act(request_.timeout(facts(), {.client_is_slow = !body_.ended() && body_room() > 0,
-                                 .sent = !attempt_.active() || attempt_.sent(),
-                                 .backlog = downstream_->reply_backlog()}));
+  const auto known = facts();
+  if (request_.is<forward::AwaitingBody>() && body_is_ready(known.now))
+    return act(request_.body_ready(known));
+  if (only_client_is_out_of_time(known.now)) return;
+  // The client of a gRPC call may rest as long as it likes, but not in its key's turn.
+  const bool may_be_slow = !uses_state() || !is_grpc(asked_.http().fields);
+  act(request_.timeout(known, {.client_is_slow = may_be_slow && !body_.ended() && body_room() > 0,
+                               .sent = !attempt_.active() || attempt_.sent(),
+                               .backlog = downstream_->reply_backlog()}));
 }
 
 // A drain waits for requests that are at this node's app or wait for it, and for nothing else.
@@ -331,6 +335,7 @@ void HttpExchange::finish() {
   if (upgrade_ != nullptr) leave_upgraded();
   leave_open();
   body_.free_memory();
+  if (handle_ == nullptr) context_.detached->ended(*this);
   // A response that ends here may still have views into it; the next request overwrites them.
   context_.upstream_heads->give_back(std::move(upstream_head_));
 }
@@ -436,7 +441,7 @@ void HttpExchange::ask_app() {
   context_.load->count(context_.self_address, asked_.key);
   if (context_.served_keys && !asked_.key.empty() && !asked_.passport.keyless)
     context_.served_keys->add(upstream_head_->key());
-  if (context_.config.observability.server_timing) asked_app_ = Clock::now();
+  if (context_.config.observability.server_timing || uses_state()) asked_app_ = Clock::now();
   send_to_app();
 }
 

@@ -27,6 +27,7 @@
 #include "daemon/worker/request/reply_links.hpp"
 #include "daemon/worker/request/request_body.hpp"
 #include "daemon/worker/request/restart_queue.hpp"
+#include "daemon/worker/request/state_fields.hpp"
 #include "daemon/worker/request/upgrade.hpp"
 #include "daemon/worker/request/upstream_head.hpp"
 #include "daemon/worker/state/state_client.hpp"
@@ -58,15 +59,17 @@ class Downstream {
 // cost a frame or a chunk for each.
 std::size_t room_beside(std::size_t backlog);
 
+class ExchangeHandle;
 class KeyCall;
 
 class HttpExchange final : public RingWaiter,
                            public Admission::Request,
                            public AppWaiter,
-                           public StateClient::User {
+                           public StateClient::User,
+                           public Deletable {
  public:
-  HttpExchange(Context&, Downstream&);
-  ~HttpExchange();  // cancels what is under way
+  HttpExchange(Context&, ExchangeHandle&);
+  ~HttpExchange() override;  // cancels what is under way
   HttpExchange(const HttpExchange&) = delete;
   HttpExchange& operator=(const HttpExchange&) = delete;
 
@@ -83,10 +86,8 @@ class HttpExchange final : public RingWaiter,
   void body(std::string_view);                  // at most body_room() bytes
   void body_end(const http::Trailers&);
   void reply_drained();  // reply_backlog() has fallen
-  void cancel();         // the asker is gone
-  // The app may be changing the state of the request's key: the request is to go on without its client.
-  [[nodiscard]] bool outlives_client() const;
-  void leave_to(Downstream& other) { downstream_ = &other; }
+  // For ExchangeHandle::leave(). True: it has its key's turn, and goes on with that Downstream. Otherwise it has ended.
+  [[nodiscard]] bool outlive_client(Downstream& nobody);
   // The client has ended its half of its connection and may be gone: the request counts for its key no
   // longer. False: the client waited for news (a long poll, an event stream), so nobody wants the answer any
   // more.
@@ -168,6 +169,7 @@ class HttpExchange final : public RingWaiter,
   void carry_out(const forward::Deliver&);
   void carry_out(const forward::AllowBody&);
   void carry_out(const forward::BecomeStream&);
+  void carry_out(const forward::CountAsQueued&);
   void carry_out(const forward::EndEarly&);
   void carry_out(const forward::Abort&);
   void carry_out(const forward::GiveUp&);
@@ -191,23 +193,39 @@ class HttpExchange final : public RingWaiter,
   [[nodiscard]] std::size_t held_bytes() const;
   [[nodiscard]] bool without_body() const { return body_.empty(); }
 
-  // --- the state of the key (http_exchange_state.cpp)
+  // --- the key's turn (http_exchange_state.cpp)
   [[nodiscard]] bool key_is_too_long();
   void call_state();
   [[nodiscard]] bool enter_key();
+  [[nodiscard]] bool body_is_ready(Instant now) const;
+  void await_body();
+  void awaited_body_grew();
   [[nodiscard]] bool take_state(state::Seen&&);
-  [[nodiscard]] Result<std::optional<state::Change>, api::Problem> change_of(const http::ResponseHead&,
-                                                                             const ReplyNotes&) const;
-  [[nodiscard]] bool settle(const http::ResponseHead&, const ReplyNotes&, bool end);
-  void hold_back(const http::ResponseHead&, bool end);
-  void gather_answer(state::Change, const http::ResponseHead&, const ReplyNotes&, bool end);
-  void reply_body_waits();
+  [[nodiscard]] bool runs_in_turn() const;
+  [[nodiscard]] Instant end_of_turn(Instant now) const;
+  [[nodiscard]] bool only_client_is_out_of_time(Instant now);
+  void leave_key_state();
+
+  // --- what the response changes, and repeats (http_exchange_commit.cpp)
+  using MaybeChange = Result<std::optional<state::Change>, api::Problem>;
   enum class Kept : unsigned char { whole, too_large, stream };
-  void keep_answer(Kept);
+  void settle(http::ResponseHead&, bool end);
+  [[nodiscard]] MaybeChange change_in(const http::ResponseHead&, const http::Trailers&, bool failed);
+  [[nodiscard]] std::optional<RefusedField> objection_to(const state::Change&) const;
+  [[nodiscard]] state::Answered end_turn(const std::optional<state::Change>&);
+  void hold_back(const http::ResponseHead&, bool end);
+  [[nodiscard]] bool gathers() const { return waiting_reply_ && waiting_reply_->gathering; }
+  void gather(const http::ResponseHead&, bool end);
+  void time_gathering();
+  void reply_body_waits();
+  void end_gathering(Kept);
+  [[nodiscard]] state::KeptAnswerPtr keep_answer(Kept);
+  void commit_waiting_reply(const std::optional<state::Change>&);
+  void release_reply();
+  void state_has_changed(state::Fate);
   [[nodiscard]] bool drops_body() const;
   void replay();
-  void state_has_changed(state::Fate);
-  void leave_key_state();
+  [[nodiscard]] std::optional<api::Problem> objection_to_replay(const http::ResponseHead& stored) const;
 
   // --- actors of Dapr (http_exchange_actors.cpp)
   [[nodiscard]] const dapr::ActorType& actor_type() const;
@@ -221,9 +239,14 @@ class HttpExchange final : public RingWaiter,
   [[nodiscard]] bool gives_way(const state::WaitPaths&);
   void take_waits(std::string_view text);
   void tell_caller(std::string text);
+  void send_waits();
   void end_call_wait();
 
   // --- the response (http_exchange_response.cpp)
+  [[nodiscard]] bool is_answered_by_app() const;
+  void warn_of_fields(const std::vector<http::Field>&, std::string_view why_not_state);
+  void warn_of_field(std::string_view name, std::string_view cause);
+  [[nodiscard]] std::string_view why_no_state() const;
   void pass_on(http::ResponseHead&, const ReplyNotes&, bool end);
   [[nodiscard]] bool takes_refusal(std::string_view error);
   void add_fields(http::ResponseHead&, const ReplyNotes&, Instant now, LinkStore&, routes::Store&);
@@ -234,6 +257,9 @@ class HttpExchange final : public RingWaiter,
   // --- answers of this node (http_exchange_errors.cpp)
   void refuse(api::Code, obs::Counter& limit, std::string detail);
   void answer(const api::Problem&);
+  void send_problem(Downstream&, const api::Problem&);
+  [[nodiscard]] std::string note_on_size(bool was_named) const;
+  [[nodiscard]] bool takes_refusal_of_size(int status);
   [[nodiscard]] api::Problem problem(api::Code, std::string detail) const;
   [[nodiscard]] api::Problem problem_of(const forward::GiveUp&) const;
   [[nodiscard]] std::string receiver() const;
@@ -254,6 +280,7 @@ class HttpExchange final : public RingWaiter,
   void close_to_asker();
 
   Context& context_;
+  ExchangeHandle* handle_;  // that owns it; null: DetachedRequests does
   Downstream* downstream_;
   Attempt attempt_{*this};  // also while its response is passed on
 
@@ -268,12 +295,12 @@ class HttpExchange final : public RingWaiter,
   struct WaitingReply : WholeResponse {
     bool complete = false;  // it has no body
     bool broken = false;
-    // What is to be stored once the whole response is here, because a repeat of the request is to get it. None: the
-    // store has been asked.
-    std::optional<state::Change> change{};
-    std::optional<net::Timer> patience{};  // for the whole response
+    // The turn lasts until the end of the response: a repeat is to get all of it, or gRPC's status is still to come.
+    // The timer declares it a stream. None: the store has been asked.
+    std::optional<net::Timer> gathering{};
   };
   std::unique_ptr<WaitingReply> waiting_reply_;
+  std::unique_ptr<Fingerprint> fingerprint_;  // with IncomingRequest::repeat
   // Of a call among keys, until it has a response.
   struct CallWait {
     net::Timer next_look;
@@ -295,7 +322,8 @@ class HttpExchange final : public RingWaiter,
   bool counted_at_app_ = false, counted_stream_ = false;  // for a drain
   std::string_view repeat_note_;                          // Ringside-Repeat of the response; empty: none
   bool state_changed_ = false;                            // under the last attempt
-  bool holds_key_ = false;                                // HeldKeys::enter() was called
+  bool told_queued_ = false;  // the member that has forwarded it knows that it waits for its key
+  bool holds_key_ = false;    // HeldKeys::enter() was called
   Ending ending_ = Ending::none;
   Instant started_{}, asked_app_{};
   net::Timer timer_;

@@ -52,6 +52,7 @@ bool HttpExchange::gives_way(const state::WaitPaths& paths) {
 
 // Of the member that the call was forwarded to.
 void HttpExchange::take_waits(std::string_view text) {
+  carry_out(forward::CountAsQueued{});
   if (context_.state == nullptr || asked_.passport.callers.empty()) return;
   tell_caller(std::string(text));
 }
@@ -64,18 +65,29 @@ void HttpExchange::tell_caller(std::string text) {
   if (wait.told == text || (wait.changes >= limits::deadlock_changes && !text.empty())) return;
   ++wait.changes;
   wait.told = std::move(text);
-  if (asked_.from_member) {
-    http::ResponseHead head;
-    head.status = 102;
-    head.fields.push_back({"Ringside-Waits", wait.told, http::Name::ringside});
-    return downstream_->send_interim(head);
-  }
+  if (asked_.from_member) return send_waits();
   const std::string_view callers = asked_.passport.callers;
   const auto last = callers.substr(callers.size() - std::min<std::size_t>(callers.size(), 16));
   std::uint64_t caller = 0;
   std::from_chars(last.data(), last.data() + last.size(), caller, 16);
   const auto call = reinterpret_cast<std::uintptr_t>(this);
   context_.state->service().set_waits(caller, call, parse_waits(wait.told));
+}
+
+// The requests that wait for a few slow keys would otherwise use up forward.in_flight and forward.in_flight_per_owner,
+// here and at the member that has forwarded them, and so close all other keys.
+void HttpExchange::carry_out(const forward::CountAsQueued&) {
+  (void)context_.admission->become_stream(*this);
+  attempt_.is_queued();
+  if (asked_.from_member && !std::exchange(told_queued_, true)) send_waits();
+}
+
+void HttpExchange::send_waits() {
+  http::ResponseHead head;
+  head.status = 102;
+  head.fields.push_back(
+      {"Ringside-Waits", call_wait_ ? call_wait_->told : std::string_view(), http::Name::ringside});
+  downstream_->send_interim(head);
 }
 
 void HttpExchange::end_call_wait() {

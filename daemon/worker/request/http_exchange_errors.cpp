@@ -1,8 +1,10 @@
 // What this node answers itself: why no app has answered, whether an app may have run the request, and what
 // to do.
+#include <algorithm>
 #include <utility>
 
 #include "daemon/api/api.hpp"
+#include "daemon/obs/log.hpp"
 #include "daemon/worker/downstream/api_request.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/request/http_exchange.hpp"
@@ -38,6 +40,15 @@ api::Problem HttpExchange::problem_of(const forward::GiveUp& end) const {
                                            "), and no other member has a place in the ring");
       return problem(Code::no_owner, "none of the " + std::to_string(view.members.size()) + " members that " +
                                          view.name + " knows has a place in the ring");
+    case Failure::handover: {
+      auto late =
+          problem(Code::timeout,
+                  "the request's time ended while its key moved to another member; the app has not got it");
+      late.remedy = "Send it again, with a timeout of at least a second.";
+      return late;
+    }
+    case Failure::body_late:
+      return problem(Code::timeout, "the request's time ended before its body was complete");
     case Failure::kept_here:
       return problem(Code::not_owner, owner + " owns the key, and the request is for the owner on " +
                                           view.name + " alone (Ringside-Route: local-only)");
@@ -57,7 +68,8 @@ api::Problem HttpExchange::problem_of(const forward::GiveUp& end) const {
                                                 " has answered, and the key's state had "
                                                 "changed since it was asked");
       return problem(Code::app_error, (local ? "the app of " + view.name : receiver()) +
-                                          " was lost with the request under way: " + last_failure_);
+                                          " was lost with the request under way: " + last_failure_ +
+                                          (local ? note_on_size(false) : ""));
     case Failure::timed_out:
       return problem(Code::timeout,
                      "the request's time is over" +
@@ -65,7 +77,7 @@ api::Problem HttpExchange::problem_of(const forward::GiveUp& end) const {
     case Failure::key_busy:
       return problem(Code::overloaded, "earlier requests for the key took all the request's time");
     case Failure::not_stored:
-      if (waiting_reply_ && waiting_reply_->change)
+      if (gathers())
         return problem(Code::timeout, "the app's answer was not complete within the request's time");
       return problem(Code::timeout, "the app has answered, and the store did not confirm the state in time");
     case Failure::app_down:
@@ -117,7 +129,43 @@ void HttpExchange::refuse(Code code, obs::Counter& limit, std::string detail) {
   answer(problem(code, std::move(detail)));
 }
 
+// What to add to a failure that the key's value may have caused, by making the head too large for the app's server.
+// `was_named`: the app has said that the head is too large. Otherwise the value has to carry it over a usual limit.
+std::string HttpExchange::note_on_size(bool was_named) const {
+  if (!asked_.state) return {};
+  const auto [all, value] = upstream_head_->size();
+  const bool crosses = std::ranges::any_of(
+      usual_head_limits,
+      [without = all - value, with = all](std::size_t limit) { return without <= limit && with > limit; });
+  if (value == 0 || !(crosses || was_named)) return {};
+  return "; its head had about " + std::to_string(all) + " bytes, " + std::to_string(value) +
+         " of them in Ringside-State, which may be more than the app's server takes";
+}
+
+// True: the request has been answered. A 400 or 413 may have any cause, so it goes to the client, and the log has the note.
+bool HttpExchange::takes_refusal_of_size(int status) {
+  if (status != 431 && status != 400 && status != 413) return false;
+  const std::string note = note_on_size(status == 431);
+  if (note.empty()) return false;
+  const std::string detail = "the app has refused the request with " + std::to_string(status) + note;
+  if (status != 431) {
+    if (context_.large_heads.due(Clock::now()))
+      obs::log(obs::Level::warn, "head_too_large",
+               {{"cause", detail}, {"request_id", asked_.passport.request_id}});
+    return false;
+  }
+  auto refusal = problem(Code::app_error, detail);
+  refusal.remedy = "Raise the limit for headers of the app's server, or keep the value smaller.";
+  answer(refusal);
+  return true;
+}
+
 void HttpExchange::answer(const api::Problem& problem) {
+  finish();
+  if (handle_ != nullptr) send_problem(*downstream_, problem);
+}
+
+void HttpExchange::send_problem(Downstream& client, const api::Problem& problem) {
   const auto& row = api::row(problem.code);
   (row.executed_maybe ? context_.metrics.errors_executed_maybe : context_.metrics.errors_executed_no).add();
   const api::Response response =
@@ -129,11 +177,10 @@ void HttpExchange::answer(const api::Problem& problem) {
   add_routing_fields(head);
   head.fields.push_back({"X-Request-Id", asked_.passport.request_id, http::Name::x_request_id});
   const bool without_body = to_head() || response.body.empty();
-  finish();
-  downstream_->send_reply(head, without_body);
+  client.send_reply(head, without_body);
   if (without_body) return;
-  downstream_->send_reply_body(response.body);
-  downstream_->send_reply_end({});
+  client.send_reply_body(response.body);
+  client.send_reply_end({});
 }
 
 }  // namespace ringside::worker

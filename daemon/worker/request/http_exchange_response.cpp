@@ -1,7 +1,10 @@
 // The response of an attempt, on its way to the client or to the member that has forwarded the request.
+#include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "daemon/api/api.hpp"
+#include "daemon/obs/log.hpp"
 #include "daemon/worker/held_keys.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/request/http_exchange.hpp"
@@ -32,6 +35,7 @@ bool is_event_stream(std::string_view content_type) {
 
 // RFC 9110 15.2: interim responses are passed on, a 100 only to a client that waits for it.
 void HttpExchange::interim(http::ResponseHead& head) {
+  warn_of_fields(head.fields, "it is in an interim response");
   if (head.status == 100) {
     if (request_.awaits_continue()) carry_out(forward::AllowBody{});
     return;
@@ -71,13 +75,46 @@ bool HttpExchange::takes_refusal(std::string_view error) {
 }
 
 void HttpExchange::reply(http::ResponseHead& head, bool end) {
+  if (uses_state()) return settle(head, end);
+  warn_of_fields(head.fields, why_no_state());
   const ReplyNotes notes = take_reply(head);
   if (!request_.at_app() && takes_refusal(notes.error)) return;
-  if (uses_state() && !settle(head, notes, end)) return;
   pass_on(head, notes, end);
 }
 
+bool HttpExchange::is_answered_by_app() const {
+  return request_.at_app() && !asked_.passport.of_state && asked_.other_app.empty();
+}
+
+std::string_view HttpExchange::why_no_state() const {
+  if (context_.config.state.store.empty()) return "no state is kept (state.store is not set)";
+  if (asked_.actor) return "an actor's state is changed by Dapr's API";
+  return "the request has no key, or its route has `session`";
+}
+
+// Logs each Ringside-* field of the app that has no effect. `why_not_state`: empty if those of the key's state have one.
+void HttpExchange::warn_of_fields(const std::vector<http::Field>& fields, std::string_view why_not_state) {
+  if (!is_answered_by_app()) return;
+  for (const auto& field : fields) {
+    if (!http::is_ringside(field.known)) continue;
+    if (!is_state_field(field.known))
+      warn_of_field(field.name, "a response can have Ringside-State, Ringside-State-TTL and Ringside-Alarm");
+    else if (!why_not_state.empty())
+      warn_of_field(field.name, why_not_state);
+  }
+}
+
+// The key is not logged: it may be a session's secret.
+void HttpExchange::warn_of_field(std::string_view name, std::string_view cause) {
+  const std::hash<std::string_view> hash;
+  auto& paces = context_.response_fields;
+  if (!paces[(hash(name) ^ hash(cause)) % paces.size()].due(Clock::now())) return;
+  obs::log(obs::Level::warn, "response_field_ignored",
+           {{"field", name}, {"cause", cause}, {"request_id", asked_.passport.request_id}});
+}
+
 void HttpExchange::pass_on(http::ResponseHead& head, const ReplyNotes& notes, bool end) {
+  if (handle_ == nullptr) return finish();
   const bool at_app = request_.at_app();
   const Instant now = Clock::now();
   const std::string_view content_type = notes.content_type;
@@ -139,7 +176,7 @@ void HttpExchange::add_fields(http::ResponseHead& head, const ReplyNotes& notes,
     add_path_prefix(head, asked_.path_prefix, authority.empty() ? context_.view->name : authority, links);
   }
   // Next time the request goes there at once.
-  if (asked_.stays() && !notes.served_by.empty() && notes.served_by != routing.owner())
+  if (asked_.stays() && !at_app && !notes.served_by.empty() && notes.served_by != routing.owner())
     context_.held_keys->learn(asked_.key, notes.served_by, now);
   if (asked_.passport.session && at_app) count_session(context_, asked_, head, routing.key_hash());
   const bool refused = !at_app && !notes.error.empty() && api::find_row(notes.error) != nullptr;
@@ -189,7 +226,7 @@ std::size_t HttpExchange::reply_room() const {
 
 std::size_t HttpExchange::reply_window() const {
   if (!waiting_reply_) return room_beside(downstream_->reply_backlog());
-  return room_beside(waiting_reply_->change ? 0 : waiting_reply_->body.size());
+  return room_beside(gathers() ? 0 : waiting_reply_->body.size());
 }
 
 std::size_t Downstream::reply_room() const {
@@ -211,11 +248,6 @@ void HttpExchange::reply_body_of(net::Pipe& pipe) {
   downstream_->send_reply_body_of(pipe);
 }
 
-void HttpExchange::reply_body_waits() {
-  const auto most = static_cast<std::size_t>(context_.config.state.answer_max);
-  if (waiting_reply_->change && waiting_reply_->body.size() > most) keep_answer(Kept::too_large);
-}
-
 void HttpExchange::reply_body(std::string_view data) {
   if (waiting_reply_) {
     waiting_reply_->body.append(data);
@@ -229,16 +261,21 @@ void HttpExchange::reply_body(std::string_view data) {
 void HttpExchange::reply_end(const http::Trailers& trailers) {
   if (waiting_reply_) {
     waiting_reply_->trailers.emplace().assign(trailers);
-    if (waiting_reply_->change) keep_answer(Kept::whole);
+    if (gathers()) end_gathering(Kept::whole);
     return;
   }
   if (upgrade_ != nullptr) return upgraded_reply_end();
+  if (std::ranges::any_of(trailers, http::is_ringside, &http::Field::known)) {
+    warn_of_fields(trailers,
+                   asked_.state ? "it is a trailer, and the key's turn had ended before" : why_no_state());
+    return reply_end(without_own_fields(trailers));
+  }
   finish();
   downstream_->send_reply_end(trailers);
 }
 
 void HttpExchange::reply_broken() {
-  if (waiting_reply_ && waiting_reply_->change) {  // nothing is stored of half an answer
+  if (gathers()) {  // nothing is stored of half an answer
     waiting_reply_.reset();
     request_.response_settled();
     return failed(forward::Outcome::maybe_executed, "the app's answer broke off");

@@ -34,6 +34,7 @@ void IncomingRequest::clear() {
   state.reset();
   alarm.reset();
   ticket = due = 0;
+  repeat = {};
   actor = false;
   path_prefix.clear();
   session_host.clear();
@@ -128,7 +129,9 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   own.target = request.target;
   own.authority = context.view->app_settings.health.host;
   own.framing = {http::BodyKind::length, request.body};
-  if (request.body > 0) own.fields.push_back({"Content-Type", "application/json", http::Name::content_type});
+  own.takes_trailers = request.is_grpc;
+  const std::string_view type = request.is_grpc ? "application/grpc" : "application/json";
+  if (request.body > 0) own.fields.push_back({"Content-Type", type, http::Name::content_type});
   if (!request.chain.empty()) own.fields.push_back({"Dapr-Reentrancy-Id", request.chain});
   head.assign(own);
   passport.clear();

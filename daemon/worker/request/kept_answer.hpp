@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "daemon/security/secret.hpp"
 #include "daemon/state/row.hpp"
 #include "daemon/worker/request/fields.hpp"
 #include "proto/http/message.hpp"
@@ -16,10 +17,27 @@ namespace ringside::worker {
 // zero.
 [[nodiscard]] state::RepeatId repeat_id(const http::RequestHead&, std::string_view key);
 
-// A digest of the request's Authorization and Cookie fields, in hex. The app cannot check these for a repeat, so the stored
-// answer has the digest in this field, and goes only to a request with the same one.
-[[nodiscard]] std::string credentials_of(const http::RequestHead&, state::RepeatId);
-inline constexpr std::string_view credentials_field = "Ringside-Credentials";
+// Whether a field differs between the tries of one request, and says nothing about who sends it: tracing, request ids,
+// counters of retries, timeouts, and the way that it has taken. Any other field may hold credentials.
+[[nodiscard]] bool changes_with_each_try(std::string_view field_name) noexcept;
+
+// What a repeat has to share with the first request, beside its RepeatId. The app cannot check a repeat, so the stored
+// response has both digests, in hex. They include the id: the store does not show which requests have one sender.
+class Fingerprint {
+ public:
+  static constexpr std::string_view credentials_field = "Ringside-Credentials", body_field = "Ringside-Body";
+
+  Fingerprint(const http::RequestHead&, state::RepeatId);
+  void add_body(std::string_view bytes) { body_.add(bytes); }
+
+  // Of all fields but those that change with each try, in any order and any case of their names.
+  [[nodiscard]] const std::string& credentials() const { return credentials_; }
+  [[nodiscard]] std::string body() const { return security::hex(body_.digest()); }
+
+ private:
+  std::string credentials_;
+  security::Sha256 body_;
+};
 
 // Whether a repeat is to get this answer, and not to run again: not if the answer asks for credentials (401, 403, 407) or
 // for a repeat (408, 425, 429, 5xx).
@@ -29,7 +47,7 @@ inline constexpr std::string_view credentials_field = "Ringside-Credentials";
 struct WholeResponse {
   OwnedReply head;
   std::string body{};
-  std::optional<http::OwnedTrailers> trailers{};  // of a response with a body
+  std::optional<http::OwnedTrailers> trailers{};  // of a response that does not end with its head
 };
 
 // As an HTTP/1.1 message (RFC 9112), and back. None: these bytes are no response.

@@ -18,7 +18,8 @@ struct OwnRequest {
   bool pinned = false;              // whoever owns the key
   std::uint64_t due = 0;            // dapr::Actors::Due that it carries out; 0: none
   std::string_view chain{};         // Dapr-Reentrancy-Id; empty: none
-  std::size_t body = 0;             // bytes of JSON that follow
+  std::size_t body = 0;             // bytes that follow: JSON, or a message of gRPC
+  bool is_grpc = false;
 };
 
 struct OwnResult {
@@ -29,9 +30,12 @@ struct OwnResult {
   };
   End end = End::failed;
   std::string cause = "the response broke off";
+  std::string_view remedy{};  // empty: none is known
 };
 
 // What the head of the response says.
 [[nodiscard]] OwnResult result_of(const http::ResponseHead&);
+[[nodiscard]] OwnResult result_of_grpc(
+    std::string_view status);  // of a complete response; empty: it has none
 
 }  // namespace ringside::worker

@@ -6,6 +6,7 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/worker/request/grpc.hpp"
+#include "daemon/worker/request/state_fields.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::worker {
@@ -120,9 +121,18 @@ void UpstreamHead::add_state(const state::Seen& seen) {
   add("Ringside-State-Version", state_version_);
   if (!seen.value) return;
   const std::string& text = seen.value->bytes;
-  const bool fits = !text.empty() && text.size() <= limits::state_header_bytes &&
-                    http::all_of(text, http::value_byte) && http::trim(text).size() == text.size();
-  if (fits) head_.fields.push_back({"Ringside-State", text, http::Name::ringside_state});
+  if (fits_header(text)) return head_.fields.push_back({"Ringside-State", text, http::Name::ringside_state});
+  state_length_ = std::to_string(text.size());
+  add("Ringside-State-Length", state_length_);
+}
+
+UpstreamHead::Size UpstreamHead::size() const {
+  Size size{.all = head_.method.size() + head_.target.size() + head_.authority.size() + 24};
+  for (const auto& field : head_.fields) {
+    size.all += field.name.size() + field.value.size() + 4;
+    if (field.known == http::Name::ringside_state) size.value = field.value.size();
+  }
+  return size;
 }
 
 void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,

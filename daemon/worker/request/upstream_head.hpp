@@ -32,6 +32,11 @@ class UpstreamHead {
   void count_hops(const IncomingRequest& request) { hops_ = std::to_string(request.passport.hops); }
   [[nodiscard]] const std::string& key() const { return key_; }    // as a header field has it
   [[nodiscard]] const std::string& hops() const { return hops_; }  // that the receiver has counted
+  // Of the last head for the app, in bytes: its size, and the part of it that is the key's value.
+  struct Size {
+    std::size_t all = 0, value = 0;
+  };
+  [[nodiscard]] Size size() const;
 
  private:
   void add(std::string_view name, std::string_view value) {
@@ -45,7 +50,7 @@ class UpstreamHead {
   http::RequestHead head_;
   // Memory for values of its fields.
   std::string key_, binary_key_, via_, hops_, timeout_, passport_, retry_, patience_, check_, session_,
-      since_, deadline_, state_version_, callers_;
+      since_, deadline_, state_version_, state_length_, callers_;
   TimeText alarm_{};
   security::AppTokenPtr app_token_;
 };

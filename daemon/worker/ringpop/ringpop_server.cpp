@@ -22,7 +22,7 @@ RingpopServerRequest::RingpopServerRequest(RingpopServer& server, std::uint64_t 
       request_(std::move(request)),
       timer_(server.context_.timers,
              [this] {
-               exchange_.cancel();
+               exchange_.leave();
                fail_executed("the reply did not end within the call's ttl");
              }),
       exchange_(server.context_, *this) {}
@@ -46,19 +46,19 @@ void RingpopServerRequest::start() {
   timer_.at(request_.deadline);
   // Several keys stand for one request to the app: none of them is its key alone.
   const auto& keys = request_.head.keys;
-  exchange_.start_from_ringpop(head, keys.size() == 1 ? keys.front() : std::string(), request_.peer,
-                               request_.deadline, request_.body.empty());
+  exchange_->start_from_ringpop(head, keys.size() == 1 ? keys.front() : std::string(), request_.peer,
+                                request_.deadline, request_.body.empty());
   more_body();
 }
 
 void RingpopServerRequest::more_body() {
-  while (exchange_.active() && given_ < request_.body.size()) {
-    const auto piece = std::string_view(request_.body).substr(given_, exchange_.body_room());
+  while (exchange_->active() && given_ < request_.body.size()) {
+    const auto piece = std::string_view(request_.body).substr(given_, exchange_->body_room());
     if (piece.empty()) return;
     given_ += piece.size();
-    exchange_.body(piece);
+    exchange_->body(piece);
   }
-  if (exchange_.active() && !exchange_.body_finished()) exchange_.body_end({});
+  if (exchange_->active() && !exchange_->body_finished()) exchange_->body_end({});
 }
 
 void RingpopServerRequest::send_reply(const http::ResponseHead& head, bool end) {
@@ -81,7 +81,7 @@ void RingpopServerRequest::send_reply_body(std::string_view data) {
   boost::asio::post(server_.context_.io, [&server = server_, id = id_] {
     const auto found = server.open_.find(id);
     if (found == server.open_.end()) return;
-    found->second->exchange_.cancel();
+    found->second->exchange_.leave();
     found->second->send_reply_end({});
   });
 }

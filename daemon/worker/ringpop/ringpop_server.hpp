@@ -12,7 +12,7 @@
 
 #include "daemon/net/proxy.hpp"
 #include "daemon/net/timers.hpp"
-#include "daemon/worker/request/http_exchange.hpp"
+#include "daemon/worker/request/exchange_handle.hpp"
 
 namespace ringside::worker {
 
@@ -47,7 +47,7 @@ class RingpopServerRequest final : public Downstream, public Deletable {
   bool over_cap_ = false;
   bool answered_ = false;
   net::Timer timer_;  // the caller's patience
-  HttpExchange exchange_;
+  ExchangeHandle exchange_;
 };
 
 class RingpopServer {

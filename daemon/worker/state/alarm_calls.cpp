@@ -10,7 +10,8 @@
 #include "daemon/net/clock.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/worker/dapr/actor_callbacks.hpp"
-#include "daemon/worker/request/http_exchange.hpp"
+#include "daemon/worker/request/exchange_handle.hpp"
+#include "daemon/worker/request/grpc.hpp"
 
 namespace ringside::worker {
 
@@ -22,12 +23,18 @@ class AlarmCalls::Call final : public Downstream {
   void start(state::Alarm alarm) {
     alarm_ = std::move(alarm);
     result_ = {};
-    exchange_.start_from_node({.key = alarm_.key,
-                               .method = "POST",
-                               .target = all_.context_.view->app_settings.alarm_path,
-                               .alarm = alarm_.due});
+    const auto& app = all_.context_.view->app_settings;
+    const bool is_grpc = app.protocol == config::AppProtocol::h2c && is_grpc_method(app.alarm_path);
+    body_ = is_grpc ? empty_grpc_message : std::string_view();
+    exchange_->start_from_node({.key = alarm_.key,
+                                .method = "POST",
+                                .target = app.alarm_path,
+                                .alarm = alarm_.due,
+                                .body = body_.size(),
+                                .is_grpc = is_grpc});
+    more_body();
   }
-  void cut(Cut what) { exchange_.cut(what); }
+  void cut(Cut what) { exchange_->cut(what); }
 
   [[nodiscard]] const std::string& key() const { return alarm_.key; }
   [[nodiscard]] const OwnResult& result() const { return result_; }
@@ -36,13 +43,22 @@ class AlarmCalls::Call final : public Downstream {
   void send_interim(const http::ResponseHead&) override {}
   void send_reply(const http::ResponseHead& head, bool end) override {
     result_ = result_of(head);
+    awaits_status_ = result_.end == OwnResult::End::done && is_grpc(head.fields);
+    if (awaits_status_) result_ = end ? result_of_grpc(grpc_status_of(head, {})) : OwnResult{};
     if (end) finish();
   }
   void send_reply_body(std::string_view) override {}
-  void send_reply_end(const http::Trailers&) override { finish(); }
+  void send_reply_end(const http::Trailers& trailers) override {
+    if (awaits_status_) result_ = result_of_grpc(grpc_status_of({}, trailers));
+    finish();
+  }
   void abort_reply() override { finish(); }
   [[nodiscard]] std::size_t reply_backlog() const override { return 0; }
-  void more_body() override {}
+  void more_body() override {
+    if (body_.empty() || exchange_->body_room() < body_.size()) return;
+    exchange_->body(std::exchange(body_, {}));
+    exchange_->body_end({});
+  }
 
  private:
   // Later, because the request is in the middle of ending its response.
@@ -53,8 +69,10 @@ class AlarmCalls::Call final : public Downstream {
 
   AlarmCalls& all_;
   state::Alarm alarm_;
+  std::string_view body_;  // that is still to be sent
   OwnResult result_;
-  HttpExchange exchange_;
+  bool awaits_status_ = false;  // the response is one of gRPC
+  ExchangeHandle exchange_;
 };
 
 AlarmCalls::AlarmCalls(Context& context, StateService& service, ActorCallbacks* actors)
@@ -135,8 +153,18 @@ void AlarmCalls::send() {
     idle_.pop_back();
     call->start(std::move(*alarm));
   }
+  report_slow();
   const WallTime wake = alarms_.wake_at();
   if (wake != WallTime::max()) next_alarm_.after(wake - now);
+}
+
+void AlarmCalls::report_slow() {
+  if (alarms_.slow() == 0 || !slow_.due(Clock::now())) return;
+  obs::log(obs::Level::warn, "alarms_slow",
+           {{"count", std::uint64_t{alarms_.slow()}},
+            {"cause", "the app has not answered these within " + print_duration(limits::alarm_slow_time) +
+                          ", so other alarms are late"},
+            {"remedy", "let the handler answer sooner, and set another alarm for what is left"}});
 }
 
 void AlarmCalls::end_calls() {
@@ -147,7 +175,10 @@ void AlarmCalls::end_calls() {
       (failed ? context_.metrics.alarms_failed : context_.metrics.alarms_sent).add();
     if (failed && failures_.due(Clock::now()))
       obs::log(obs::Level::warn, "alarm_failed",
-               {{"path", context_.view->app_settings.alarm_path}, {"cause", call->result().cause}});
+               {{"key", call->key()},
+                {"path", context_.view->app_settings.alarm_path},
+                {"cause", call->result().cause},
+                {"remedy", call->result().remedy.empty() ? "see the app's log" : call->result().remedy}});
     alarms_.ended(call->key(), failed ? state::Alarms::End::failed : state::Alarms::End::over, now);
     idle_.push_back(call);
   }

@@ -37,6 +37,7 @@ class AlarmCalls {
   void take(const std::vector<state::Alarm>&);
   [[nodiscard]] bool is_ours(std::string_view key) const;
   void send();
+  void report_slow();
   void end_calls();
 
   Context& context_;
@@ -46,7 +47,7 @@ class AlarmCalls {
   std::vector<std::unique_ptr<Call>> calls_;  // as many as were ever under way
   std::vector<Call*> idle_, ended_;
   std::optional<std::pair<state::Alarm, WallTime>> more_;  // ask() again when there is room for more
-  obs::LogPace failures_;
+  obs::LogPace failures_, slow_;
   net::Timer next_look_, next_alarm_;
 };
 

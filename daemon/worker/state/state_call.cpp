@@ -37,6 +37,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   body_.clear();
   value_.reset();
   key_ = request.key;
+  callers_ = request.passport.callers;
   const http::RequestHead& head = request.http();
   if (context_.state == nullptr || !context_.state->service().has_store())
     return refuse({.code = Code::not_found,
@@ -147,6 +148,7 @@ void StateCall::reply_settled(Version version) {
   if (seen_.value == nullptr)
     return refuse(
         {.code = Code::no_state, .detail = "the key has no state; its version is " + to_string(version)});
+  if (method_ == Method::get && !callers_.empty()) context_.state->service().note_shown(key_, callers_);
   if (!if_none_match_.empty() && names(if_none_match_, seen_)) return reply_with(304, {}, {}, version);
   const std::string& type = seen_.value->type;
   reply_with(200, seen_.value->bytes, type.empty() ? "application/octet-stream" : type, version);

@@ -46,6 +46,10 @@ class StateClient {
   [[nodiscard]] state::Begun begin(User&, std::string_view key, Wish, state::Seen&);
   [[nodiscard]] state::Answered answer(User&, std::string_view key, const state::Change*);
   void end(User&, std::string_view key);
+  // The app has read the value by a call that names the user's ticket (state::Table::note_shown).
+  [[nodiscard]] bool was_shown(const User& user, std::string_view key) const {
+    return service_.was_shown(key, user.access_);
+  }
   void ring_changed();
   [[nodiscard]] StateService& service() const { return service_; }
 

@@ -72,6 +72,16 @@ void StateService::end(std::string_view key, state::AccessId id) {
   deliver(lock);
 }
 
+void StateService::note_shown(std::string_view key, std::string_view callers) {
+  const std::lock_guard lock(mutex_);
+  table_.note_shown(key, callers);
+}
+
+bool StateService::was_shown(std::string_view key, state::AccessId id) const {
+  const std::lock_guard lock(mutex_);
+  return table_.was_shown(key, id);
+}
+
 state::WaitPaths StateService::waits_for(const std::string& key) const {
   const std::lock_guard lock(mutex_);
   const std::uint64_t holder = table_.holder(key);

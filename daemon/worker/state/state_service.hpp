@@ -50,6 +50,8 @@ class StateService {
   [[nodiscard]] state::Begun begin(std::string_view key, const state::Access&, state::Seen&);
   [[nodiscard]] state::Answered answer(std::string_view key, state::AccessId, const state::Change*);
   void end(std::string_view key, state::AccessId);
+  void note_shown(std::string_view key, std::string_view callers);
+  [[nodiscard]] bool was_shown(std::string_view key, state::AccessId) const;
 
   // As in state::CallWaits: the paths of a call that waits for the key's turn, and those of a call that runs.
   [[nodiscard]] state::WaitPaths waits_for(const std::string& key) const;

@@ -56,6 +56,7 @@ ErrorCode error_code(api::Code code) {
     case api::Code::state_differs:
     case api::Code::state_changed:
     case api::Code::answer_not_kept:
+    case api::Code::idempotency_mismatch:
     case api::Code::state_too_large:
     case api::Code::store_unreachable:
     case api::Code::state_unconfirmed:

@@ -89,7 +89,7 @@ void AppConnection::wants_flush() {
 void AppConnection::send_body(std::string_view data) {
   if (request_ == Request::gathered) {
     gathered_.append(data);
-    if (exchange()->body_room() > 0) return;
+    if (exchange()->body_finished() || exchange()->body_room() > 0) return;
     send_gathered();  // the client may send no more until the app has the head
   } else {
     append_body(data);
@@ -316,7 +316,7 @@ bool AppConnection::read_body() {
   if (!piece->finished) return piece->consumed > 0;
   HttpExchange& served = detach();
   finished();
-  served.reply_end(body_.trailers());
+  served.reply_end(body_.trailers(http::TrailersOf::app));
   return false;
 }
 

@@ -75,6 +75,10 @@ void LinkStream::client_ended() {
   link_.wants_flush();
 }
 
+void LinkStream::is_queued() {
+  if (!std::exchange(held_, true)) ++link_.held_;
+}
+
 // --- the link
 
 Http2Link::Http2Link(Context& context, To to, std::string target, const std::vector<Address>& at,

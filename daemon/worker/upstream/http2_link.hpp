@@ -41,6 +41,7 @@ class LinkStream final : public Upstream {
   void more_reply() override;
   void cancel() override;
   void client_ended() override;
+  void is_queued() override;
 
  private:
   friend class Http2Link;
@@ -51,7 +52,7 @@ class LinkStream final : public Upstream {
   bool upgraded_ = false;       // a tunnel until both sides have ended it
   bool reply_over_ = false;     // for a tunnel: only the other side has ended it
   bool unanswered_ = true;      // counted in Http2Link::unanswered_
-  bool held_ = false;           // and in Http2Link::held_, if it waits for news
+  bool held_ = false;           // and in Http2Link::held_, if it waits for news or for its key
   int interim_ = 0;
   StreamWindow window_{StreamWindow::Grows::no};
 };
@@ -79,7 +80,7 @@ class Http2Link final : public net::StreamEvents,
   [[nodiscard]] bool plain() const { return stream_ && stream_->tls() == nullptr; }  // once it is connected
   void retire();  // accepts no new streams, and closes when the open ones have ended
   [[nodiscard]] bool unused() const { return streams_.empty() && waiting_.empty(); }
-  // Streams without the head of a reply, without those that wait for news.
+  // Streams without the head of a reply, without those that wait for news or for their key.
   [[nodiscard]] int unanswered() const { return unanswered_ - held_; }
   // Nothing was received since the first of them was sent. Whether the other end is busy or gone shows
   // shortly.

@@ -87,6 +87,7 @@ struct Names {
   std::string operator()(const Deliver& delivery) const { return delivery.lost ? "lose it" : "send it now"; }
   std::string operator()(const AllowBody&) const { return "let the client send the body"; }
   std::string operator()(const BecomeStream&) const { return "count it as a stream"; }
+  std::string operator()(const CountAsQueued&) const { return "count it as queued"; }
   std::string operator()(const EndEarly&) const { return "end the response early"; }
   std::string operator()(const Abort&) const { return "break the response off"; }
   std::string operator()(const GiveUp&) const { return "answer with an error"; }
@@ -97,6 +98,7 @@ std::string state_of(const Request& request) {
   if (request.is<AwaitingOwner>()) return "awaiting owner";
   if (request.is<AwaitingApp>()) return "awaiting app";
   if (request.is<AwaitingSlot>()) return "awaiting slot";
+  if (request.is<AwaitingBody>()) return "awaiting body";
   if (request.is<AwaitingKey>()) return "awaiting key";
   if (request.is<Delayed>()) return "delayed";
   if (request.is<Attempting>()) return "attempting";
@@ -130,6 +132,8 @@ std::vector<EventRow> events() {
       {Event::key_moved, "key moved", [](Request& r) { return r.key_moved(at(1s, without_a())); }},
       {Event::slots_taken, "slots taken", quiet([=](Request& r) { r.slots_taken(now + 1s); })},
       {Event::slot_free, "slot free", [](Request& r) { return r.slot_free(at(1s)); }},
+      {Event::body_awaited, "body awaited", quiet([=](Request& r) { r.body_awaited(now); })},
+      {Event::body_ready, "body ready", [](Request& r) { return r.body_ready(at(1s)); }},
       {Event::key_taken, "key taken", quiet([=](Request& r) { r.key_taken(now); })},
       {Event::key_free, "key free", [](Request& r) { return r.key_free(at(1s)); }},
       {Event::limit_reached, "limit reached", [](Request& r) { return r.limit_reached(at(1s)); }},
@@ -142,6 +146,7 @@ std::vector<EventRow> events() {
        [](Request& r) { return r.app_unreachable(at(1s), false, true); }},
       {Event::app_refused, "app refused", [](Request& r) { return r.app_refused(at(1s)); }},
       {Event::stale_connection, "stale connection", [](Request& r) { return r.stale_connection(); }},
+      {Event::client_left, "client left", quiet([=](Request& r) { r.client_left(now + 1s); })},
       {Event::response_waits, "response waits", quiet([](Request& r) { r.response_waits(); })},
       {Event::response_settled, "response settled", quiet([](Request& r) { r.response_settled(); })},
       {Event::response_began, "response began", quiet([=](Request& r) { r.response_began(now, false); })},
@@ -160,16 +165,17 @@ std::vector<EventRow> events() {
 }
 
 std::vector<Request> one_of_each_state() {
-  Request owner = attempting(their_key), app = attempting(our_key), slot = app, key = app,
+  Request owner = attempting(their_key), app = attempting(our_key), slot = app, body = app, key = app,
           delayed = attempting(their_key), store = app, tunnel = app;
   (void)owner.failed(at(0s), Outcome::not_executed);
   (void)app.app_restarts(at(0s));
   slot.slots_taken(start_of_time + 5s);
+  body.body_awaited(start_of_time);
   key.key_taken(start_of_time);
   delayed.fault_injected(start_of_time + 5s, false);
   store.response_waits();
   tunnel.upgraded(start_of_time);
-  return {new_request(our_key), owner, app,        slot,  key, delayed,
+  return {new_request(our_key), owner, app,        slot,  body, key, delayed,
           attempting(our_key),  store, replying(), tunnel};
 }
 
@@ -243,6 +249,56 @@ TEST_CASE("a request that waited for a slot is sent only if the key is still thi
   CHECK(request.slot_free(at(1s)) == Action(Proceed{Proceed::From::slot}));
   CHECK(moved.slot_free(at(1s, without_a())) == Action(SendToPeer{{"b", "b:1"}, 2}));
   CHECK(late.timeout(at(5s), {}) == Action(GiveUp{Failure::no_slot, false}));
+}
+
+TEST_CASE(
+    "a request waits for its body as long as its caller's limit allows, and its time counts from the end") {
+  for (const bool limited : {false, true}) {
+    Request request = new_request(our_key, false, limited);
+    (void)request.start(at(0s));
+    request.body_awaited(start_of_time);
+    CHECK(request.timeout(at(limits::continue_time), {}) == Action(AllowBody{}));
+    CHECK(request.wake_at() == (limited ? start_of_time + response_time : never));
+    Request moved = request, late = request;
+    CHECK(moved.body_ready(at(9s, without_a())) == Action(SendToPeer{{"b", "b:1"}, 2}));
+    if (limited) CHECK(late.timeout(at(response_time), {}) == Action(GiveUp{Failure::body_late, false}));
+    CHECK(request.body_ready(at(9s)) == Action(Proceed{Proceed::From::limits}));
+    CHECK(request.deadline() == start_of_time + response_time + (limited ? 0s : 9s));
+  }
+}
+
+TEST_CASE("a request that waits long for its key counts as queued, and gives up before its deadline") {
+  Request request = attempting(our_key);
+  request.key_taken(start_of_time);
+  CHECK(request.wake_at() == start_of_time + limits::queued_grace);
+  CHECK(request.timeout(at(limits::queued_grace), {}) == Action(CountAsQueued{}));
+  CHECK(request.wake_at() == start_of_time + response_time - limits::wait_margin);
+  CHECK(request.timeout(at(response_time - limits::wait_margin), {}) ==
+        Action(GiveUp{Failure::key_busy, false}));
+}
+
+TEST_CASE("a request without a client has its own time, and no further attempt") {
+  Request request("a:1", nullptr, nullptr, nullptr);
+  request.renew({}, {.key = our_key, .repeatable = true, .deadline = start_of_time + 1s}, "a:1",
+                {.limited = true});
+  (void)request.start(at(0s));
+  request.client_left(start_of_time + 30s);
+  CHECK(request.wake_at() == start_of_time + 30s);
+  CHECK(std::holds_alternative<GiveUp>(Request(request).failed(at(2s), Outcome::maybe_executed)));
+  CHECK(std::holds_alternative<GiveUp>(Request(request).stale_connection()));
+  CHECK(std::holds_alternative<GiveUp>(Request(request).app_refused(at(2s))));
+  CHECK(request.timeout(at(30s), {.sent = true}) == Action(GiveUp{Failure::no_answer, false}));
+}
+
+TEST_CASE("a request whose time ends while its key is handed over says so") {
+  for (const Duration late : {Duration(-limits::wait_margin), Duration()}) {
+    Request request = new_request(our_key);
+    Facts facts = at(0s);
+    facts.cluster.holder_unknown = true;
+    CHECK(std::holds_alternative<Wait>(request.start(facts)));
+    facts.now += response_time + late;
+    CHECK(request.timeout(facts, {}) == Action(GiveUp{Failure::handover, false}));
+  }
 }
 
 TEST_CASE("a full receiver refuses new requests, and lets those wait on that have waited for an owner") {

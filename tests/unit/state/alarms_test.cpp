@@ -3,6 +3,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "daemon/base/limits.hpp"
+
 namespace ringside::alarms_test {
 
 using namespace std::chrono_literals;
@@ -35,10 +37,24 @@ TEST_CASE("no more than so many are under way at the same time") {
   for (const char* key : {"a", "b", "c"}) alarms.add(key, now);
   REQUIRE((alarms.next(now) && alarms.next(now)));
   CHECK_FALSE(alarms.next(now));
-  CHECK(alarms.wake_at() == WallTime::max());
+  CHECK(alarms.wake_at() == now + limits::alarm_slow_time);
   alarms.ended("a", End::over, now);
   CHECK(alarms.wake_at() == now);
   CHECK(alarms.next(now) == Alarm{"c", now});
+}
+
+TEST_CASE("a slow one gives its place to the next, and there is a limit for slow ones") {
+  Alarms alarms(1);
+  for (std::size_t i = 0; i < limits::alarms_slow + 2; ++i) alarms.add(std::to_string(i), now);
+  for (std::size_t i = 0; i <= limits::alarms_slow; ++i) {
+    const WallTime at = now + static_cast<int>(i) * limits::alarm_slow_time;
+    REQUIRE_FALSE(alarms.next(at - 1ms));
+    REQUIRE(alarms.next(at));
+    REQUIRE(alarms.slow() == i);
+  }
+  CHECK(alarms.wake_at() == WallTime::max());
+  alarms.ended("0", End::over, now + 24h);
+  CHECK(alarms.next(now + 24h));
 }
 
 TEST_CASE("one that fails comes again after 1, 2, 4 ... 300 seconds") {

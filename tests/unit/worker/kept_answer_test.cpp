@@ -31,6 +31,32 @@ TEST_CASE("a request is the same if key, Idempotency-Key, method and target are"
   CHECK_FALSE(repeat_id(request("GET", "/pay", "1"), "user:1"));
 }
 
+TEST_CASE("every field of a repeat is compared, but for those that change with each try") {
+  for (const auto* name :
+       {"traceparent", "X-B3-TraceId", "sentry-trace", "x-datadog-parent-id", "X-Amzn-Trace-Id",
+        "X-Correlation-ID", "x-ms-client-request-id", "X-Stainless-Retry-Count", "x-envoy-attempt-count",
+        "grpc-previous-rpc-attempts", "grpc-timeout", "X-Forwarded-For", "CF-Ray", "Date"})
+    CHECK(changes_with_each_try(name));
+  for (const auto* name :
+       {"Authorization", "Cookie", "X-Api-Key", "X-Forwarded-User", "X-Forwarded-Client-Cert",
+        "Cf-Access-Jwt-Assertion", "X-Retry-Token", "X-Tenant", "X-Spanish", "Content-Type"})
+    CHECK_FALSE(changes_with_each_try(name));
+}
+
+TEST_CASE("a fingerprint depends neither on the order and case of fields nor on the pieces of the body") {
+  auto head = request("POST", "/pay", "1"), other = head;
+  const auto id = repeat_id(head, "k");
+  head.fields = {{"A", "1"}, {"B", "2"}};
+  other.fields = {{"b", "2"}, {"a", "1"}};
+  Fingerprint one(head, id), same(other, id);
+  one.add_body("100");
+  for (const auto* piece : {"1", "", "00"}) same.add_body(piece);
+  CHECK((one.credentials() == same.credentials() && one.body() == same.body()));
+  same.add_body("0");
+  other.fields = {{"a", "2"}, {"b", "1"}};
+  CHECK((one.credentials() != Fingerprint(other, id).credentials() && one.body() != same.body()));
+}
+
 TEST_CASE("a response comes back from its bytes with all fields, its body and its trailers") {
   http::ResponseHead head;
   head.status = 201;

@@ -1,0 +1,140 @@
+"""Each Ringside-* field of an app's response has its effect, or causes an error or a warning that names it."""
+import json
+import threading
+import unittest
+
+from keyed import PATIENCE, TwoHosts, state
+from support import metric, route, wait_until
+
+
+def raw(*fields, status=200, trailer="", before=""):
+    """A response as the text that the app of these tests sends back."""
+    return (f"{before}HTTP/1.1 {status} Some\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n" +
+            "".join(f"{field}\r\n" for field in fields) + f"\r\n2\r\nok\r\n0\r\n{trailer}\r\n")
+
+
+class Fields(TwoHosts):
+    def setUp(self):
+        super().setUp()
+        self.host = self.start_alone(lambda _, __, body: body)
+
+    def post(self, response, key="k", **headers):
+        return self.host.get(route(key), method="POST", body=response.encode(), headers=headers, timeout=PATIENCE)
+
+    def test_an_error_of_the_app_changes_nothing(self):
+        state(self.host, "k", "PUT", b"100")
+        for status, headers in ((500, {}), (503, {"Idempotency-Key": "1"}), (599, {})):
+            reply = self.post(raw("Ringside-State: 90", "Ringside-Alarm: 1h", status=status), **headers)
+            self.assertEqual((reply.status, reply.body, reply["Ringside-Error"]), (status, b"ok", None))
+        self.assertEqual((state(self.host, "k").body, self.host.get("/v1/alarms").json()["alarms"]), (b"100", []))
+        self.assert_logs(self.host.daemon, 'field=Ringside-State cause="the response is an error')
+        self.assertEqual(self.post(raw("Ringside-State: 90", status=402)).status, 402)
+        self.assertEqual(state(self.host, "k").body, b"90")
+
+    def test_two_different_values_are_refused(self):
+        for name, one, other in (("Ringside-State", "1", "2"), ("Ringside-Alarm", "1h", "2h"), ("Ringside-State-TTL", "1h", "2h")):
+            reply = self.post(raw(f"{name}: {one}", f"{name}: {other}"))
+            self.assertEqual(reply.status, 502)
+            self.assertIn(f"{name} of the app's response is there twice", reply.json()["detail"])
+        self.assertEqual(state(self.host, "k").status, 404)
+        self.assertEqual(self.post(raw("Ringside-State: 1", "Ringside-State: 1")).status, 200)
+
+    def test_a_lifetime_alone_is_that_of_the_present_value(self):
+        self.post(raw("Ringside-State: online"))
+        self.post(raw("Ringside-State-TTL: 1ms"))
+        wait_until(lambda: state(self.host, "k").status == 404, PATIENCE, "the value expires")
+        self.post(raw("Ringside-State-TTL: 1h"))
+        self.assertEqual(state(self.host, "k").status, 404)
+        self.assert_logs(self.host.daemon, 'field=Ringside-State-TTL cause="the key had no value')
+
+    def test_a_field_without_an_effect_is_logged(self):
+        cases = {'field=Ringside-Stat cause="a response can have': raw("Ringside-Stat: 1"),
+                 'field=Ringside_State cause="a response can have': raw("Ringside_State: 1"),
+                 'field=Ringside-State cause="it is a trailer': raw(trailer="Ringside-State: 1\r\n"),
+                 'field=Ringside-Alarm cause="it is in an interim': raw(before="HTTP/1.1 103 Hints\r\nRingside-Alarm: 1s\r\n\r\n")}
+        for line, response in cases.items():
+            self.assertEqual(self.post(response).body, b"ok")
+            self.assert_logs(self.host.daemon, line)
+        self.assertEqual(self.post(raw(trailer="Ringside-Alarm: 1h\r\n"), **{"Idempotency-Key": "1"}).body, b"ok")
+        self.assert_logs(self.host.daemon, 'field=Ringside-Alarm cause="it is a trailer')
+        self.host.get("/v1/local/", method="POST", body=raw("Ringside-State: 1").encode())
+        self.assert_logs(self.host.daemon, 'field=Ringside-State cause="the request has no key')
+        self.assertEqual(state(self.host, "k").status, 404)
+
+    def test_a_trailer_of_ringside_does_not_reach_the_client(self):
+        response = raw(trailer="Ringside-State: private\r\nX-Sum: 1\r\n")
+        client = self.send_raw(self.host, "k", f"Connection: close\r\nTE: trailers\r\nContent-Length: {len(response)}\r\n\r\n{response}")
+        self.assertTrue(b"".join(iter(lambda: client.recv(65536), b"")).endswith(b"\r\n0\r\nX-Sum: 1\r\n\r\n"))
+
+    def test_a_refusal_of_a_head_that_the_value_has_made_large_says_so(self):
+        self.assertEqual(self.post(raw(status=431)).status, 431)
+        state(self.host, "k", "PUT", b"v" * 4000)
+        reply = self.post(raw(status=431))
+        self.assertEqual((reply.status, reply["Ringside-Error"]), (502, "app_error"))
+        self.assertIn("4000 of them in Ringside-State", reply.json()["detail"])
+        self.assertEqual(self.post(raw(status=400), Cookie="c" * 1000).status, 400)
+        self.assert_logs(self.host.daemon, "with 400; its head had")
+
+
+class ValuesOutsideTheHeader(TwoHosts):
+    def test_a_response_replaces_such_a_value_only_after_the_app_has_read_it(self):
+        def answer(_, headers, body):
+            wish, key = json.loads(body), headers["Ringside-Key"]
+            if "chain" in wish:
+                state(hosts[wish["host"]], key, **{"Ringside-Call-Chain": headers["Ringside-Call-Chain"]} if wish["chain"] else {})
+            return {"Ringside-State": wish["value"]}, headers["Ringside-State-Length"].encode()
+
+        def post(**wish):
+            return hosts[0].get(route("k"), method="POST", body=json.dumps(wish), timeout=PATIENCE)
+
+        hosts = self.start(answer)
+        for host, value in enumerate((b"41\n", b"4" * 5000)):
+            state(hosts[0], "k", "PUT", value)
+            for wish in ({"value": "1"}, {"value": ""}, {"value": "1", "chain": False, "host": host}):
+                refused = post(**wish)
+                self.assertEqual((refused.status, state(hosts[0], "k").body), (502, value))
+                self.assertIn("Ringside-Call-Chain", refused.json()["remedy"])
+            self.assertEqual(post(value="42", chain=True, host=host).body, b"%d" % len(value))
+            self.assertEqual(state(hosts[0], "k").body, b"42")
+
+    def test_a_put_in_the_turn_does_not_conflict_with_alarms(self):
+        alarms = []
+
+        def answer(_, headers, __):
+            next_alarm = {"Ringside-Alarm": "1h"} if "Ringside-Alarm" in headers and headers["Ringside-Key"] == "again" else {}
+            state(host, headers["Ringside-Key"], "PUT", b"x" * 5000, **next_alarm)
+            if "Ringside-Alarm" not in headers:
+                return {"Ringside-Alarm": "1ms"}, b""
+            alarms.append(headers["Ringside-Key"])
+            return {}, b""
+
+        host = self.start_alone(answer)
+        self.assertEqual([host.get(route(key), method="POST", timeout=PATIENCE).status for key in ("again", "once")], [200, 200])
+        wait_until(lambda: metric(host, 'ringside_alarms_total{result="over"}') == 2, PATIENCE, "both alarms are over", [host.daemon])
+        self.assertEqual(([each["key"] for each in host.get("/v1/alarms").json()["alarms"]], sorted(alarms)), (["again"], ["again", "once"]))
+
+
+class FailingAlarms(TwoHosts):
+    def test_alarms_that_hang_do_not_stop_those_of_other_keys(self):
+        release = threading.Event()
+        self.addCleanup(release.set)
+
+        def answer(_, headers, __):
+            if headers["Ringside-Key"] != "healthy":
+                release.wait(3 * PATIENCE)
+            return {"Ringside-State": "rung"}, b""
+
+        host = self.start_alone(answer)
+        for key in [*map(str, range(70)), "healthy"]:
+            state(host, key, "PUT", b"set", Ringside_Alarm="1ms")
+        wait_until(lambda: state(host, "healthy").body == b"rung", PATIENCE, "the healthy alarm has come", [host.daemon])
+        self.assert_logs(host.daemon, "alarms_slow")
+
+    def test_the_log_names_the_key_and_the_target_of_a_redirect(self):
+        host = self.start_alone(lambda *_: ({"Location": "https://shop.example/alarm"}, b"", 301))
+        state(host, "auction", "PUT", b"open", Ringside_Alarm="1ms")
+        self.assert_logs(host.daemon, 'key=auction path=/alarm cause="status 301, a redirect to https://shop.example/alarm" remedy=')
+
+
+if __name__ == "__main__":
+    unittest.main()

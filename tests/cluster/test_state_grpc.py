@@ -1,0 +1,65 @@
+"""Keyed state in gRPC's terms: the status decides, trailers count, and an alarm is a call."""
+import json
+import subprocess
+import unittest
+
+from keyed import PATIENCE, state
+from support import ROOT, ClusterTest, wait_until
+
+PROGRAM = ["node", ROOT / "tests" / "apps" / "grpc_state.js"]
+
+
+class Grpc(ClusterTest):
+    def start(self, *flags):
+        self.host = self.cluster.add("a", app_command=PROGRAM, flags=["--state-store", f"file:{self.folder}/state.db", "--app-protocol", "h2c",
+                                                                      "--app-health-check", "connection", *flags])
+        self.cluster.start()
+
+    def call(self, key="k", repeat=None, half=False, **message):
+        wish = {"metadata": {"ringside-key": key, **({"idempotency-key": repeat} if repeat else {})}, "message": message, "half": half}
+        return json.loads(subprocess.run([*PROGRAM, "call", str(self.host.api_port), json.dumps(wish)], capture_output=True,
+                                         timeout=PATIENCE, check=True).stdout)
+
+    def test_a_call_changes_the_state_by_its_head_or_trailers_if_its_status_is_ok(self):
+        self.start()
+        value, failure = {"ringside-state": "new"}, {"grpc-status": "9"}
+        cases = {"head": ({"head": value}, "0", b"new"),
+                 "trailers": ({"trailers": value}, "0", b"new"),
+                 "large": ({"trailers": value, "bytes": 1_000_000}, "0", b"new"),
+                 "open": ({"head": value, "half": True}, "0", b"new"),
+                 "fails-late": ({"head": value, "trailers": failure}, "9", b"old"),
+                 "fails-large": ({"head": value, "trailers": failure, "bytes": 1_000_000}, "9", b"old"),
+                 "fails-at-once": ({"trailers": value | failure, "only": True}, "9", b"old"),
+                 "twice": ({"head": value, "trailers": {"ringside-state": "other"}}, "2", b"old")}
+        for key, (message, status, stored) in cases.items():
+            with self.subTest(key):
+                state(self.host, key, "PUT", b"old")
+                result = self.call(key, **message)
+                self.assertEqual((result["status"], state(self.host, key).body), (status, stored))
+                self.assertNotIn("ringside-state", result["head"] | result["trailers"])
+        self.assertNotIn("it is a trailer", self.host.daemon.log())
+
+    def test_a_repeat_runs_again_after_an_error_and_gets_a_success_in_its_form(self):
+        self.start()
+        for only in (True, False):
+            for status, runs in (("14", ["1", "2"]), ("0", ["1", "1"])):
+                with self.subTest(only=only, status=status):
+                    results = [self.call(f"{only}-{status}", "1", trailers={"grpc-status": status}, only=only) for _ in range(2)]
+                    self.assertEqual([(each.get("status"), each["head"]["x-runs"]) for each in results], [(status, run) for run in runs])
+
+    def test_an_alarm_is_a_call_and_is_over_with_the_status_ok(self):
+        self.start("--app-alarm-path", "/shop.Cart/Alarm")
+        self.assertEqual(self.call(trailers={"ringside-alarm": "1ms"})["status"], "0")
+        wait_until(lambda: state(self.host, "k").status == 200, PATIENCE, "the alarm has changed the state", [self.host.daemon])
+        self.assertEqual((state(self.host, "k").body, self.host.get("/v1/alarms").json()["alarms"]), (b"rung at run 3", []))
+        self.assert_logs(self.host.daemon, 'cause="grpc-status 13"')
+
+    def test_an_alarm_that_no_method_would_get_is_refused(self):
+        self.start()
+        result = self.call(head={"ringside-alarm": "1h"})
+        self.assertEqual(result["status"], "2")
+        self.assertIn("app.alarm_path (/alarm) is no method of gRPC", result["head"]["grpc-message"])
+
+
+if __name__ == "__main__":
+    unittest.main()

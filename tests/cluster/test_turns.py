@@ -1,0 +1,164 @@
+"""When a key's turn begins and ends, and that a client or a key can harm no other key."""
+import collections
+import queue
+import select
+import threading
+import unittest
+
+from keyed import PATIENCE, TwoHosts, state
+from support import fetch, free_port, metric, route, wait_until
+
+UPGRADE = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: k\r\n\r\n"
+
+
+def status_of(client):
+    return int(client.recv(65536).split()[1])
+
+
+class Survival(TwoHosts):
+    """Responses that end at an unusual moment."""
+
+    def test_a_refused_response_without_a_body_harms_no_other_request(self):
+        def answer(method, headers, body):
+            if body == b"stale":
+                state(host, headers["Ringside-Key"], "PUT", b"newer")
+            fields = {b"large": {"Ringside-State": "x" * 5000}, b"time": {"Ringside-Alarm": "tomorrow"}, b"stale": {"Ringside-State": "2"}}
+            return (fields[body], b"") if method == "PUT" else ({}, b"hello")
+
+        self.start(answer)
+        host = self.owner("cart")
+        others = self.keys_of(host, 4)
+        for body, status in ((b"large", 502), (b"time", 502), (b"stale", 409)):
+            self.assertEqual(host.get(route("cart"), method="PUT", body=body, timeout=PATIENCE).status, status)
+            self.assertEqual([host.get(route(key), timeout=PATIENCE).body for key in others], [b"hello"] * 4)
+
+    def test_a_websocket_may_close_while_its_state_is_stored(self):
+        switch = b"HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nRingside-State: %d\r\n\r\n\x88\x00"
+        hosts = self.start(lambda _, headers, __: switch % (int(headers.get("Ringside-State", 0)) + 1))
+        for host in hosts * 10:
+            with self.send_raw(host, "room", UPGRADE, "GET") as client, client.makefile("rb") as reader:
+                self.assertIn(b" 101 ", reader.readline())
+                client.sendall(b"\x88\x80\0\0\0\0")
+                self.assertTrue(reader.read().endswith(b"\r\n\r\n\x88\x00"))
+        self.assertEqual(state(hosts[0], "room").body, b"20")
+
+
+class Beginning(TwoHosts):
+    def test_a_stalled_upload_does_not_hold_its_key(self):
+        hosts = self.start(lambda _, __, body: ({}, b"got " + body[:5]))
+        uploads = {"small": ("Content-Length: 5\r\n\r\nhel", b"lo"),
+                   "large": ("Content-Length: 100000\r\n\r\nhel", b"lo" + bytes(99_995)),
+                   "chunked": ("Transfer-Encoding: chunked\r\n\r\n3\r\nhel\r\n", b"2\r\nlo\r\n0\r\n\r\n"),
+                   "announced": ("Content-Length: 5\r\nExpect: 100-continue\r\n\r\n", b"hello")}
+        owner = self.owner("room")
+        for name, (begin, rest) in uploads.items():
+            for host in hosts:
+                with self.subTest(name, host=host.name), self.send_raw(host, "room", "Connection: close\r\n" + begin) as client:
+                    wait_until(lambda: metric(owner, "ringside_app_requests_open") == 1, PATIENCE, "the owner has the upload")
+                    self.assertEqual(host.get(route("room"), timeout=PATIENCE / 2).body, b"got ")
+                    client.sendall(rest)
+                    self.assertTrue(b"".join(iter(lambda: client.recv(65536), b"")).endswith(b"got hello"))
+
+
+class End(TwoHosts):
+    """The app counts, and answers when the test lets it."""
+
+    def setUp(self):
+        super().setUp()
+        self.began, self.release, self.running = queue.Queue(), threading.Semaphore(0), collections.Counter()
+        self.addCleanup(self.release.release, 1000)
+
+    def answer(self, _, headers, __):
+        key = headers["Ringside-Key"]
+        self.running[key] += 1
+        self.began.put(self.running[key])
+        self.release.acquire(timeout=PATIENCE)
+        self.running[key] -= 1
+        return {"Ringside-State": int(headers.get("Ringside-State", 0)) + 1}, b"counted"
+
+    def check_the_turn_goes_on(self, key):
+        """The app has one request whose client is gone."""
+        owner = self.owner(key)
+        following = self.send_raw(owner, key)
+        wait_until(lambda: not self.began.empty() or metric(owner, "ringside_request_streams") == 1, PATIENCE,
+                   "the next request waits or runs")
+        self.release.release(2)
+        self.assertEqual((status_of(following), self.began.get(timeout=PATIENCE)), (200, 1))
+        self.assertEqual(state(owner, key).body, b"2")
+
+    def test_the_turn_outlasts_a_short_timeout_of_the_client(self):
+        hosts = self.start(self.answer)
+        for key, (host, method) in zip(self.keys_of(hosts[0], 4), [(host, method) for host in hosts for method in ("POST", "GET")]):
+            with self.subTest(host=host.name, method=method):
+                late = host.get(route(key), method=method, headers={"Ringside-Timeout": "1s"}, timeout=PATIENCE)
+                self.assertEqual((late.status, late["Ringside-Executed"], self.began.get(timeout=PATIENCE)), (504, "maybe", 1))
+                self.check_the_turn_goes_on(key)
+
+    def test_the_turn_outlasts_its_client(self):
+        hosts = self.start(self.answer)
+        for key, (host, method) in zip(self.keys_of(hosts[0], 4), [(host, method) for host in hosts for method in ("POST", "GET")]):
+            with self.subTest(host=host.name, method=method):
+                before = metric(host, "ringside_requests_abandoned_total")
+                with self.send_raw(host, key, method=method):
+                    self.began.get(timeout=PATIENCE)
+                wait_until(lambda: metric(host, "ringside_requests_abandoned_total") > before, PATIENCE, "the client is gone")
+                self.check_the_turn_goes_on(key)
+
+    def test_a_request_without_a_client_has_a_time_limit_on_a_route_without_one(self):
+        port = free_port()
+        host = self.start_alone(self.answer, "--forward-timeout", "2s", "--listen-ingress", f"127.0.0.1:{port}",
+                                "--routes", '[{match: "/{key}", key: "{key}", timeout: 0}]')
+        with self.assertRaises(TimeoutError):
+            fetch(port, "/k", "POST", timeout=1)
+        self.began.get(timeout=PATIENCE)
+        wait_until(lambda: metric(host, "ringside_app_requests_open") == 0, PATIENCE / 2, "the request has ended", [host.daemon])
+
+    def test_a_stream_for_a_client_that_has_left_is_stored_and_closed(self):
+        began, left, closed = threading.Event(), threading.Event(), threading.Event()
+
+        def events():
+            try:
+                while not closed.wait(0.01):
+                    yield b"data: x\n\n"
+            finally:
+                closed.set()
+
+        def answer(*_):
+            began.set()
+            left.wait(PATIENCE)
+            return {"Content-Type": "text/event-stream", "Ringside-State": "begun"}, events()
+
+        self.addCleanup(closed.set)
+        host = self.start_alone(answer)
+        with self.send_raw(host, "k"):
+            self.assertTrue(began.wait(PATIENCE))
+        wait_until(lambda: metric(host, "ringside_requests_abandoned_total") > 0, PATIENCE, "the client is gone")
+        left.set()
+        wait_until(lambda: state(host, "k").body == b"begun" and metric(host, "ringside_app_connections") == 0, PATIENCE,
+                   "the state is stored, and the stream is closed", [host.daemon])
+
+
+class Isolation(TwoHosts):
+    def test_the_queues_of_slow_keys_close_neither_their_owner_nor_the_entry(self):
+        release = threading.Event()
+        self.addCleanup(release.set)
+
+        def answer(method, *_):
+            if method == "POST":
+                release.wait(3 * PATIENCE)
+            return {}, b"done"
+
+        entry, owner = self.start(answer, "--forward-in-flight", "16", "--forward-in-flight-per-owner", "8")
+        *slow, healthy = self.keys_of(owner, 5)
+        clients = []
+        for waiting in range(6):
+            clients += [self.send_raw(entry, key) for key in slow]
+            wait_until(lambda: select.select(clients, [], [], 0)[0] or metric(entry, "ringside_request_streams") == waiting * len(slow)
+                       and metric(owner, "ringside_requests_in_flight") == len(slow), PATIENCE, "the requests wait", [entry.daemon])
+        self.assertEqual([host.get(route(healthy), timeout=PATIENCE).body for host in (entry, owner)], [b"done"] * 2)
+        release.set()
+        self.assertEqual({status_of(client) for client in clients}, {200})
+
+
+if __name__ == "__main__":
+    unittest.main()
