@@ -195,8 +195,8 @@ paths:
       parameters: &state_conditions
         - {name: If-Match, in: header, schema: {type: string}, description: "an ETag, or * for any value; 412 if the key has another version"}
         - {name: If-None-Match, in: header, schema: {type: string}, description: "*: only if the key has no value"}
-        - {name: Ringside-State-TTL, in: header, schema: {type: string, example: 30m}, description: delete the value after this time without a change; default is state.ttl}
-        - {name: Ringside-Alarm, in: header, schema: {type: string, example: 30s}, description: "when the app gets a request for the key: after this time, at an RFC 3339 time, or off; without it the alarm stays as it is"}
+        - {name: Ringside-State-TTL, in: header, schema: {type: string, example: 30m}, description: "delete the value after this time without a change, such as 1m30s, 30d or 0:01:30; a negative one deletes it at once, 0 never; default is state.ttl"}
+        - {name: Ringside-Alarm, in: header, schema: {type: string, example: 30s}, description: "when the app gets a request for the key: after this time, at an RFC 3339 time, or off; a time in the past means now; without it the alarm stays as it is"}
       requestBody: {$ref: "#/components/requestBodies/any"}
       responses: &state_changed
         "204":
@@ -980,7 +980,7 @@ components:
     timeout:
       name: Ringside-Timeout
       in: header
-      description: "Time limit for the head of the answer, like \"800ms\"; replaces forward.timeout"
+      description: "Time limit for the head of the answer, like \"800ms\" or \"1m30s\"; a negative one means 1 ms; replaces forward.timeout"
       schema: {type: string}
     retry:
       name: Ringside-Retry

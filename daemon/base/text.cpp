@@ -49,21 +49,6 @@ Result<std::int64_t, std::string> parse_integer(std::string_view text) {
   return value;
 }
 
-Result<Millis, std::string> parse_duration(std::string_view text) {
-  if (text == "0") return Millis{0};
-  const auto unit_at = text.find_first_not_of("0123456789.");
-  if (unit_at == 0 || text.empty()) return quote(text) + " is not a duration, e.g. 200ms, 1.5s, 5m or 1h";
-  if (unit_at == std::string_view::npos)
-    return quote(text) + " needs a unit, e.g. " + std::string(text) + "ms or " + std::string(text) + "s";
-  const auto unit = text.substr(unit_at);
-  const auto* found = std::ranges::find(whole_times, unit, &Unit::name);
-  if (unit != "ms" && found == whole_times.end())
-    return quote(text) + " is not a duration, e.g. 200ms, 1.5s, 5m or 1h";
-  const auto value = scaled(text.substr(0, unit_at), unit == "ms" ? 1 : found->factor);
-  if (!value) return quote(text) + " is not a whole number of milliseconds";
-  return Millis{*value};
-}
-
 namespace {
 
 // 1500 thousandths as "1.5".

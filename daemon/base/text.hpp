@@ -15,8 +15,18 @@
 
 namespace ringside {
 
-// "200ms", "1.5s", "5m", "1h"; a plain 0 too. Exact to the millisecond, no floats. The error is one sentence.
+// A duration as programs print it:
+//   Go          "200ms", "1m30s", "1.5us" (also with a micro sign), "720h0m0s"; a plain "0"
+//   Prometheus  "30d", "1w2d", "1y"; a day has 24 hours, a year 365 days
+//   Python      "1e-05s"; "0:01:30" and "1 day, 2:03:04.500000" of a timedelta
+// A fraction of a millisecond is rounded up, so only zero gives zero. The error is one sentence. A negative duration is
+// an error, and so is one beyond duration_max.
 [[nodiscard]] Result<Millis, std::string> parse_duration(std::string_view);
+// The same for the time until a deadline, which a program has computed. The result is negative if the text is, as in
+// "-0.25s" and "-1 day, 23:59:59.750000". More than duration_max, in either direction, is reduced to it.
+[[nodiscard]] Result<Millis, std::string> parse_time_left(std::string_view);
+// 200 years. The clocks count nanoseconds in 63 bits, which is 292 years.
+inline constexpr Millis duration_max = std::chrono::hours(200 * 365 * 24);
 [[nodiscard]] std::string print_duration(Millis);  // "1.5s"; parse_duration reads it back
 
 // A time in UTC as in RFC 3339: "2025-01-02T03:04:05.678Z". Years from 0 to 9999.

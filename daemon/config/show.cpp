@@ -174,7 +174,7 @@ std::string generate_yaml() {
       "#   ringside config default > config/ringside.yaml\n"
       "# Each option is also a flag and a variable: gossip.suspect_timeout is --gossip-suspect-timeout and\n"
       "# RINGSIDE_GOSSIP_SUSPECT_TIMEOUT. Flags win over variables, variables over this file. Durations are\n"
-      "# written 200ms, 1.5s, 5m or 1h, sizes 64KiB, 10MiB or 64GiB.\n";
+      "# written 200ms, 1.5s, 1m30s, 1h or 30d, sizes 64KiB, 10MiB or 64GiB.\n";
   Nesting nesting;
   for (const auto& option : options()) {
     const auto headers = nesting.enter(option.path);

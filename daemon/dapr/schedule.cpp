@@ -47,29 +47,10 @@ bool add(nanoseconds& sum, std::pair<std::int64_t, std::int64_t> number, nanosec
   return sum <= longest;
 }
 
-constexpr std::array<std::pair<std::string_view, nanoseconds>, 8> go_units{{
-    {"ns", nanoseconds(1)},
-    {"us", std::chrono::microseconds(1)},
-    {"\u00b5s", std::chrono::microseconds(1)},  // the micro sign
-    {"\u03bcs", std::chrono::microseconds(1)},  // the Greek letter
-    {"ms", std::chrono::milliseconds(1)},
-    {"s", std::chrono::seconds(1)},
-    {"m", std::chrono::minutes(1)},
-    {"h", std::chrono::hours(1)},
-}};
-
 std::optional<Step> go_duration(std::string_view text) {
-  if (text == "0") return Step{};
-  nanoseconds sum{};
-  while (!text.empty()) {
-    const auto number = take_number(text);
-    if (!number) return std::nullopt;
-    const auto unit =
-        std::ranges::find_if(go_units, [text](const auto& each) { return text.starts_with(each.first); });
-    if (unit == go_units.end() || !add(sum, *number, unit->second)) return std::nullopt;
-    text.remove_prefix(unit->first.size());
-  }
-  return Step{0, std::chrono::ceil<Millis>(sum)};
+  const auto time = parse_duration(text);
+  if (!time || *time > longest) return std::nullopt;
+  return Step{0, *time};
 }
 
 // P1Y2M3W4DT5H6M7.5S

@@ -66,6 +66,13 @@ int parse_retries(std::string_view value) noexcept {
   return parsed.ec == std::errc::result_out_of_range ? std::numeric_limits<std::uint16_t>::max() : number;
 }
 
+// A time limit, where zero means that there is none. One that has passed is the shortest.
+Result<Millis, std::string> parse_limit(std::string_view text) {
+  auto limit = parse_time_left(text);
+  if (limit && *limit < Millis::zero()) return Millis(1);
+  return limit;
+}
+
 template <class Value>
 struct Word {
   std::string_view text;
@@ -274,8 +281,8 @@ void take_passport(http::RequestHead& head, bool from_peer, Passport& passport, 
       case http::Name::ringside_timeout:
         if (!from_peer && passport.timeout > Millis::zero())
           passport.fault = "Ringside-Timeout is there more than once";
-        else if (const auto timeout = parse_duration(value))
-          passport.timeout = std::clamp(*timeout, Millis::zero(), Millis(limits::timeout_max));
+        else if (const auto timeout = parse_limit(value))
+          passport.timeout = std::min(*timeout, Millis(limits::timeout_max));
         else if (!from_peer)
           passport.fault = "Ringside-Timeout: " + timeout.error();
         return true;
@@ -413,9 +420,13 @@ state::WaitPaths parse_waits(std::string_view text) {
 Result<WallTime, std::string> parse_alarm(std::string_view text, WallTime now) {
   if (text == "off") return WallTime{};
   if (const auto time = parse_rfc3339(text)) return std::max(*time, WallTime{} + Millis(1));
-  if (const auto delay = parse_duration(text)) return now + *delay;
-  return "'" + std::string(text) + "' is neither a time from now such as 30s, nor one such as " +
+  if (const auto delay = parse_time_left(text)) return now + std::max(*delay, Millis::zero());
+  return "'" + std::string(text) + "' is neither a time from now such as 30s, nor one with a zone such as " +
          rfc3339(now) + ", nor off";
+}
+
+Result<Millis, std::string> parse_ttl(std::string_view text) {
+  return parse_limit(text);
 }
 
 bool ends_here(const http::RequestHead& head) {

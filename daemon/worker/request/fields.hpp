@@ -119,9 +119,12 @@ struct ReplyNotes {
   std::optional<std::string_view> waits{};  // Ringside-Waits of an interim response of a ringside
 };
 
-// The value of Ringside-Alarm in a response or in a PUT of state: "30s" from now, an RFC 3339 time, or "off", which is the
-// epoch. The error is one sentence.
+// The value of Ringside-Alarm in a response or in a PUT of state: a duration from now (parse_time_left), an RFC 3339 time,
+// or "off", which is the epoch. A time in the past is due at once. The error is one sentence.
 [[nodiscard]] Result<WallTime, std::string> parse_alarm(std::string_view, WallTime now);
+// The value of Ringside-State-TTL: a duration (parse_time_left). Zero means "never expires", so a negative one gives 1 ms.
+// The error is one sentence.
+[[nodiscard]] Result<Millis, std::string> parse_ttl(std::string_view);
 
 // A response head that owns its bytes, for a response that has to wait.
 class OwnedReply {

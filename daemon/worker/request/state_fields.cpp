@@ -3,7 +3,6 @@
 #include <memory>
 
 #include "daemon/base/limits.hpp"
-#include "daemon/base/text.hpp"
 #include "daemon/worker/request/fields.hpp"
 #include "proto/http/syntax.hpp"
 
@@ -42,7 +41,7 @@ Result<state::Change, RefusedField> change_of(const StateFields& fields, const s
     change.lifetime = default_ttl;
   }
   if (fields.ttl) {
-    const auto lifetime = parse_duration(*fields.ttl);
+    const auto lifetime = parse_ttl(*fields.ttl);
     if (!lifetime) return RefusedField{"Ringside-State-TTL", "is wrong: " + lifetime.error()};
     change.lifetime = *lifetime;
   }

@@ -61,7 +61,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   if_none_match_ = field("if-none-match");
   lifetime_ = context_.config.state.ttl;
   if (const std::string& ttl = request.passport.state_ttl; !ttl.empty()) {
-    const auto time = parse_duration(ttl);
+    const auto time = parse_ttl(ttl);
     if (!time) return refuse({.code = Code::bad_request, .detail = "Ringside-State-TTL: " + time.error()});
     lifetime_ = *time;
   }

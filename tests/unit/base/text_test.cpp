@@ -37,21 +37,85 @@ TEST_CASE("an invalid duration is refused with a reason") {
   const auto& [text, message] = GENERATE(table<const char*, const char*>(
       {{"", "'' is not a duration, e.g. 200ms, 1.5s, 5m or 1h"},
        {"soon", "'soon' is not a duration, e.g. 200ms, 1.5s, 5m or 1h"},
-       {"-1s", "'-1s' is not a duration, e.g. 200ms, 1.5s, 5m or 1h"},
+       {"-1s", "'-1s' is negative"},
+       {"-1 day, 23:59:59.750000", "'-1 day, 23:59:59.750000' is negative"},
        {"5 s", "'5 s' is not a duration, e.g. 200ms, 1.5s, 5m or 1h"},
-       {"5d", "'5d' is not a duration, e.g. 200ms, 1.5s, 5m or 1h"},
-       {"1h30m", "'1h30m' is not a duration, e.g. 200ms, 1.5s, 5m or 1h"},
+       {"1h30", "'1h30' is not a duration, e.g. 200ms, 1.5s, 5m or 1h"},
        {"5", "'5' needs a unit, e.g. 5ms or 5s"},
-       {"1.5ms", "'1.5ms' is not a whole number of milliseconds"},
-       {"1.0005s", "'1.0005s' is not a whole number of milliseconds"},
-       {"1.s", "'1.s' is not a whole number of milliseconds"},
-       {"1.2.3s", "'1.2.3s' is not a whole number of milliseconds"},
-       {"9999999999999999999h", "'9999999999999999999h' is not a whole number of milliseconds"},
-       {"9223372036854775807h", "'9223372036854775807h' is not a whole number of milliseconds"}}));
+       {"1.2.3s", "'1.2.3s' is not a duration, e.g. 200ms, 1.5s, 5m or 1h"},
+       {"200y1ns", "'200y1ns' is longer than 200 years"},
+       {"9999999999999999999h", "'9999999999999999999h' is longer than 200 years"},
+       {"9223372036854775807h", "'9223372036854775807h' is longer than 200 years"}}));
   CAPTURE(text);
   const auto value = parse_duration(text);
   REQUIRE_FALSE(value);
   CHECK(value.error() == message);
+}
+
+TEST_CASE("durations are read as Go, Prometheus and Python print them") {
+  using namespace std::chrono_literals;
+  for (const auto& [text, expected] :
+       std::vector<std::pair<std::string, Millis>>{{"1m30s", 90s},
+                                                   {"720h0m0s", 720h},
+                                                   {"29.999871s", 30s},
+                                                   {"1h0m0.001s", 1h + 1ms},
+                                                   {".5s", 500ms},
+                                                   {"+1s", 1s},
+                                                   {"1ns", 1ms},
+                                                   {"1.5\xc2\xb5s", 1ms},
+                                                   {"1.5\xb5s", 1ms},
+                                                   {"1001us", 2ms},
+                                                   {"1.5ms", 2ms},
+                                                   {"30d", 720h},
+                                                   {"1w2d", 216h},
+                                                   {"1y", 8760h},
+                                                   {"200y", duration_max},
+                                                   {"0.0s", 0ms},
+                                                   {"1e-05s", 1ms},
+                                                   {"1e-999s", 1ms},
+                                                   {"1.5e+03s", 1500s},
+                                                   {"0e999s", 0ms},
+                                                   {"0.30000000000000004s", 301ms},
+                                                   {"0.000000000000000000000001s", 1ms},
+                                                   {"1.000000000000000000000000s", 1s},
+                                                   {"0:00:00", 0ms},
+                                                   {"0:01:30", 90s},
+                                                   {"0:00:00.000010", 1ms},
+                                                   {"1 day, 2:03:04.500000", 26h + 3min + 4500ms},
+                                                   {"30 days, 0:00:00", 720h}}) {
+    CAPTURE(text);
+    REQUIRE(parse_duration(text));
+    CHECK(*parse_duration(text) == expected);
+    CHECK(*parse_time_left(text) == expected);
+  }
+}
+
+TEST_CASE("the time that is left may be negative, and is reduced to 200 years") {
+  using namespace std::chrono_literals;
+  for (const auto& [text, expected] :
+       std::vector<std::pair<std::string, Millis>>{{"-0.25s", -250ms},
+                                                   {"-1m30s", -90s},
+                                                   {"-1e-05s", -1ms},
+                                                   {"-0.0s", -1ms},
+                                                   {"-1 day, 23:59:59.750000", -250ms},
+                                                   {"-1 day, 23:59:59.999999", -1ms},
+                                                   {"-2 days, 1:00:00", -47h},
+                                                   {"2562047h47m16.854775807s", duration_max},
+                                                   {"-2562047h47m16.854775808s", -duration_max},
+                                                   {"999999999 days, 23:59:59.999999", duration_max},
+                                                   {"-999999999 days, 23:00:00", -duration_max},
+                                                   {"1e+999y", duration_max},
+                                                   {std::string(100, '9') + "y", duration_max}}) {
+    CAPTURE(text);
+    REQUIRE(parse_time_left(text));
+    CHECK(*parse_time_left(text) == expected);
+  }
+  for (const char* text : {"",        "-",        "s",        ".s",    "--1s",    "+-1s",           "1s-1s",
+                           "1es",     "1e9999s",  "infs",     "nans",  "1s, 2s",  "1:30",           "0:60:00",
+                           "0:00:60", "0:0.5:00", "0:00:00s", "1 day", "1 day, ", "1 day, 24:00:00"}) {
+    CAPTURE(text);
+    CHECK_FALSE(parse_time_left(text));
+  }
 }
 
 TEST_CASE("sizes use binary units, are exact and print unchanged") {

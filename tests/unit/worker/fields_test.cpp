@@ -4,6 +4,7 @@
 #include <catch2/catch.hpp>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
 
 namespace fields_test {
 
@@ -304,6 +305,31 @@ TEST_CASE("what an entry asks of a receiver is read back, and a word of the futu
   const Passport of_client = take_passport(forged, false);
   CHECK(of_client.check == config::ForwardCheck::key);
   CHECK(of_client.node.empty());
+}
+
+TEST_CASE("a time that has passed means now: for an alarm, a TTL and a timeout") {
+  using namespace std::chrono_literals;
+  const WallTime now = *parse_rfc3339("2025-01-02T03:04:05Z");
+  for (const auto& [text, due] :
+       std::vector<std::pair<std::string, WallTime>>{{"1m30s", now + 90s},
+                                                     {"-0.25s", now},
+                                                     {"-999y", now},
+                                                     {"off", WallTime{}},
+                                                     {"2025-01-02 03:04:06.500000+00:00", now + 1500ms},
+                                                     {"2025-01-02T04:04:06.500000001+01:00", now + 1500ms},
+                                                     {"0001-01-01T00:00:00Z", WallTime{} + 1ms}}) {
+    CAPTURE(text);
+    CHECK(*parse_alarm(text, now) == due);
+  }
+  CHECK_THAT(parse_alarm("2025-01-02 03:04:06", now).error(), Catch::Contains("with a zone"));
+  CHECK(*parse_ttl("30d") == 720h);
+  CHECK(*parse_ttl("0") == 0ms);
+  CHECK(*parse_ttl("-1h") == 1ms);
+  CHECK_FALSE(parse_ttl("soon"));
+  auto head = request({{"Ringside-Timeout", "-0.25s"}});
+  Passport passport;
+  take_passport(head, false, passport);
+  CHECK(passport.timeout == 1ms);
 }
 
 }  // namespace fields_test

@@ -38,7 +38,7 @@ TEST_CASE("local-only is for the owner here, and else refused with the owner's n
 
 TEST_CASE("a time limit that is none is refused with what is wrong with it, on ingress too") {
   const Both both;
-  for (const char* wrong : {"soon", "-1s", "5", "1s, 2s"}) {
+  for (const char* wrong : {"soon", "1:30", "5", "1s, 2s"}) {
     const std::string field = "Ringside-Timeout: " + std::string(wrong) + "\r\n";
     CHECK_THAT(both.ask(both.theirs, field), StartsWith("HTTP/1.1 400") && Contains("Ringside-Timeout: ") &&
                                                  Contains("\"executed\":\"no\""));

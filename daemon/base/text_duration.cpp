@@ -1,0 +1,165 @@
+// Reads durations (text.hpp). All arithmetic is in integers.
+#include <algorithm>
+#include <array>
+#include <optional>
+
+#include "daemon/base/text.hpp"
+
+namespace ringside {
+namespace {
+
+// Wide enough for 18 digits times the nanoseconds of a year.
+__extension__ using Nanos = __int128;
+
+constexpr Nanos nanos_ms = 1'000'000, nanos_s = 1000 * nanos_ms, nanos_m = 60 * nanos_s,
+                nanos_h = 60 * nanos_m, nanos_d = 24 * nanos_h;
+// Stands for every longer term, so that no sum overflows. It is a day more than the maximum, because a timedelta adds
+// hours to negative days.
+constexpr Nanos too_many_nanos = duration_max.count() * nanos_ms + nanos_d;
+
+struct TimeUnit {
+  std::string_view name;
+  Nanos nanos;
+};
+// "ms" stands before "m", because the first match is taken.
+constexpr std::array<TimeUnit, 12> time_units{{
+    {"ms", nanos_ms},
+    {"s", nanos_s},
+    {"m", nanos_m},
+    {"h", nanos_h},
+    {"d", nanos_d},
+    {"w", 7 * nanos_d},
+    {"y", 365 * nanos_d},
+    {"ns", 1},
+    {"us", 1000},
+    {"\xc2\xb5s", 1000},  // the micro sign in UTF-8
+    {"\xb5s", 1000},      // and in Latin-1, in which many servers write headers
+    {"\xce\xbcs", 1000},  // the Greek letter
+}};
+
+// digits * 10^exponent
+struct Decimal {
+  std::int64_t digits = 0;
+  std::int64_t exponent = 0;
+};
+
+bool take_prefix(std::string_view& text, std::string_view prefix) {
+  const bool found = text.starts_with(prefix);
+  if (found) text.remove_prefix(prefix.size());
+  return found;
+}
+
+std::string_view take_digits(std::string_view& text) {
+  const auto found = text.substr(0, text.find_first_not_of("0123456789"));
+  text.remove_prefix(found.size());
+  return found;
+}
+
+// Takes "12", "1.5" or ".5" from the front. Digits after the 18th that counts are read as zeros.
+std::optional<Decimal> take_decimal(std::string_view& text) {
+  const auto whole = take_digits(text);
+  const auto fraction = take_prefix(text, ".") ? take_digits(text) : std::string_view();
+  if (whole.empty() && fraction.empty()) return std::nullopt;
+  Decimal number{.exponent = -std::ssize(fraction)};
+  for (const auto part : {whole, fraction}) {
+    for (const char digit : part) {
+      if (number.digits < 100'000'000'000'000'000)
+        number.digits = 10 * number.digits + (digit - '0');
+      else
+        ++number.exponent;
+    }
+  }
+  return number;
+}
+
+// Takes "e-05" from the front; 0 if there is no exponent. A double has at most three digits there.
+std::optional<std::int64_t> take_exponent(std::string_view& text) {
+  if (!take_prefix(text, "e") && !take_prefix(text, "E")) return 0;
+  const bool negative = !take_prefix(text, "+") && take_prefix(text, "-");
+  const auto written = take_digits(text);
+  if (written.empty() || written.size() > 3) return std::nullopt;
+  return *parse_integer(written) * (negative ? -1 : 1);
+}
+
+// Rounded up to a nanosecond; at most too_many_nanos.
+Nanos nanos_of(Decimal number, Nanos unit) {
+  Nanos product = number.digits * unit;
+  for (; number.exponent < 0 && product > 1; ++number.exponent) product = (product + 9) / 10;
+  for (; number.exponent > 0 && product < too_many_nanos; --number.exponent) product *= 10;
+  return std::min(product, too_many_nanos);
+}
+
+// "1h30m", "1e-05s": numbers with units, without a sign.
+std::optional<Nanos> read_terms(std::string_view text) {
+  if (text == "0") return 0;
+  Nanos sum = 0;
+  do {
+    auto number = take_decimal(text);
+    const auto exponent = take_exponent(text);
+    const auto* unit = std::ranges::find_if(
+        time_units, [&text](const TimeUnit& each) { return take_prefix(text, each.name); });
+    if (!number || !exponent || unit == time_units.end()) return std::nullopt;
+    number->exponent += *exponent;
+    sum += nanos_of(*number, unit->nanos);
+  } while (!text.empty());
+  return sum;
+}
+
+// "2:03:04.500000": hours, minutes and seconds.
+std::optional<Nanos> read_clock(std::string_view text) {
+  Nanos sum = 0;
+  for (const Nanos unit : {nanos_h, nanos_m, nanos_s}) {
+    if (unit != nanos_h && !take_prefix(text, ":")) return std::nullopt;
+    const auto number = take_decimal(text);
+    if (!number || (unit != nanos_s && number->exponent < 0)) return std::nullopt;
+    const Nanos part = nanos_of(*number, unit);
+    if (unit != nanos_h && part >= 60 * unit) return std::nullopt;
+    sum += part;
+  }
+  return text.empty() ? std::optional(sum) : std::nullopt;
+}
+
+// "1 day, 2:03:04", after its sign. The sign belongs to the days alone: "-1 day, 23:00:00" is one hour ago. The result is
+// the distance from zero.
+std::optional<Nanos> read_days_and_clock(std::string_view text, bool negative) {
+  const auto days = take_decimal(text);
+  if (!days || !(take_prefix(text, " day, ") || take_prefix(text, " days, "))) return std::nullopt;
+  const auto clock = read_clock(text);
+  if (!clock || *clock >= nanos_d) return std::nullopt;
+  return nanos_of(*days, nanos_d) + (negative ? -*clock : *clock);
+}
+
+// Beyond duration_max the result is not exact.
+Result<Millis, std::string> read_duration(std::string_view text) {
+  std::string_view rest = text;
+  const bool negative = !take_prefix(rest, "+") && take_prefix(rest, "-");
+  const auto nanos = rest.find(',') != rest.npos   ? read_days_and_clock(rest, negative)
+                     : rest.find(':') != rest.npos ? read_clock(rest)
+                                                   : read_terms(rest);
+  if (!nanos) {
+    if (take_decimal(rest) && rest.empty())
+      return quote(text) + " needs a unit, e.g. " + std::string(text) + "ms or " + std::string(text) + "s";
+    return quote(text) + " is not a duration, e.g. 200ms, 1.5s, 5m or 1h";
+  }
+  const Millis length(
+      static_cast<std::int64_t>((std::min(*nanos, too_many_nanos) + nanos_ms - 1) / nanos_ms));
+  // "-0.0s" is a time in the past that was rounded. It must not become zero, which often means "no limit".
+  return negative ? -std::max(length, Millis(1)) : length;
+}
+
+}  // namespace
+
+Result<Millis, std::string> parse_duration(std::string_view text) {
+  auto duration = read_duration(text);
+  if (duration && *duration < Millis::zero()) return quote(text) + " is negative";
+  if (duration && *duration > duration_max) return quote(text) + " is longer than 200 years";
+  return duration;
+}
+
+Result<Millis, std::string> parse_time_left(std::string_view text) {
+  auto duration = read_duration(text);
+  if (!duration) return duration;
+  return std::clamp(*duration, -duration_max, duration_max);
+}
+
+}  // namespace ringside
