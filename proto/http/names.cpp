@@ -29,6 +29,7 @@ constexpr std::array rows = {
     Row{"content-range", Name::content_range, not_in_trailers},
     Row{"content-type", Name::content_type, not_in_trailers},
     Row{"cookie", Name::cookie, not_in_trailers | single_use},
+    Row{"dapr-reentrancy-id", Name::dapr_reentrancy_id, not_in_trailers},
     Row{"date", Name::date, not_in_trailers},
     Row{"etag", Name::etag, single_use},
     Row{"expect", Name::expect, of_one_connection | not_in_trailers},
@@ -143,7 +144,7 @@ Name name_of(std::string_view field_name) noexcept {
   if (first == 'x' && begins(field_name, "x-forwarded-")) return Name::x_forwarded;
   constexpr std::string_view own = "ringside";
   if (first == 'r' && field_name.size() > own.size() && begins(field_name, own) &&
-      (field_name[own.size()] == '-' || field_name[own.size()] == '_'))
+      !is_letter_or_digit(field_name[own.size()]))
     return Name::ringside;
   return Name::other;
 }

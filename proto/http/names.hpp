@@ -19,6 +19,7 @@ enum class Name : std::uint8_t {
   content_range,
   content_type,
   cookie,
+  dapr_reentrancy_id,
   date,
   etag,
   expect,
@@ -70,7 +71,7 @@ enum class Name : std::uint8_t {
   ringside_state,
   ringside_state_ttl,
   ringside_timeout,
-  ringside,  // any other Ringside-*, and Ringside_*
+  ringside,  // any other Ringside-*, also with another sign in place of the hyphen
 };
 
 // Ignores case.

@@ -59,25 +59,23 @@ std::string_view next_element(std::string_view& list) noexcept {
 }
 
 bool imitates_reserved_name(std::string_view name) noexcept {
-  if (name.find('_') == std::string_view::npos) return false;
-  const auto same = [](char a, char b) {
-    if (a == '_') a = '-';
-    if (a >= 'A' && a <= 'Z') a = static_cast<char>(a + ('a' - 'A'));
-    return a == b;
+  const auto is_other_sign = [](char c) { return c != '-' && !is_letter_or_digit(c); };
+  const auto begins = [name](std::string_view reserved) {
+    return name.size() >= reserved.size() &&
+           std::equal(reserved.begin(), reserved.end(), name.begin(), [](char wanted, char c) {
+             return wanted == '-' ? !is_letter_or_digit(c) : wanted == lower(c);
+           });
   };
-  const auto begins = [&](std::string_view reserved) {
-    return name.size() >= reserved.size() && std::equal(reserved.begin(), reserved.end(), name.begin(),
-                                                        [&](char b, char a) { return same(a, b); });
+  const auto equals = [&](std::string_view reserved) {
+    return name.size() == reserved.size() && begins(reserved);
   };
-  for (const std::string_view prefix : {"ringside-", "x-forwarded-"}) {
-    if (begins(prefix)) return true;
-  }
-  for (const std::string_view whole :
-       {"content-length", "transfer-encoding", "keep-alive", "proxy-connection", "proxy-authenticate",
-        "proxy-authorization", "http2-settings"}) {
-    if (name.size() == whole.size() && begins(whole)) return true;
-  }
-  return false;
+  // Most names differ from all of these in their length or first letter, so they are not read to their end.
+  const bool reserved = begins("ringside-") || begins("x-forwarded-") || equals("x-request-id") ||
+                        equals("content-length") || equals("transfer-encoding") || equals("keep-alive") ||
+                        equals("proxy-connection") || equals("proxy-authenticate") ||
+                        equals("proxy-authorization") || equals("http2-settings") ||
+                        equals("dapr-reentrancy-id");
+  return reserved && std::ranges::any_of(name, is_other_sign);
 }
 
 }  // namespace ringside::http

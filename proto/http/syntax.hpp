@@ -51,6 +51,10 @@ inline constexpr std::array<std::uint8_t, 256> byte_classes = [] {
   return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
 }
 
+[[nodiscard]] constexpr bool is_letter_or_digit(char c) noexcept {
+  return (lower(c) >= 'a' && lower(c) <= 'z') || is(c, digit_byte);
+}
+
 // The value of a hex digit; -1: it is none.
 [[nodiscard]] constexpr int hex_value(char c) noexcept {
   if (c >= '0' && c <= '9') return c - '0';
@@ -75,8 +79,8 @@ inline constexpr std::array<std::uint8_t, 256> byte_classes = [] {
 // The next element of a comma list, taken off its front and trimmed; may be empty.
 [[nodiscard]] std::string_view next_element(std::string_view& list) noexcept;
 
-// For example "Content_Length": CGI-like apps map '_' and '-' to the same variable, so this field could pass
-// for the reserved one. Such fields are dropped.
+// A name that only proxies may set, with another sign in place of a hyphen, such as "Content_Length". An app that gets
+// fields as variables (RFC 3875 4.1.18) may have one variable for both spellings. Such fields are dropped.
 [[nodiscard]] bool imitates_reserved_name(std::string_view name) noexcept;
 
 }  // namespace ringside::http

@@ -13,6 +13,7 @@
 #include "daemon/worker/downstream/web_guard.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/upstream/other_apps.hpp"
+#include "proto/http/syntax.hpp"
 
 namespace ringside::worker {
 namespace {
@@ -121,7 +122,8 @@ bool DaprRequest::find_route(const http::RequestHead& head) {
   route_.other_app.clear();
   route_.kind = Route::Kind::key;
   route_.upgrades = Upgrades::none;
-  route_.of_state = target_.what != What::call;
+  route_.calls_actor = target_.what == What::call;
+  route_.of_state = !route_.calls_actor;
   route_.target = route_.of_state ? (rpc_ ? std::string_view(rpc_->path) : head.target) : target_.rest;
   if (target_.what == What::state) {
     route_.kind = Route::Kind::local;
@@ -176,7 +178,8 @@ void DaprRequest::start(const http::RequestHead& head, bool end) {
   if (rpc_) {
     sent.method = rpc_->method;
     sent.framing = {http::BodyKind::length, rpc_->body.size()};
-    for (const auto& [name, value] : rpc_->headers) sent.fields.push_back({name, value});
+    for (const auto& [name, value] : rpc_->headers)
+      if (!http::imitates_reserved_name(std::string_view(name))) sent.fields.push_back({name, value});
     if (calls && !http::find(sent.fields, http::Name::content_type))
       sent.fields.push_back({"Content-Type", "application/octet-stream", http::Name::content_type});
   }
@@ -184,7 +187,7 @@ void DaprRequest::start(const http::RequestHead& head, bool end) {
     if (sent.framing.kind == http::BodyKind::none) sent.framing = {http::BodyKind::length, 0};
     sent.fields.push_back(
         {"Ringside-Retry", "0", http::Name::ringside_retry});  // an actor is no idempotent PUT
-    if (!http::find(sent.fields, "dapr-reentrancy-id")) {
+    if (!http::find(sent.fields, http::Name::dapr_reentrancy_id)) {
       chain_ = hex(context_.rng.next(), 16) + hex(context_.rng.next(), 16);
       sent.fields.push_back({"Dapr-Reentrancy-Id", chain_});
     }

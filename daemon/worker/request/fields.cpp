@@ -259,9 +259,8 @@ void write_check(config::ForwardCheck check, std::uint32_t ring, std::string& ou
   out.assign("view ").append(digits.data(), end);
 }
 
-void remove_authorization(http::RequestHead& head) {
-  std::erase_if(head.fields,
-                [](const http::Field& field) { return field.known == http::Name::authorization; });
+void remove_fields(http::RequestHead& head, http::Name name) {
+  std::erase_if(head.fields, [name](const http::Field& field) { return field.known == name; });
 }
 
 void take_passport(http::RequestHead& head, bool from_peer, Passport& passport, bool keep_forwarding,

@@ -80,8 +80,8 @@ struct Overrides {
 void take_passport(http::RequestHead&, bool from_peer, Passport&, bool keep_forwarding = false,
                    Overrides* overrides = nullptr);
 
-// For a request whose Authorization held a token of the API.
-void remove_authorization(http::RequestHead&);
+// Removes all fields of this name.
+void remove_fields(http::RequestHead&, http::Name);
 
 // The value of Ringside-Passport on a link: `<hops> <HTTP version at the entry> <from> <client, or ->
 // <request id>`, in one field because each costs both ends as much as the rest of a hop's header work
@@ -149,7 +149,7 @@ ReplyNotes take_reply(http::ResponseHead&);
 // members together count as one.
 [[nodiscard]] bool ends_here(const http::RequestHead&);
 
-[[nodiscard]] bool is_ringside_field(
-    std::string_view name) noexcept;  // Ringside-*, any case, or its '_' twin
+// Ringside-*, in any case and with any sign in place of the hyphen.
+[[nodiscard]] bool is_ringside_field(std::string_view name) noexcept;
 
 }  // namespace ringside::worker

@@ -53,7 +53,9 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   // A client of listen.ingress may not choose the app that serves a path, and the request overrides could.
   take_passport(request, false, passport, !replaces, client.listener == Listener::api ? &overrides : nullptr);
   passport.check = overrides.check.value_or(context.config.forward.check);
-  if (wanted.authorization_is_ours) remove_authorization(request);
+  if (wanted.authorization_is_ours) remove_fields(request, http::Name::authorization);
+  // With this field a request joins a chain of calls, and does not wait for the actor's turn.
+  if (!wanted.calls_actor) remove_fields(request, http::Name::dapr_reentrancy_id);
   append_forwarded(request, client, forwarded_);
   if (replaces) passport.client = client.address;
   passport.secured = client.secured;
@@ -109,6 +111,7 @@ void IncomingRequest::from_ringpop(Context& context, const http::RequestHead& fr
   key = std::move(key_text);
   head.assign(from);
   take_passport(head.get(), false, passport);
+  remove_fields(head.get(), http::Name::dapr_reentrancy_id);
   passport.from = std::move(sender);
   passport.hops = 1;
   if (passport.request_id.empty()) make_request_id(context.rng, passport.request_id);

@@ -35,6 +35,7 @@ struct Route {
   const routes::Entry* entry = nullptr;  // of `routes` that it took, with its limits; none: the general ones
   Upgrades upgrades = Upgrades::websocket;
   bool of_state = false;               // for the key's state, not for the app
+  bool calls_actor = false;            // listen.dapr calls a method of an actor
   bool authorization_is_ours = false;  // it held a token of the API: not for the app
   api::Problem problem;                // with Kind::refused
   routes::Decision decision;           // memory for ingress_route

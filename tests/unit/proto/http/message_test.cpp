@@ -74,13 +74,26 @@ TEST_CASE("percent-encoding and decoding are inverse for all bytes", "[http]") {
     CHECK_FALSE(percent_decode(wrong));
 }
 
-TEST_CASE("a name that imitates a reserved one by underscores is recognized", "[http]") {
+TEST_CASE("a name that imitates a reserved one by other signs is recognized", "[http]") {
   for (const std::string_view twin : {"Content_Length", "transfer_encoding", "RINGSIDE_KEY", "Ringside-Key_",
                                       "x_forwarded_for", "X-Forwarded_For"}) {
     CHECK(imitates_reserved_name(twin));
   }
-  for (const std::string_view name :
-       {"Content-Length", "Ringside-Key", "x_y", "content_length_", "_", "ringside"}) {
+  for (const char sign : std::string_view("!#$%&'*+.^_`|~")) {
+    for (const std::string name :
+         {"Ringside-State", "Ringside-App-Token", "X-Forwarded-For", "X-Request-Id", "Dapr-Reentrancy-Id"}) {
+      for (const auto hyphen : {name.find('-'), name.rfind('-')}) {
+        std::string twin = name;
+        twin[hyphen] = sign;
+        CAPTURE(twin);
+        CHECK(imitates_reserved_name(std::string_view(twin)));
+        CHECK(is_forbidden_trailer({twin, "hello"}));
+      }
+    }
+  }
+  CHECK(is_forbidden_trailer({"Dapr-Reentrancy-Id", "hello"}));
+  for (const std::string_view name : {"Content-Length", "Ringside-Key", "x_y", "content_length_", "_",
+                                      "ringside", "Ringside2.Key", "X.Request", "My.Ringside.Key"}) {
     CHECK_FALSE(imitates_reserved_name(name));
   }
 }

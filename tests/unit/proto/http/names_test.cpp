@@ -53,6 +53,8 @@ TEST_CASE("families are recognized by their prefix", "[http]") {
   CHECK(name_of("Ringside-Key") == Name::ringside_key);
   CHECK(name_of("ringside-anything") == Name::ringside);
   CHECK(name_of("Ringside_Key") == Name::ringside);
+  CHECK(name_of("Ringside.Key") == Name::ringside);
+  CHECK(name_of("ringside2") == Name::other);
   CHECK(name_of("ringside") == Name::other);
   CHECK(name_of("ringsidey") == Name::other);
   for (const auto* name :
