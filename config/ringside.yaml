@@ -2,7 +2,7 @@
 #   ringside config default > config/ringside.yaml
 # Each option is also a flag and a variable: gossip.suspect_timeout is --gossip-suspect-timeout and
 # RINGSIDE_GOSSIP_SUSPECT_TIMEOUT. Flags win over variables, variables over this file. Durations are
-# written 200ms, 1.5s, 5m or 1h, sizes 64KiB, 10MiB or 64GiB.
+# written 200ms, 1.5s, 1m30s, 1h or 30d, sizes 64KiB, 10MiB or 64GiB.
 
 # Name of the cluster. Members with another name are refused. Ringpop calls it the app.
 # NAME. Default ringside: one cluster on a network needs no name of its own.
@@ -268,7 +268,7 @@ app:
   # it for itself.
   key_concurrency: 0
   # Path of the POST request that the app gets when the alarm of a key is due (Ringside-Alarm). With
-  # app.protocol h2c, a path such as /shop.Cart/Alarm is called by gRPC.
+  # state.store, requests of clients for this path are refused.
   # PATH. Default /alarm: it names what it is for.
   alarm_path: /alarm
   # Time that requests wait for a restarting app before its keys move to other members.
@@ -414,8 +414,7 @@ forward:
   # clients that retry.
   queue_wait: 50ms
   # Maximum number of responses per worker that last longer than a second after their head, such as
-  # downloads and event streams, and of requests that wait long for the turn of their key. Further
-  # ones count in forward.in_flight.
+  # downloads and event streams. Further ones count in forward.in_flight.
   # NUMBER, 0 to 1000000 streams. Default 10000: an event stream needs memory, not processor time.
   # Ten thousand need some tens of MiB.
   streams: 10000
@@ -502,8 +501,8 @@ drain:
   # check every second or so.
   notice: 1s
   # Path of the app that receives a POST before this member drains or leaves, with the keys that the
-  # app has served most recently. The keys do not move until the app has answered. Empty: the app is
-  # not informed.
+  # app has served most recently. The keys do not move until the app has answered. Requests of
+  # clients for this path are refused. Empty: the app is not informed.
   # PATH. Default "": an app without state in memory has nothing to save.
   app_path: ""
   # Maximum time that the app may take for this answer. Then its keys move anyway.

@@ -1860,6 +1860,7 @@ components:
         - unknown_node
         - unknown_app
         - no_route
+        - reserved_path
         - conflict
         - bad_setting
         - keys_refused

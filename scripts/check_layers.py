@@ -36,7 +36,7 @@ LAYERS = {
     "daemon/config": ["daemon/base", "daemon/routes"],
     "daemon/net": ["daemon/base", "daemon/security", "daemon/obs", "daemon/config/config.hpp", "daemon/ring/snapshot.hpp", "proto/"],
     "daemon/api": ["daemon/base", "daemon/ring", "daemon/dapr", "daemon/store/store.hpp", "daemon/obs", "daemon/config/config.hpp", "daemon/config/syntax.hpp",
-                   "daemon/routes/rule.hpp", "proto/ringpop", "proto/http/"],
+                   "daemon/routes/callbacks.hpp", "daemon/routes/rule.hpp", "proto/ringpop", "proto/http/"],
     "daemon/sim": ["daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "proto/ringpop"],
     "daemon/control": ["daemon/base", "daemon/security", "daemon/ring", "daemon/dapr", "daemon/swim", "daemon/obs", "daemon/routes/rule.hpp", "daemon/config", "daemon/net",
                        "daemon/api", "proto/"],

@@ -142,6 +142,10 @@ constexpr std::array table{
             "Check the path; whoever runs this service sees what its routes take with `ringside route "
             "--explain`.",
             no, 0},
+    CodeRow{Code::reserved_path, "reserved_path", 403, "Only ringside calls this path of the app",
+            "Request another path; if the app has a page for clients there, move the page, or change the "
+            "option that the detail names.",
+            no, 0},
     CodeRow{Code::conflict, "conflict", 409, "The node's state does not allow this",
             "Check the state with `ringside status` or GET /v1/drain.", no, 0},
     CodeRow{Code::bad_setting, "bad_setting", 422, "Invalid setting",

@@ -51,6 +51,7 @@ enum class Code : std::uint8_t {
   unknown_node,
   unknown_app,
   no_route,
+  reserved_path,
   conflict,
   bad_setting,
   keys_refused,

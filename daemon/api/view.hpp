@@ -20,6 +20,7 @@
 #include "daemon/dapr/app_config.hpp"
 #include "daemon/ring/snapshot.hpp"
 #include "daemon/ring/tenure.hpp"
+#include "daemon/routes/callbacks.hpp"
 #include "daemon/routes/rule.hpp"
 #include "proto/ringpop/messages.hpp"
 
@@ -124,7 +125,8 @@ struct Process {
   std::string io = "epoll";  // or "uring": what net.io has led to
   WallTime started{};
   std::int64_t pid = 0;
-  bool dev = false;  // takes commands that break things
+  bool dev = false;             // takes commands that break things
+  routes::Callbacks callbacks;  // paths of the app that only ringside calls
 };
 
 struct View : Process {

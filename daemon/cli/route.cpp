@@ -8,6 +8,7 @@
 #include "daemon/base/text.hpp"
 #include "daemon/cli/api_client.hpp"
 #include "daemon/cli/output.hpp"
+#include "daemon/config/callbacks.hpp"
 #include "daemon/routes/decide.hpp"
 #include "proto/http/message.hpp"
 #include "proto/http/syntax.hpp"
@@ -123,6 +124,13 @@ Json explained(const SampleRequest& request, const config::Config& config, const
   out["method"] = request.method;
   out["target"] = request.target;
   out["routes"] = decision.kind == Kind::wrong_host ? Json::array() : tried(head, table);
+  const auto callbacks = config::callbacks_of(config);
+  if (const auto* callback = routes::find_callback(callbacks, head.method, head.target);
+      callback != nullptr && decision.is_for_an_app()) {
+    out["goes_to"] = "nobody: 403 reserved_path";
+    out["refused"] = callback->refusal();
+    return out;
+  }
   out["goes_to"] = place_of(decision.kind);
   switch (decision.kind) {
     case Kind::key: {

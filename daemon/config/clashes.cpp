@@ -6,6 +6,7 @@
 #include "daemon/base/address.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/config/callbacks.hpp"
 #include "daemon/config/sources.hpp"
 
 namespace ringside::config {
@@ -26,6 +27,7 @@ class Judge {
     exposure();
     app();
     ingress();
+    callbacks();
     identity();
     times();
     statistics();
@@ -182,6 +184,23 @@ class Judge {
     if (ingress.proxy_protocol && ingress.trusted.empty())
       problem("ingress.proxy_protocol", "no load balancer is trusted to send the header",
               "name the load balancers in ingress.trusted");
+  }
+
+  // A route whose own path is a callback could serve no request.
+  void callbacks() {
+    const auto& config = loaded_.config;
+    for (const routes::Callback& callback : callbacks_of(config)) {
+      for (std::size_t i = 0; i < config.routes.size(); ++i) {
+        const routes::Rule& rule = config.routes[i];
+        const auto refused = [&](const std::string& method) { return callback.matches(method, rule.match); };
+        if (rule.methods.empty() ? refused("GET") : std::ranges::all_of(rule.methods, refused))
+          problem("routes",
+                  "route " + std::to_string(i + 1) + " (" + rule.match +
+                      ") serves no request: " + callback.refusal(),
+                  "leave the route out, because ringside's own calls need none; or give the page and the "
+                  "callback different paths");
+      }
+    }
   }
 
   void identity() {

@@ -67,9 +67,8 @@ const std::array node_options = {
            .unit = "requests"},
     Option{.path = "app.alarm_path",
            .field = RINGSIDE_FIELD(app.alarm_path),
-           .help =
-               "Path of the POST request that the app gets when the alarm of a key is due "
-               "(Ringside-Alarm). With app.protocol h2c, a path such as /shop.Cart/Alarm is called by gRPC.",
+           .help = "Path of the POST request that the app gets when the alarm of a key is due "
+                   "(Ringside-Alarm). With state.store, requests of clients for this path are refused.",
            .reason = "it names what it is for.",
            .check = check_path,
            .unit = "PATH"},
@@ -264,16 +263,13 @@ const std::array node_options = {
            .help = "Maximum time that a request waits for app.max_concurrency. Then it gets 503.",
            .reason = "short bursts are smoothed. Longer waits add to the load of clients that retry.",
            .range = {0, minute}},
-    Option{
-        .path = "forward.streams",
-        .field = RINGSIDE_FIELD(forward.streams),
-        .help =
-            "Maximum number of responses per worker that last longer than a second after their head, "
-            "such as downloads and event streams, and of requests that wait long for the turn of their key. "
-            "Further ones count in forward.in_flight.",
-        .reason = "an event stream needs memory, not processor time. Ten thousand need some tens of MiB.",
-        .range = {0, 1'000'000},
-        .unit = "streams"},
+    Option{.path = "forward.streams",
+           .field = RINGSIDE_FIELD(forward.streams),
+           .help = "Maximum number of responses per worker that last longer than a second after their head, "
+                   "such as downloads and event streams. Further ones count in forward.in_flight.",
+           .reason = "an event stream needs memory, not processor time. Ten thousand need some tens of MiB.",
+           .range = {0, 1'000'000},
+           .unit = "streams"},
     Option{.path = "forward.body_max",
            .field = RINGSIDE_FIELD(forward.body_max),
            .help = "Maximum size of a request body. Larger requests get 413.",
@@ -392,7 +388,7 @@ const std::array node_options = {
            .field = RINGSIDE_FIELD(drain.app_path),
            .help = "Path of the app that receives a POST before this member drains or leaves, with the keys "
                    "that the app has served most recently. The keys do not move until the app has answered. "
-                   "Empty: the app is not informed.",
+                   "Requests of clients for this path are refused. Empty: the app is not informed.",
            .reason = "an app without state in memory has nothing to save.",
            .check = check_path,
            .unit = "PATH"},

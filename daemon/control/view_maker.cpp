@@ -11,6 +11,7 @@
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/config/about.hpp"
+#include "daemon/config/callbacks.hpp"
 #include "daemon/config/show.hpp"
 #include "daemon/net/clock.hpp"
 #include "daemon/obs/log.hpp"
@@ -92,6 +93,7 @@ ViewMaker::ViewMaker(const config::Config& config, std::uint64_t random_bits)
   constant_.identity = config.ring.identity == config::Identity::name ? "name" : "address";
   constant_.points = config.ring.points;
   constant_.dev = config.dev;
+  constant_.callbacks = config::callbacks_of(config);
   constant_.serves_metrics = config.observability.metrics;
   constant_.started = net::wall_now();
   // An index of an earlier life, from which a change a millisecond would be many, is below ours.

@@ -27,6 +27,8 @@ struct Decision {
   Kind kind = Kind::key;
   const Entry* entry = nullptr;  // the route that matches; nullptr: none
   std::string text{};
+
+  [[nodiscard]] bool is_for_an_app() const { return kind < Kind::server; }
 };
 
 // `hosts`: ingress.hosts. If there are routes, they alone decide which requests are served and what their

@@ -695,9 +695,9 @@ class Better(Cases):
 
     def apps_are_called_by_their_id(self):
         """A request for an app of this id goes to one of its instances, and with Ringside-Key to the owner of the key."""
-        answer = ask("GET", "/v1.0/invoke/cases/method/dapr/config")
-        check("answer", (answer.status, json.loads(answer.body)), (200, CONFIG))
-        hosts = {ask("GET", "/v1.0/invoke/cases/method/dapr/config", headers={"Ringside-Key": "k"}, host=host)
+        answer = ask("GET", "/v1.0/invoke/cases/method/healthz")
+        check("status", answer.status, 200)
+        hosts = {ask("GET", "/v1.0/invoke/cases/method/healthz", headers={"Ringside-Key": "k"}, host=host)
                  .headers["Ringside-Served-By"] for host in (0, 1)}
         check("instances that serve the key", len(hosts), 1)
         check_error(ask("GET", "/v1.0/invoke/nobody/method/x"), 404, "ERR_DIRECT_INVOKE")

@@ -1,5 +1,7 @@
 """What a client cannot make the app believe, and what the app never sees of ringside's own business."""
+import json
 import socket
+import subprocess
 import sys
 
 from support import ROOT, ClusterTest, fetch, free_port, route, run, wait_until
@@ -46,3 +48,83 @@ class Headers(PublicClients):
                 message = self.app.taken()[-1]
                 self.assertNotIn(b"hello", message.head + message.wire)
                 self.assertEqual((message.head + message.wire).lower().count(b"x.mine: kept"), 2)
+
+
+class Callbacks(PublicClients):
+    def with_store(self):
+        return "--state-store", f"file:{self.folder}/state.db"
+
+    def assert_refused(self, answer, option):
+        self.assertEqual((answer.status, answer["Ringside-Error"]), (403, "reserved_path"), answer.body)
+        self.assertIn(option, answer.json()["detail"])
+
+    def test_no_kind_of_route_serves_a_callback_whichever_host_is_the_entry(self):
+        hooks = '[{url: "/hook", types: [app-down]}]'
+        for kind in ('key: "{header:X-User}"', "missing: random", "session: cookie", "node: owner"):
+            with self.subTest(kind):
+                self.setUp()
+                self.start(*self.with_store(), "--drain-app-path", "/drain", "--events-webhooks", hooks, "--listen-dapr",
+                           f"127.0.0.1:{free_port()}", routes=f'[{{match: "/**", {kind}}}]')
+                for host in self.cluster.hosts:
+                    for path, option in (("/alarm", "app.alarm_path"), ("/Alarm.json?x=1", "app.alarm_path"),
+                                         ("http://shop/alarm", "app.alarm_path"), ("/drain/", "drain.app_path"),
+                                         ("/hook", "events.webhooks"), ("/dapr/config", "listen.dapr"),
+                                         ("/actors/Cart/7/method/Get", "listen.dapr")):
+                        self.assert_refused(fetch(host.ingress_port, path, "POST", {**USER, "Dapr-Reentrancy-Id": "1"}), option)
+                    for path in ("/alarms", "/alarm-clock", "/actors"):
+                        self.assertEqual(fetch(host.ingress_port, path, "POST", USER).status, 200)
+                self.assertEqual({message.target for message in self.app.taken() if message.method == b"POST"},
+                                 {b"/alarms", b"/alarm-clock", b"/actors"})
+
+    def test_http2_and_upgrades_are_refused_too(self):
+        self.start(*self.with_store(), routes='[{match: "/**", key: k, upgrade: true}]')
+        curl = subprocess.run(["curl", "-s", "--noproxy", "*", "--http2-prior-knowledge", "-dx",
+                               f"http://127.0.0.1:{self.owner.ingress_port}/alarm"], capture_output=True, check=True, timeout=PATIENCE)
+        self.assertIn(b"reserved_path", curl.stdout)
+        self.assert_refused(fetch(self.entry.ingress_port, "/alarm", headers={"Connection": "upgrade", "Upgrade": "chat"}), "app.alarm_path")
+        self.assertEqual(self.app.taken(), [])
+
+    def test_an_app_that_passes_a_path_on_cannot_reach_a_callback_and_the_real_alarm_does(self):
+        dapr_port = free_port()
+        self.start(*self.with_store(), "--app-id", "shop", "--listen-dapr", f"127.0.0.1:{dapr_port}")
+        for path in (route("k", "/alarm"), "/v1/local/alarm", "/v1/nodes/owner/alarm"):
+            self.assert_refused(self.owner.get(path, method="POST"), "app.alarm_path")
+        self.assertIn(b"reserved_path", self.owner.get("/v1/scatter", method="POST", body=json.dumps({"path": "/alarm"})).body)
+        for path in ("invoke/shop/method/alarm", "invoke/shop/method/actors/Cart/7/method/Get", "actors/Cart/7/method/remind/pay",
+                     "actors/Cart/7/method/timer/tick"):
+            answer = fetch(dapr_port, f"/v1.0/{path}", "PUT", {"Dapr-Reentrancy-Id": "1"})
+            self.assertIn(b"only ringside may call", answer.body)
+
+        def callbacks():
+            return [message.target for message in self.app.taken() if message.target != b"/dapr/config"]
+        self.assertEqual(callbacks(), [])
+        self.owner.get("/v1/state/k", method="PUT", body=b"v", headers={"Ringside-Alarm": "0s"})
+        wait_until(lambda: callbacks() == [b"/alarm"], PATIENCE, "the alarm has come")
+
+    def test_without_a_store_the_path_of_alarms_is_an_ordinary_one(self):
+        self.start()
+        self.assertEqual(fetch(self.owner.ingress_port, "/alarm", "POST", USER).status, 200)
+
+    def test_a_callback_at_the_root_leaves_the_home_page_and_all_other_paths(self):
+        self.start(*self.with_store(), "--app-alarm-path", "/")
+        self.assert_refused(fetch(self.owner.ingress_port, "/", "POST", USER), "app.alarm_path")
+        for method, path in (("GET", "/"), ("POST", "/cart")):
+            self.assertEqual(fetch(self.owner.ingress_port, path, method, USER).status, 200)
+
+    def test_a_reload_opens_no_callback_and_refuses_a_route_that_names_one(self):
+        settings, port = self.folder / "ringside.yaml", free_port()
+        settings.write_text("routes: [{match: /cart, key: k}]")
+        host = self.start_host("a", "-c", settings, *self.with_store(), "--listen-ingress", f"127.0.0.1:{port}")
+        settings.write_text('routes: [{match: "/**", key: k}]')
+        self.assertEqual(run("reload", "--addr", host.api_address)[0], 0)
+        wait_until(lambda: fetch(port, "/alarm", "POST").status != 404, PATIENCE, "the new route is in force")
+        self.assert_refused(fetch(port, "/alarm", "POST"), "app.alarm_path")
+        settings.write_text("routes: [{match: /alarm, key: k}]")
+        code, out, err = run("reload", "--addr", host.api_address)
+        self.assertNotEqual(code, 0)
+        self.assertIn("route 1 (/alarm) serves no request: only ringside may call the app at /alarm (app.alarm_path)", out + err)
+
+    def test_ringside_route_explains_the_refusal(self):
+        code, out, _ = run("route", "POST", "/alarm", "-H", "X-User: u", "--routes", ALL_PATHS, *self.with_store())
+        self.assertEqual(code, 1)
+        self.assertIn("403 reserved_path\nbecause   only ringside may call the app at /alarm (app.alarm_path)", out)

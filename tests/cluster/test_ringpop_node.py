@@ -123,6 +123,12 @@ class WithRingpopNode(ClusterTest):
         self.node.ring_checksum = checksum
         return answer
 
+    def test_a_request_from_the_ringpop_node_reaches_no_callback(self):
+        self.mixed(["--drain-app-path", "/drain"])
+        code, _, answer = self.node.forward(self.a.peer, self.keys_of[self.a.peer][:1], method="POST", url="/drain")
+        self.assertEqual(code, 1)
+        self.assertEqual(json.loads(answer)["type"], "ringside.reserved_path")
+
     def test_a_head_that_cannot_be_read_is_refused_and_the_next_one_served(self):
         self.mixed()
         key = self.keys_of[self.a.peer][0]

@@ -6,6 +6,7 @@
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/dapr/json_parts.hpp"
+#include "daemon/routes/callbacks.hpp"
 #include "daemon/routes/header_key.hpp"
 #include "daemon/worker/dapr/actor_service.hpp"
 #include "daemon/worker/dapr/hosts.hpp"
@@ -35,6 +36,15 @@ bool is_of_this_hop(const http::Field& field, bool is_rpc) {
   if (http::equals_ignore_case(field.name, "dapr-api-token")) return true;
   return is_rpc && (field.known == http::Name::content_type || field.known == http::Name::te ||
                     field.name.starts_with("grpc-"));
+}
+
+// The app gets reminders and timers as methods of the actor. `target`: /actors/TYPE/ID/method/NAME.
+const routes::Callback* callback_among_methods(std::string_view target) {
+  static const routes::Callbacks callbacks{routes::Callback::below("listen.dapr", "/method/remind/"),
+                                           routes::Callback::below("listen.dapr", "/method/timer/")};
+  for (int segment = 0; segment < 3; ++segment)
+    target.remove_prefix(std::min(target.find('/', 1), target.size()));
+  return routes::find_callback(callbacks, "PUT", target);
 }
 
 }  // namespace
@@ -91,6 +101,9 @@ void DaprRequest::serve(const http::RequestHead& head, bool end) {
       if (find_app(head)) start(head, end);
       return;
     case What::call:
+      if (const routes::Callback* callback = callback_among_methods(target_.rest))
+        return fail({.status = 403, .code = dapr::call_failed, .message = callback->refusal()});
+      break;
     case What::state:
     case What::reminder:
     case What::timer: break;

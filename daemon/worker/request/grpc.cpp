@@ -21,6 +21,7 @@ GrpcStatus status_of(api::Code code) {
     case api::Code::idempotency_mismatch:
     case api::Code::wrong_host: return GrpcStatus::invalid_argument;
     case api::Code::wrong_origin:
+    case api::Code::reserved_path:
     case api::Code::forbidden: return GrpcStatus::permission_denied;
     case api::Code::unauthorized: return GrpcStatus::unauthenticated;
     case api::Code::body_too_large:

@@ -26,7 +26,7 @@ api::Problem problem_of(api::Code code, std::string detail) {
 void IncomingRequest::clear() {
   overrides.clear();
   key.clear();
-  from_member = here_only = false;
+  from_member = here_only = is_own_ = false;
   node.clear();
   node_address.clear();
   other_app.clear();
@@ -123,6 +123,7 @@ void IncomingRequest::from_ringpop(Context& context, const http::RequestHead& fr
 // An alarm may run twice, because the state changes only once.
 void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   clear();
+  is_own_ = true;
   key = request.key;
   alarm = request.alarm;
   due = request.due;
@@ -231,6 +232,8 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
   using api::Code;
   if (const auto& fault = overrides.fault.empty() ? passport.fault : overrides.fault; !fault.empty())
     return problem_of(Code::bad_request, fault);
+  if (const routes::Callback* callback = forbidden_callback(view))
+    return problem_of(Code::reserved_path, callback->refusal());
   if (!overrides.app.empty() && overrides.app != api::app_id_of(view)) {
     const std::string id(api::app_id_of(view));
     return problem_of(Code::unknown_app, "the request is for the app '" + overrides.app +
@@ -251,6 +254,16 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
   if (keyed && (key.empty() || key.size() > limits::key_bytes))
     return problem_of(Code::bad_key, "a peer sent a request without a usable ringside-key");
   return std::nullopt;
+}
+
+// Every member on the way asks this, because the entry may have other settings than the owner, or no app at all.
+const routes::Callback* IncomingRequest::forbidden_callback(const api::View& view) const {
+  if (is_own_ || passport.of_state || !other_app.empty()) return nullptr;
+  const routes::Callback* callback = routes::find_callback(view.callbacks, http().method, http().target);
+  // listen.dapr gives this field to each call of an actor. The entry removes it from all other requests.
+  const bool calls_actor = callback != nullptr && callback->path() == routes::actors_folder &&
+                           http::find(http().fields, http::Name::dapr_reentrancy_id);
+  return calls_actor ? nullptr : callback;
 }
 
 // Why the app of the named member cannot serve it, as far as this node knows.

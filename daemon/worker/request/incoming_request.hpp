@@ -93,10 +93,13 @@ struct IncomingRequest {
   void find_session(Context&, const Client&);
   // Of the first of these ids whose member serves the session.
   [[nodiscard]] bool find_session_host(const api::View&, std::span<const routes::MarkedId>);
+  // The callback of the app that it would reach without the right to; nullptr: none.
+  [[nodiscard]] const routes::Callback* forbidden_callback(const api::View&) const;
   [[nodiscard]] bool is_held() const;
   [[nodiscard]] forward::Place place(const api::View&) const;
   [[nodiscard]] std::optional<api::Problem> node_trouble(const api::View&) const;
 
+  bool is_own_ = false;  // this node has made it (from_node)
   // Memory for values in `head`.
   ForwardedStore forwarded_;
   routes::Store session_values_;

@@ -76,6 +76,7 @@ ErrorCode error_code(api::Code code) {
     case api::Code::unknown_node:
     case api::Code::unknown_app:
     case api::Code::no_route:
+    case api::Code::reserved_path:
     case api::Code::conflict:
     case api::Code::bad_setting:
     case api::Code::keys_refused:

@@ -1,0 +1,122 @@
+#include "daemon/routes/callbacks.hpp"
+
+#include <algorithm>
+
+#include "daemon/base/text.hpp"
+#include "daemon/routes/table.hpp"
+#include "proto/http/message.hpp"
+#include "proto/http/syntax.hpp"
+
+namespace ringside::routes {
+namespace {
+
+// In lower case, with slashes for backslashes, and with escapes decoded, also those that decoding has produced. A % that
+// begins no escape stays.
+std::string decoded_path(std::string_view path) {
+  std::string out;
+  const auto ends_with_escape = [&out] {
+    return out.size() >= 3 && out[out.size() - 3] == '%' &&
+           http::all_of(std::string_view(out).substr(out.size() - 2), http::hex_byte);
+  };
+  for (const char c : path) {
+    out += c;
+    while (ends_with_escape()) {
+      const int byte = 16 * http::hex_value(out[out.size() - 2]) + http::hex_value(out.back());
+      out.replace(out.size() - 3, 3, 1, static_cast<char>(byte));
+    }
+    out.back() = out.back() == '\\' ? '/' : http::lower(out.back());
+  }
+  return out;
+}
+
+// Without the ";name=value" of each segment (RFC 3986 3.3).
+std::string without_parameters(std::string_view path) {
+  std::string out;
+  bool in_parameter = false;
+  for (const char c : path) {
+    in_parameter = c == ';' || (in_parameter && c != '/');
+    if (!in_parameter) out += c;
+  }
+  return out;
+}
+
+// The segments of a decoded path, without parameters and surrounding blanks. Empty ones and "." are left out. The path
+// ends at a byte that would have ended it before it was decoded.
+std::vector<std::string> segments_of(std::string_view path) {
+  constexpr std::string_view ends("?#\0", 3), blanks = " \t\n\v\f\r";
+  auto segments = split(without_parameters(path.substr(0, path.find_first_of(ends))), '/');
+  for (std::string& segment : segments) {
+    segment.erase(segment.find_last_not_of(blanks) + 1);
+    segment.erase(0, segment.find_first_not_of(blanks));
+  }
+  std::erase_if(segments, [](const std::string& segment) { return segment.empty() || segment == "."; });
+  return segments;
+}
+
+bool contains_in_any_case(std::string_view text, std::string_view lower_case) {
+  return lower_case.empty() || !std::ranges::search(text, lower_case, {}, http::lower).empty();
+}
+
+}  // namespace
+
+Callback::Callback(std::string_view option, std::string_view target)
+    : option_(option), path_(path_of(target)), segments_(segments_of(decoded_path(path_))) {}
+
+Callback Callback::at(std::string_view option, std::string_view target) {
+  Callback callback(option, target);
+  const bool is_root = callback.segments_.empty();
+  callback.shared_ = is_root || callback.path_ != target;
+  // The handler of a folder or of a script also gets the paths below it (RFC 3875 4.1.5).
+  callback.children_ =
+      !is_root && (callback.path_.ends_with('/') || callback.segments_.back().find('.') != std::string::npos);
+  return callback;
+}
+
+Callback Callback::below(std::string_view option, std::string_view folder) {
+  Callback callback(option, folder);
+  callback.itself_ = false;
+  callback.children_ = true;
+  return callback;
+}
+
+bool Callback::matches(std::string_view method, std::string_view target) const {
+  const std::string_view path = path_of(target);
+  const bool is_safe = http::is_safe(method);
+  if (shared_ && is_safe) return false;
+  if (!segments_.empty() && path.find('%') == path.npos && !contains_in_any_case(path, segments_.front()))
+    return false;
+  // Parameters may be removed after decoding, or before it.
+  return matches_reading(decoded_path(path), is_safe) ||
+         matches_reading(decoded_path(without_parameters(path)), is_safe);
+}
+
+bool Callback::matches_reading(const std::string& path, bool is_safe) const {
+  const auto segments = segments_of(path);
+  // ".." and a leading "//" make servers drop segments, and they differ in which. So any segment may be dropped then.
+  const bool may_drop = path.starts_with("//") || std::ranges::find(segments, "..") != segments.end();
+  std::size_t found = 0, seen = 0;
+  for (; found < segments_.size() && seen < segments.size(); ++seen) {
+    // A suffix may name the format of the response. With a safe method it rather names a file, such as /alarm.mp3.
+    const bool may_have_suffix = itself_ && !is_safe && found + 1 == segments_.size();
+    if (segments[seen] == segments_[found] ||
+        (may_have_suffix && segments[seen].starts_with(segments_[found] + ".")))
+      ++found;
+    else if (!may_drop)
+      return false;
+  }
+  if (found < segments_.size()) return false;
+  return seen == segments.size() ? itself_ : children_ || may_drop;
+}
+
+std::string Callback::refusal() const {
+  return "only ringside may call the app " + std::string(itself_ ? "at " : "below ") + path_ + " (" +
+         std::string(option_) + ")";
+}
+
+const Callback* find_callback(const Callbacks& callbacks, std::string_view method, std::string_view target) {
+  const auto found =
+      std::ranges::find_if(callbacks, [&](const Callback& each) { return each.matches(method, target); });
+  return found == callbacks.end() ? nullptr : &*found;
+}
+
+}  // namespace ringside::routes

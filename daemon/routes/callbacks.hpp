@@ -1,0 +1,50 @@
+// The app's callbacks: the paths at which ringside calls the app for an alarm, a drain, an event or an actor of Dapr.
+// The app trusts these requests, so no request of a client may reach such a path.
+//
+// Servers and routers lead many spellings of a path to one handler. Unlike a route (path.hpp), a callback therefore
+// matches all of them. The rules are in proto/spec/forwarding.md, section "Callbacks". Pure.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace ringside::routes {
+
+inline constexpr std::string_view actors_folder = "/actors/";  // of an app that is written for Dapr
+
+class Callback {
+ public:
+  // `option`: the setting that causes the calls; a literal. `target`: a path, perhaps with a query.
+  [[nodiscard]] static Callback at(std::string_view option, std::string_view target);
+  // All paths below `folder`, but not the folder itself.
+  [[nodiscard]] static Callback below(std::string_view option, std::string_view folder);
+
+  // Whether the request may reach the callback's handler. `target` is in origin form (RFC 9112 3.2.1).
+  [[nodiscard]] bool matches(std::string_view method, std::string_view target) const;
+
+  // "/alarm" or "/actors/". It has no query, because that may hold a secret.
+  [[nodiscard]] const std::string& path() const { return path_; }
+  // Why a request is refused, in one sentence that names the option.
+  [[nodiscard]] std::string refusal() const;
+
+ private:
+  Callback(std::string_view option, std::string_view target);
+  [[nodiscard]] bool matches_reading(const std::string& path, bool is_safe) const;
+
+  std::string_view option_;
+  std::string path_;
+  std::vector<std::string> segments_;  // decoded, in lower case
+  bool itself_ = true;                 // the path itself matches
+  bool children_ = false;              // the paths below it match
+  bool shared_ = false;  // other pages have the same path, so requests that only read do not match
+};
+
+using Callbacks = std::vector<Callback>;
+
+// The first one that matches; nullptr: none. Allocates only if the path has a % or contains a callback's name, or for
+// the callback "/".
+[[nodiscard]] const Callback* find_callback(const Callbacks&, std::string_view method,
+                                            std::string_view target);
+
+}  // namespace ringside::routes
