@@ -72,6 +72,13 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
                   "'" + std::string(head.authority) + "' is not among ingress.hosts of this node");
   Values values;
   out.entry = table.find(head, values);
+  if (out.entry != nullptr && out.entry->key && !table.sessions().empty()) {
+    // A key may be made of a session's id. The app sees the key, and it must not change with the session's host.
+    http::RequestHead unmarked = head;
+    Store store;
+    remove_marks(unmarked, table.sessions(), store);
+    return decide_by_route(unmarked, values, client, out);
+  }
   if (out.entry != nullptr) return decide_by_route(head, values, client, out);
   const bool has_routes = !table.entries().empty();
   switch (has_routes ? Found::no : header_key(head, out.text)) {

@@ -102,22 +102,35 @@ void find_cookies(const http::RequestHead& head, std::string_view name, std::vec
   }
 }
 
-// The Cookie field without marks in cookies called `name`, and without the cookie `own`.
-std::string clean_cookies(std::string_view value, std::string_view name, std::string_view own) {
-  std::string clean;
-  for_each_part(value, ';', [&](std::string_view part) {
-    const Pair cookie = split_pair(part);
-    if (cookie.name == own) return;
-    if (!clean.empty()) clean += "; ";
-    if (cookie.name == name && !name.empty())
-      clean.append(cookie.name).append("=").append(without_mark(cookie.value));
-    else
-      clean += http::trim(part);
-  });
-  return clean;
+// Replaces each cookie of the request by `rewrite(its text)`, and drops it if that is empty. A field without such a change
+// keeps its bytes.
+template <class Rewrite>
+void rewrite_cookies(http::RequestHead& head, Store& store, Rewrite rewrite) {
+  for (auto field = head.fields.begin(); field != head.fields.end();) {
+    std::string cookies;
+    bool changed = false;
+    if (field->known == http::Name::cookie)
+      for_each_part(field->value, ';', [&](std::string_view part) {
+        const std::string cookie = rewrite(http::trim(part));
+        changed = changed || cookie != http::trim(part);
+        if (!cookie.empty()) cookies.append(cookies.empty() ? "" : "; ").append(cookie);
+      });
+    if (changed) field->value = store.emplace_front(std::move(cookies));
+    field = changed && field->value.empty() ? head.fields.erase(field) : field + 1;
+  }
+}
+
+bool is_id_header(const Session& session, const http::Field& field) {
+  return session.source == Source::header && http::equals_ignore_case(field.name, session.name);
 }
 
 }  // namespace
+
+bool share_ids(const Session& one, const Session& other) {
+  if (one.source != other.source) return false;
+  return one.source == Source::header ? http::equals_ignore_case(one.name, other.name)
+                                      : one.name == other.name;
+}
 
 std::optional<Session> parse_session(std::string_view text) {
   if (text == "cookie") return Session{};
@@ -171,8 +184,7 @@ std::vector<MarkedId> session_ids(const http::RequestHead& head, const Session& 
 
 std::string_view new_session_id(const http::ResponseHead& head, const Session& session) {
   for (const auto& field : head.fields) {
-    if (session.source == Source::header && http::equals_ignore_case(field.name, session.name))
-      return split_mark(field.value).id;
+    if (is_id_header(session, field)) return split_mark(field.value).id;
     if (session.source != Source::cookie || !http::equals_ignore_case(field.name, "set-cookie")) continue;
     const Pair cookie = split_pair(field.value.substr(0, field.value.find(';')));
     if (cookie.name == session.name) return split_mark(cookie.value).id;
@@ -180,27 +192,41 @@ std::string_view new_session_id(const http::ResponseHead& head, const Session& s
   return {};
 }
 
-void remove_marks(http::RequestHead& head, const Session& session, Store& store) {
-  const std::string_view cookie = session.source == Source::cookie ? session.name : std::string_view();
-  std::erase_if(head.fields, [&](http::Field& field) {
-    if (http::equals_ignore_case(field.name, "cookie")) {
-      std::string clean = clean_cookies(field.value, cookie, own_cookie_name(session));
-      if (clean.empty()) return true;
-      if (clean != field.value) field.value = store.emplace_front(std::move(clean));
-    } else if (session.source == Source::header && http::equals_ignore_case(field.name, session.name)) {
-      if (!split_mark(field.value).mark.empty()) field.value = store.emplace_front(without_mark(field.value));
-    }
-    return false;
+void remove_marks(http::RequestHead& head, std::span<const Session> sessions, Store& store) {
+  rewrite_cookies(head, store, [sessions](std::string_view text) {
+    const Pair cookie = split_pair(text);
+    const bool holds_id = std::ranges::any_of(sessions, [&](const Session& session) {
+      return cookie.name == own_cookie_name(session) ||
+             (session.source == Source::cookie && cookie.name == session.name);
+    });
+    return holds_id ? std::string(cookie.name) + "=" + without_mark(cookie.value) : std::string(text);
+  });
+  for (http::Field& field : head.fields)
+    if (std::ranges::any_of(sessions, [&](const Session& session) { return is_id_header(session, field); }))
+      field.value = store.emplace_front(without_mark(field.value));
+}
+
+void remove_own_cookies(http::RequestHead& head, std::span<const Session> sessions, Store& store) {
+  rewrite_cookies(head, store, [sessions](std::string_view text) {
+    const bool is_own = std::ranges::find(sessions, split_pair(text).name, own_cookie_name) != sessions.end();
+    return std::string(is_own ? std::string_view() : text);
   });
 }
 
-Marked add_marks(http::ResponseHead& head, const Session& session, std::string_view mark, Store& store) {
+Marked add_marks(http::ResponseHead& head, const Session& session, std::string_view mark, Store& store,
+                 std::span<const MarkedId> kept) {
   assert(mark.size() == session_mark_length);
+  const auto marked_id = [&](std::string_view value) {
+    const auto same = std::ranges::find_if(kept, [id = split_mark(value).id](const MarkedId& each) {
+      return each.id == id && !each.mark.empty();
+    });
+    return with_mark(value, same == kept.end() ? mark : same->mark);
+  };
   Marked result = Marked::none;
   for (auto& field : head.fields) {
-    if (session.source == Source::header && http::equals_ignore_case(field.name, session.name)) {
+    if (is_id_header(session, field)) {
       if (field.value.empty()) continue;
-      field.value = store.emplace_front(with_mark(field.value, mark));
+      field.value = store.emplace_front(marked_id(field.value));
       result = Marked::yes;
     }
     if (session.source != Source::cookie || !http::equals_ignore_case(field.name, "set-cookie")) continue;
@@ -210,7 +236,7 @@ Marked add_marks(http::ResponseHead& head, const Session& session, std::string_v
     if (cookie.name.size() + cookie.value.size() + 1 + session_mark_length > cookie_bytes)
       return Marked::too_long;
     std::string marked(cookie.name);
-    marked.append("=").append(with_mark(cookie.value, mark)).append(field.value.substr(end));
+    marked.append("=").append(marked_id(cookie.value)).append(field.value.substr(end));
     field.value = store.emplace_front(std::move(marked));
     result = Marked::yes;
   }

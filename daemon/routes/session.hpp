@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <forward_list>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,6 +36,9 @@ struct Session {
   std::string name{};
   friend bool operator==(const Session&, const Session&) = default;
 };
+
+// Whether both have their ids in the same cookie, header or parameter.
+[[nodiscard]] bool share_ids(const Session&, const Session&);
 
 // As `cookie`, `cookie NAME`, `header NAME`, `query NAME` or `own_cookie NAME; ATTRIBUTES`; nullopt: invalid.
 [[nodiscard]] std::optional<Session> parse_session(std::string_view text);
@@ -63,15 +67,20 @@ using Store = std::forward_list<std::string>;
 // The id that the app sets in a response, without a mark; empty: none.
 [[nodiscard]] std::string_view new_session_id(const http::ResponseHead&, const Session&);
 
-// Removes what is not for the app: marks in the session's cookies or header, and ringside's own cookie.
-void remove_marks(http::RequestHead&, const Session&, Store&);
+// Removes the marks from the cookies and headers of these sessions. A mark in the query stays: the app has made it part
+// of its id.
+void remove_marks(http::RequestHead&, std::span<const Session>, Store&);
+// Removes ringside's own cookies of these sessions.
+void remove_own_cookies(http::RequestHead&, std::span<const Session>, Store&);
 
 enum class Marked : std::uint8_t {
   none,      // the response sets no id
   yes,       // every id that it sets has the mark now
   too_long,  // an id is left as it is: with the mark, browsers would drop the cookie
 };
-Marked add_marks(http::ResponseHead&, const Session&, std::string_view mark, Store&);
+// Appends `mark` to the ids that the response sets. An id that has a mark in `kept` gets that one instead.
+Marked add_marks(http::ResponseHead&, const Session&, std::string_view mark, Store&,
+                 std::span<const MarkedId> kept = {});
 
 // Adds a Set-Cookie with ringside's own cookie. `secure`: the client uses TLS.
 void set_own_cookie(http::ResponseHead&, const Session&, std::string_view id, std::string_view mark,

@@ -85,6 +85,10 @@ Result<Table, std::vector<Fault>> Table::compile(const Rules& rules) {
                         "never matches: route " + std::to_string(shade->number) + " (" + shade->rule.match +
                             ") takes all of its requests; the first match wins"});
     table.wants_client_ = table.wants_client_ || (entry->key && entry->key->wants_client());
+    const auto& session = rules[i].session;
+    if (session && std::ranges::none_of(table.sessions_,
+                                        [&](const Session& known) { return share_ids(known, *session); }))
+      table.sessions_.push_back(*session);
     table.entries_.push_back(std::move(*entry));
   }
   if (!faults.empty()) return faults;

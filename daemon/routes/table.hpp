@@ -47,9 +47,12 @@ class Table {
 
   [[nodiscard]] const std::vector<Entry>& entries() const { return entries_; }
   [[nodiscard]] bool wants_client() const { return wants_client_; }  // a key has the client's address
+  // Of all routes; no two share their ids. A client sends its cookies on the other routes too.
+  [[nodiscard]] const std::vector<Session>& sessions() const { return sessions_; }
 
  private:
   std::vector<Entry> entries_;
+  std::vector<Session> sessions_;
   bool wants_client_ = false;
 };
 

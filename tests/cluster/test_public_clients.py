@@ -128,3 +128,21 @@ class Callbacks(PublicClients):
         code, out, _ = run("route", "POST", "/alarm", "-H", "X-User: u", "--routes", ALL_PATHS, *self.with_store())
         self.assertEqual(code, 1)
         self.assertIn("403 reserved_path\nbecause   only ringside may call the app at /alarm (app.alarm_path)", out)
+
+
+class Marks(PublicClients):
+    ROUTES = """[{match: "/shop/**", session: {cookie: sid}}, {match: "/basket/**", session: {cookie: sid}},
+                 {match: "/mcp", session: {header: Mcp-Session-Id}}, {match: "/rooms/{room}", key: "{room}"},
+                 {match: "/mine", key: "{cookie:sid}"}, {match: "/pictures/**", missing: random},
+                 {match: "/node", node: owner}, {match: "/**", session: {own_cookie: host}}]"""
+    PATHS = ("/shop/cart", "/mcp", "/rooms/tea", "/mine", "/pictures/logo.png", "/node", "/about")
+
+    def test_the_app_sees_no_mark_on_any_route(self):
+        self.start(routes=self.ROUTES)
+        headers = {"Cookie": "sid=7~k7q2mx4d; host=8~k7q2mx4d; ringside_session=9~k7q2mx4d; theme=dark", "Mcp-Session-Id": "6~k7q2mx4d"}
+        for host in self.cluster.hosts:
+            for path in self.PATHS:
+                self.assertEqual(fetch(host.ingress_port, path, headers=headers).status, 200)
+                message = self.app.taken()[-1]
+                self.assertEqual((message.values(b"Cookie"), message.values(b"Mcp-Session-Id")), ([b"sid=7; theme=dark"], [b"6"]))
+                self.assertNotIn(b"k7q2mx4d", message.head)

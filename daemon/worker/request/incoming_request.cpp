@@ -38,6 +38,8 @@ void IncomingRequest::clear() {
   actor = false;
   path_prefix.clear();
   session_host.clear();
+  sessions = {};
+  sent_ids.clear();
   unknown_marks_.clear();
 }
 
@@ -80,6 +82,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   }
   if (wanted.kind == Route::Kind::node) find_node(*context.view, wanted.node);
   if (wanted.kind == Route::Kind::session) find_session(context, client);
+  if (route != nullptr) hide_marks(context.routes.back());
   target_ = wanted.target;
   path_prefix = wanted.prefix;
   request.target = target_;

@@ -85,12 +85,16 @@ struct IncomingRequest {
   bool actor = false;                // its key is an actor of Dapr, once it runs at this node's app
   std::uint64_t due = 0;             // OwnRequest
   std::string session_host, session_id;  // at the entry: the member of its session; empty: a new one
+  // At the entry: the sessions of all routes, and the ids that the client has sent for them (views into `head`).
+  std::span<const routes::Session> sessions;
+  std::vector<routes::MarkedId> sent_ids;
 
  private:
   void clear();
   void take_state_call();
   void find_node(const api::View&, const std::string& name);
   void find_session(Context&, const Client&);
+  void hide_marks(const routes::Table&);
   // Of the first of these ids whose member serves the session.
   [[nodiscard]] bool find_session_host(const api::View&, std::span<const routes::MarkedId>);
   // The callback of the app that it would reach without the right to; nullptr: none.
@@ -110,7 +114,8 @@ struct IncomingRequest {
 
 // What the fields of a session's id say in the head of an app's response.
 void count_session(const Context&, const IncomingRequest&, const http::ResponseHead&, std::uint32_t key_hash);
-// Marks the ids that the client gets with the member whose app has answered.
+// Marks the ids that the client gets with the member whose app has answered. For the response to a request that came by
+// any route, with or without a session.
 void mark_session(Context&, IncomingRequest&, http::ResponseHead&, std::string_view host, routes::Store&);
 
 }  // namespace ringside::worker

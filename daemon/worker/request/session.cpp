@@ -3,6 +3,7 @@
 //
 // Requests for a key that stays go to its holder in the same way (held_keys.hpp). Then the ring decides.
 #include <algorithm>
+#include <iterator>
 
 #include "daemon/api/view.hpp"
 #include "daemon/ring/hash.hpp"
@@ -52,8 +53,16 @@ void IncomingRequest::find_session(Context& context, const Client& client) {
   // New sessions of one connection begin at the same member: a page loads its parts before it has the cookie.
   passport.stays = !session_id.empty();
   key = session_id.empty() ? "session of " + std::to_string(client.number) : session_key(session_id);
+}
+
+void IncomingRequest::hide_marks(const routes::Table& table) {
+  sessions = table.sessions();
+  if (sessions.empty()) return;
+  for (const routes::Session& session : sessions)
+    std::ranges::copy(routes::session_ids(head.get(), session), std::back_inserter(sent_ids));
   session_values_.clear();
-  routes::remove_marks(head.get(), session, session_values_);
+  routes::remove_own_cookies(head.get(), sessions, session_values_);
+  routes::remove_marks(head.get(), sessions, session_values_);
 }
 
 bool IncomingRequest::find_session_host(const api::View& view, std::span<const routes::MarkedId> ids) {
@@ -127,9 +136,16 @@ void count_session(const Context& context, const IncomingRequest& request, const
 
 void mark_session(Context& context, IncomingRequest& request, http::ResponseHead& head, std::string_view host,
                   routes::Store& store) {
-  const routes::Session& session = *request.route->rule.session;
+  if (request.sessions.empty()) return;
   const std::string_view mark = api::session_mark_of(*context.view, host);
   if (mark.empty()) return;
+  const auto& of_route = request.route->rule.session;
+  // Other routes do not lead to a session's host. So an id that their response only repeats stays with its host.
+  for (const routes::Session& other : request.sessions)
+    if (!of_route || !routes::share_ids(other, *of_route))
+      routes::add_marks(head, other, mark, store, request.sent_ids);
+  if (!of_route) return;
+  const routes::Session& session = *of_route;
   const auto marked = routes::add_marks(head, session, mark, store);
   const bool own =
       session.source == routes::Session::Source::own_cookie || marked == routes::Marked::too_long;

@@ -21,6 +21,11 @@ http::RequestHead request(std::vector<http::Field> fields, std::string_view targ
   return head;
 }
 
+void hide_marks(http::RequestHead& head, const std::vector<Session>& sessions, Store& store) {
+  remove_own_cookies(head, sessions, store);
+  remove_marks(head, sessions, store);
+}
+
 std::string field(const auto& head, std::string_view name) {
   for (const auto& each : head.fields)
     if (http::equals_ignore_case(each.name, name)) return std::string(each.value);
@@ -69,7 +74,7 @@ TEST_CASE("the client gets a marked id, and the app gets its original id back") 
 
   auto head = request({back});
   CHECK(session_ids(head, session) == std::vector<MarkedId>{{"8f3c", mark}});
-  remove_marks(head, session, store);
+  hide_marks(head, {session}, store);
   const std::string_view plain = sent.value.substr(0, sent.value.find(';'));
   CHECK(head.fields.front().value == plain);
 }
@@ -99,9 +104,35 @@ TEST_CASE(
   const Session session{Source::cookie, "sid"};
   CHECK(session_ids(head, session) == std::vector<MarkedId>{{"a", "aaaaaaaa"}, {"b", ""}, {"7", "bbbbbbbb"}});
   Store store;
-  remove_marks(head, session, store);
+  hide_marks(head, {session}, store);
   REQUIRE(head.fields.size() == 1);
   CHECK(field(head, "cookie") == "sid=a; theme=dark; sid=b");
+}
+
+TEST_CASE("the marks of all sessions are removed once, and other cookies keep their bytes") {
+  auto head = request({{"Cookie", "sid=a~bbbbbbbb~k7q2mx4d; shop=7~k7q2mx4d; other=c~k7q2mx4d"},
+                       {"Mcp-Session-Id", "m~k7q2mx4d"},
+                       {"Cookie", "x=1;y"}});
+  Store store;
+  hide_marks(
+      head,
+      {{Source::cookie, "sid"}, {Source::header, "mcp-session-id"}, {Source::own_cookie, "shop; Path=/"}},
+      store);
+  CHECK(field(head, "cookie") == "sid=a~bbbbbbbb; other=c~k7q2mx4d");
+  CHECK(field(head, "mcp-session-id") == "m");
+  CHECK(head.fields.back().value == "x=1;y");
+}
+
+TEST_CASE("an id that a response repeats can keep the mark that the client has sent") {
+  const std::vector<MarkedId> sent{{"old", "aaaaaaaa"}, {"bare", ""}};
+  Store store;
+  http::ResponseHead reply;
+  reply.fields = {
+      {"Set-Cookie", "sid=old; Max-Age=60"}, {"Set-Cookie", "sid=new"}, {"Set-Cookie", "sid=bare"}};
+  add_marks(reply, {Source::cookie, "sid"}, mark, store, sent);
+  CHECK(reply.fields[0].value == "sid=old~aaaaaaaa; Max-Age=60");
+  CHECK(reply.fields[1].value == "sid=new~k7q2mx4d");
+  CHECK(reply.fields[2].value == "sid=bare~k7q2mx4d");
 }
 
 TEST_CASE("a mark in the query belongs to the app and stays there") {
@@ -109,7 +140,7 @@ TEST_CASE("a mark in the query belongs to the app and stays there") {
   const Session session{Source::query, "sid"};
   CHECK(session_ids(head, session) == std::vector<MarkedId>{{"x1", mark}});
   Store store;
-  remove_marks(head, session, store);
+  hide_marks(head, {session}, store);
   CHECK(head.target == "/socket.io/?EIO=4&sid=x1~k7q2mx4d");
 }
 
@@ -130,7 +161,7 @@ TEST_CASE("name, path, domain and age of ringside's own cookie can be set") {
         "shop=42~k7q2mx4d; Path=/shop; Domain=shop.example; Max-Age=3600; SameSite=Lax; HttpOnly");
   auto head = request({{"Cookie", "shop=42~k7q2mx4d; ringside_session=7~bbbbbbbb"}});
   CHECK(session_ids(head, *session) == std::vector<MarkedId>{{"42", mark}});
-  remove_marks(head, *session, store);
+  hide_marks(head, {*session}, store);
   CHECK(field(head, "cookie") == "ringside_session=7~bbbbbbbb");
   CHECK(parse_session(print_session(*session)) == session);
   for (const std::string_view wrong : {"own_cookie ", "own_cookie a b", "own_cookie a=b",
