@@ -89,7 +89,7 @@ constexpr std::array fields{
                                       ? ""
                                       : "expected cookie, {cookie: NAME}, {header: NAME}, {query: NAME} "
                                         "or {own_cookie: \"NAME; Path=PATH; Domain=DOMAIN; "
-                                        "Max-Age=SECONDS; SameSite=POLICY\"}");
+                                        "Max-Age=SECONDS; SameSite=POLICY; Secure; Partitioned\"}");
              }},
     FieldRow{"concurrency",
              [](Rule& rule, const std::string& text) {

@@ -66,9 +66,32 @@ std::string_view attribute_of(std::string_view cookie, const Attribute& attribut
   return found;
 }
 
+// Whether `part` of a cookie is that attribute without a value.
+bool is_flag(std::string_view part, std::string_view flag) {
+  return http::equals_ignore_case(http::trim(part), flag);
+}
+
+// Whether `NAME; ATTRIBUTES` has it.
+bool has_flag(std::string_view cookie, std::string_view flag) {
+  bool found = false;
+  cookie.remove_prefix(std::min(cookie.find(';'), cookie.size()));
+  for_each_part(cookie, ';', [&](std::string_view part) { found = found || is_flag(part, flag); });
+  return found;
+}
+
+// Browsers reject such a cookie without Secure (RFC 6265bis 4.1.3 and 5.7; for Partitioned, CHIPS).
+bool needs_secure(std::string_view cookie) {
+  const auto begins = [cookie](std::string_view prefix) {
+    return http::equals_ignore_case(cookie.substr(0, prefix.size()), prefix);
+  };
+  return begins("__Secure-") || begins("__Host-") || has_flag(cookie, "Partitioned") ||
+         http::equals_ignore_case(attribute_of(cookie, {"SameSite", {}}), "None");
+}
+
 bool is_own_cookie(std::string_view text) {
   bool is_name = true, valid = true;
   for_each_part(text, ';', [&](std::string_view part) {
+    if (!is_name && (is_flag(part, "Secure") || is_flag(part, "Partitioned"))) return;
     const Pair pair = split_pair(part);
     const bool known = std::ranges::any_of(attributes, [&](const Attribute& attribute) {
       return http::equals_ignore_case(pair.name, attribute.name);
@@ -252,7 +275,8 @@ void set_own_cookie(http::ResponseHead& head, const Session& session, std::strin
     if (const auto value = attribute_of(wanted, attribute); !value.empty())
       cookie.append("; ").append(attribute.name).append("=").append(value);
   cookie += "; HttpOnly";
-  if (secure) cookie += "; Secure";
+  if (secure || has_flag(wanted, "Secure") || needs_secure(wanted)) cookie += "; Secure";
+  if (has_flag(wanted, "Partitioned")) cookie += "; Partitioned";
   head.fields.push_back({"Set-Cookie", store.emplace_front(std::move(cookie))});
 }
 

@@ -31,7 +31,7 @@ struct Session {
     own_cookie,  // a cookie that ringside sets, for apps without an id of their own
   };
   Source source = Source::own_cookie;
-  // Of the cookie, header or parameter. Of ringside's own cookie: `NAME; Path=/shop; Max-Age=3600`, where only the
+  // Of the cookie, header or parameter. Of ringside's own cookie: `NAME; Path=/shop; Max-Age=3600; Secure`, where only the
   // name is required; empty: the default.
   std::string name{};
   friend bool operator==(const Session&, const Session&) = default;
@@ -82,7 +82,8 @@ enum class Marked : std::uint8_t {
 Marked add_marks(http::ResponseHead&, const Session&, std::string_view mark, Store&,
                  std::span<const MarkedId> kept = {});
 
-// Adds a Set-Cookie with ringside's own cookie. `secure`: the client uses TLS.
+// Adds a Set-Cookie with ringside's own cookie. `secure`: the client uses TLS. The cookie is also Secure if the
+// session says so, or if browsers would reject it otherwise.
 void set_own_cookie(http::ResponseHead&, const Session&, std::string_view id, std::string_view mark,
                     bool secure, Store&);
 

@@ -146,3 +146,17 @@ class Marks(PublicClients):
                 message = self.app.taken()[-1]
                 self.assertEqual((message.values(b"Cookie"), message.values(b"Mcp-Session-Id")), ([b"sid=7; theme=dark"], [b"6"]))
                 self.assertNotIn(b"k7q2mx4d", message.head)
+
+
+class OwnCookie(PublicClients):
+    def test_it_is_secure_if_a_trusted_balancer_says_that_the_client_spoke_tls(self):
+        self.start("--ingress-trusted", "127.0.0.1", routes='[{match: "/**", session: cookie}]')
+        for name, value, secure in (("X-Forwarded-Proto", "https", True), ("X-Forwarded-Proto", "HTTPS, http", True),
+                                    ("X-Forwarded-Proto", "http", False), ("Forwarded", 'for=192.0.2.1;proto="https"', True),
+                                    ("Forwarded", "for=192.0.2.1;proto=http, for=192.0.2.2;proto=https", False)):
+            self.assertEqual("; Secure" in fetch(self.owner.ingress_port, "/", headers={name: value})["Set-Cookie"], secure, value)
+            self.assertNotIn("; Secure", fetch(self.entry.ingress_port, "/", headers={name: value})["Set-Cookie"])  # it trusts nobody
+
+    def test_secure_and_partitioned_can_be_configured(self):
+        self.start(routes='[{match: "/**", session: {own_cookie: "host; SameSite=None; Secure; Partitioned"}}]')
+        self.assertRegex(fetch(self.entry.ingress_port, "/")["Set-Cookie"], "; SameSite=None; HttpOnly; Secure; Partitioned$")

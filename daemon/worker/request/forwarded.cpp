@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "daemon/base/text.hpp"
+#include "proto/http/syntax.hpp"
+
 namespace ringside::worker {
 namespace {
 
@@ -58,6 +61,20 @@ void put_forwarded(http::RequestHead& head, std::string_view address, bool secur
   head.fields.push_back({"X-Forwarded-Proto", scheme(secured), http::Name::x_forwarded});
   if (!head.authority.empty())
     head.fields.push_back({"X-Forwarded-Host", head.authority, http::Name::x_forwarded});
+}
+
+bool is_forwarded_from_tls(const http::RequestHead& head) {
+  const auto first_of = [&head](std::string_view name) {
+    std::string_view list = http::find(head.fields, name).value_or("");
+    return http::next_element(list);
+  };
+  const auto says_tls = [](std::string_view pair) {
+    pair = http::trim(pair);
+    return http::equals_ignore_case(pair, "proto=https") ||
+           http::equals_ignore_case(pair, R"(proto="https")");
+  };
+  return http::equals_ignore_case(first_of("x-forwarded-proto"), "https") ||
+         std::ranges::any_of(split(first_of(elements_field), ';'), says_tls);
 }
 
 }  // namespace ringside::worker

@@ -22,4 +22,8 @@ void append_forwarded(http::RequestHead&, const Client&, ForwardedStore& store);
 // address, and whether it spoke TLS. Both travel in the passport until then.
 void put_forwarded(http::RequestHead&, std::string_view address, bool secured);
 
+// Whether the first proxy says that its client spoke TLS: by X-Forwarded-Proto, or by `proto` in the first element of
+// Forwarded (RFC 7239 5.4). For a head after take_passport(), which drops these fields if their sender is not trusted.
+[[nodiscard]] bool is_forwarded_from_tls(const http::RequestHead&);
+
 }  // namespace ringside::worker

@@ -151,7 +151,8 @@ void mark_session(Context& context, IncomingRequest& request, http::ResponseHead
       session.source == routes::Session::Source::own_cookie || marked == routes::Marked::too_long;
   if (!own || request.session_host == host) return;
   if (request.session_id.empty()) request.session_id = std::to_string(context.rng.next());
-  routes::set_own_cookie(head, session, request.session_id, mark, request.passport.secured, store);
+  const bool secure = request.passport.secured || is_forwarded_from_tls(request.http());
+  routes::set_own_cookie(head, session, request.session_id, mark, secure, store);
 }
 
 }  // namespace ringside::worker

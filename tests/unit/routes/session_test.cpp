@@ -169,4 +169,23 @@ TEST_CASE("name, path, domain and age of ringside's own cookie can be set") {
     CHECK_FALSE(parse_session(wrong));
 }
 
+TEST_CASE("ringside's own cookie is Secure if the session says so, or if browsers demand it") {
+  for (const auto& [wanted, end] : std::vector<std::pair<std::string, std::string>>{
+           {"a; secure", "; HttpOnly; Secure"},
+           {"a; Secure; Partitioned", "; HttpOnly; Secure; Partitioned"},
+           {"a; Partitioned", "; HttpOnly; Secure; Partitioned"},
+           {"a; SameSite=None", "; HttpOnly; Secure"},
+           {"__Host-a", "; HttpOnly; Secure"},
+           {"Secure", "; HttpOnly"},
+           {"a; SameSite=Strict", "; HttpOnly"}}) {
+    CAPTURE(wanted);
+    const auto session = parse_session("own_cookie " + wanted);
+    REQUIRE(session);
+    Store store;
+    http::ResponseHead reply;
+    set_own_cookie(reply, *session, "42", mark, false, store);
+    CHECK_THAT(field(reply, "set-cookie"), Catch::EndsWith(end));
+  }
+}
+
 }  // namespace session_test
