@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
+#include <filesystem>
 #include <functional>
 #include <future>
 #include <map>
@@ -88,6 +89,25 @@ class Peer {
   }
   [[nodiscard]] bool was_reset() const { return reset_; }
   void end_output() { ::shutdown(fd_, SHUT_WR); }
+  // Fixes the size of the kernel's buffers on the way to this side. Otherwise they grow to several MiB, at any time.
+  // False: the other end is no socket of this process.
+  [[nodiscard]] bool limit_buffers(int bytes) const {
+    const auto ports = [](int fd) {
+      sockaddr_in own{}, other{};
+      socklen_t own_size = sizeof own, other_size = sizeof other;
+      ::getsockname(fd, reinterpret_cast<sockaddr*>(&own), &own_size);
+      ::getpeername(fd, reinterpret_cast<sockaddr*>(&other), &other_size);
+      return std::pair(own.sin_port, other.sin_port);
+    };
+    const auto [here, there] = ports(fd_);
+    for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
+      const int fd = std::stoi(entry.path().filename());
+      if (ports(fd) == std::pair(there, here))
+        return ::setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes) == 0 &&
+               ::setsockopt(fd_, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes) == 0;
+    }
+    return false;
+  }
   // RST instead of FIN.
   void reset() {
     const linger at_once{1, 0};

@@ -187,14 +187,17 @@ TEST_CASE("a subscriber that reads nothing is told the state when it reads again
   open_stream(other);
   (void)other.read_until("\n\n");
   const std::string data(8'000, 'x');
-  // More than the kernel's buffers and ours hold, and more than the log keeps.
+  // More than the kernel's buffers, ours and the log hold together, so the subscriber falls behind. Less than twice the
+  // log, so it falls behind only once, whenever the kernel takes more bytes.
+  REQUIRE(lazy.limit_buffers(128 * 1024));
+  const std::size_t events = 2 * (limits::events_kept_bytes / data.size()) - 1;
   std::set<std::string> heard;
-  for (int i = 0; i < 3'000; ++i) {
+  for (std::size_t i = 0; i < events; ++i) {
     node.happen(data);
     const auto event = other.read_until("\n\n");
     heard.insert(event.substr(event.find("id: "), event.find("\nevent") - event.find("id: ")));
   }
-  CHECK(heard.size() == 3'000);
+  CHECK(heard.size() == events);
   std::string text;
   while (text.find("too_old") == std::string::npos) {
     const auto more = lazy.read_some();
