@@ -268,7 +268,8 @@ app:
   # it for itself.
   key_concurrency: 0
   # Path of the POST request that the app gets when the alarm of a key is due (Ringside-Alarm). With
-  # state.store, requests of clients for this path are refused.
+  # state.store, requests of clients for this path are refused. With app.protocol h2c, a path such
+  # as /shop.Cart/Alarm is called by gRPC.
   # PATH. Default /alarm: it names what it is for.
   alarm_path: /alarm
   # Time that requests wait for a restarting app before its keys move to other members.
@@ -414,7 +415,8 @@ forward:
   # clients that retry.
   queue_wait: 50ms
   # Maximum number of responses per worker that last longer than a second after their head, such as
-  # downloads and event streams. Further ones count in forward.in_flight.
+  # downloads and event streams, and of requests that wait long for their key. Further ones count in
+  # forward.in_flight.
   # NUMBER, 0 to 1000000 streams. Default 10000: an event stream needs memory, not processor time.
   # Ten thousand need some tens of MiB.
   streams: 10000

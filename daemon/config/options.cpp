@@ -68,7 +68,8 @@ const std::array node_options = {
     Option{.path = "app.alarm_path",
            .field = RINGSIDE_FIELD(app.alarm_path),
            .help = "Path of the POST request that the app gets when the alarm of a key is due "
-                   "(Ringside-Alarm). With state.store, requests of clients for this path are refused.",
+                   "(Ringside-Alarm). With state.store, requests of clients for this path are refused. "
+                   "With app.protocol h2c, a path such as /shop.Cart/Alarm is called by gRPC.",
            .reason = "it names what it is for.",
            .check = check_path,
            .unit = "PATH"},
@@ -266,7 +267,8 @@ const std::array node_options = {
     Option{.path = "forward.streams",
            .field = RINGSIDE_FIELD(forward.streams),
            .help = "Maximum number of responses per worker that last longer than a second after their head, "
-                   "such as downloads and event streams. Further ones count in forward.in_flight.",
+                   "such as downloads and event streams, and of requests that wait long for their key. "
+                   "Further ones count in forward.in_flight.",
            .reason = "an event stream needs memory, not processor time. Ten thousand need some tens of MiB.",
            .range = {0, 1'000'000},
            .unit = "streams"},

@@ -101,6 +101,12 @@ class Callbacks(PublicClients):
         self.owner.get("/v1/state/k", method="PUT", body=b"v", headers={"Ringside-Alarm": "0s"})
         wait_until(lambda: callbacks() == [b"/alarm"], PATIENCE, "the alarm has come")
 
+    def test_a_client_that_chooses_its_key_cannot_take_the_turn_of_an_actor(self):
+        self.start(*self.with_store(), "--listen-dapr", f"127.0.0.1:{free_port()}")
+        for host in self.cluster.hosts:
+            answer = fetch(host.ingress_port, "/page", "POST", {"X-User": "dapr/Cart/7", "Dapr-Reentrancy-Id": "1"})
+            self.assertEqual((answer.status, answer["Ringside-Error"]), (400, "bad_key"))
+
     def test_without_a_store_the_path_of_alarms_is_an_ordinary_one(self):
         self.start()
         self.assertEqual(fetch(self.owner.ingress_port, "/alarm", "POST", USER).status, 200)
@@ -146,6 +152,17 @@ class Marks(PublicClients):
                 message = self.app.taken()[-1]
                 self.assertEqual((message.values(b"Cookie"), message.values(b"Mcp-Session-Id")), ([b"sid=7; theme=dark"], [b"6"]))
                 self.assertNotIn(b"k7q2mx4d", message.head)
+
+    def test_an_id_that_the_app_sets_on_any_route_gets_one_mark_and_a_repeated_id_keeps_its_own(self):
+        self.start(routes=self.ROUTES)
+        self.app.reset(b"HTTP/1.1 204 No Content\r\nSet-Cookie: sid=7; Path=/\r\nMcp-Session-Id: 6\r\n\r\n")
+        for host in self.cluster.hosts:
+            mark = fetch(host.ingress_port, "/shop/cart")["Set-Cookie"].removeprefix("sid=7~")[:8]
+            for path in self.PATHS:
+                answer = fetch(host.ingress_port, path, headers={"Cookie": "sid=forgotten~k7q2mx4d"})
+                self.assertEqual((answer["Set-Cookie"], answer["Mcp-Session-Id"]), (f"sid=7~{mark}; Path=/", f"6~{mark}"), path)
+                answer = fetch(host.ingress_port, path, headers={"Cookie": "sid=7~k7q2mx4d"})
+                self.assertEqual(answer["Set-Cookie"], f"sid=7~{mark if path == '/shop/cart' else 'k7q2mx4d'}; Path=/", path)
 
 
 class OwnCookie(PublicClients):

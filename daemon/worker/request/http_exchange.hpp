@@ -229,7 +229,7 @@ class HttpExchange final : public RingWaiter,
 
   // --- actors of Dapr (http_exchange_actors.cpp)
   [[nodiscard]] const dapr::ActorType& actor_type() const;
-  void join_chain_of_actors();
+  [[nodiscard]] bool join_chain_of_actors();
   [[nodiscard]] bool enter_actor(const state::Seen&);
   void leave_actor();
 

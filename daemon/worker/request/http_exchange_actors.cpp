@@ -21,12 +21,21 @@ const dapr::ActorType& HttpExchange::actor_type() const {
 }
 
 // Calls of one chain have the same Dapr-Reentrancy-Id. It takes the place of the tickets of Ringside-Call-Chain.
-void HttpExchange::join_chain_of_actors() {
+// False: it has been refused. Only listen.dapr and this node add that field, so the request is a client's, whose route
+// lets it choose its key.
+bool HttpExchange::join_chain_of_actors() {
   asked_.passport.callers.clear();
-  const auto id = http::find(asked_.http().fields, "dapr-reentrancy-id");
-  if (!id || !actor_type().reentrant) return;
+  const auto id = http::find(asked_.http().fields, http::Name::dapr_reentrancy_id);
+  if (!id) {
+    auto refusal = problem(Code::bad_key, "the key belongs to an actor of Dapr");
+    refusal.remedy = "Call the actor through listen.dapr, or use a key that does not begin with dapr/.";
+    answer(refusal);
+    return false;
+  }
+  if (!actor_type().reentrant) return true;
   asked_.ticket = std::hash<std::string_view>()(*id) | 1;
   asked_.passport.callers = hex(asked_.ticket, 16);
+  return true;
 }
 
 // False: it does not go to the app now.

@@ -75,7 +75,9 @@ api::Problem HttpExchange::problem_of(const forward::GiveUp& end) const {
                      "the request's time is over" +
                          (last_failure_.empty() ? "" : "; the last try failed: " + last_failure_));
     case Failure::key_busy:
-      return problem(Code::overloaded, "earlier requests for the key took all the request's time");
+      return problem(
+          Code::overloaded,
+          "the request's time ended while it waited for earlier requests of its key, or for the key's value");
     case Failure::not_stored:
       if (gathers())
         return problem(Code::timeout, "the app's answer was not complete within the request's time");

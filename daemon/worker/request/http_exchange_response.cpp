@@ -180,8 +180,7 @@ void HttpExchange::add_fields(http::ResponseHead& head, const ReplyNotes& notes,
     context_.held_keys->learn(asked_.key, notes.served_by, now);
   if (asked_.passport.session && at_app) count_session(context_, asked_, head, routing.key_hash());
   const bool refused = !at_app && !notes.error.empty() && api::find_row(notes.error) != nullptr;
-  if (asked_.route != nullptr && asked_.route->rule.session && !refused)
-    mark_session(context_, asked_, head, served_by, session_values);
+  if (!asked_.sessions.empty() && !refused) mark_session(context_, asked_, head, served_by, session_values);
   add_routing_fields(head);
   if (!asked_.from_member && !notes.has_request_id)
     head.fields.push_back({"X-Request-Id", asked_.passport.request_id, http::Name::x_request_id});

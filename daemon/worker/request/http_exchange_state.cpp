@@ -53,7 +53,7 @@ bool HttpExchange::enter_key() {
   const std::string_view method = asked_.http().method;
   asked_.ticket = context_.rng.next();
   asked_.actor = context_.actors != nullptr && dapr::is_actor(asked_.key);
-  if (asked_.actor) join_chain_of_actors();
+  if (asked_.actor && !join_chain_of_actors()) return false;
   const bool keeps = !asked_.actor && context_.state->service().has_store() && !asked_.passport.held &&
                      context_.config.state.answer_ttl > Millis::zero();
   asked_.repeat = keeps ? repeat_id(asked_.http(), asked_.key) : state::RepeatId{};
