@@ -1,0 +1,147 @@
+"""What must hold for each request that an app gets, and for each answer that a client gets."""
+import json
+import posixpath
+import re
+import time
+import urllib.parse
+
+from choices import PLAIN
+from context import FORWARD_TIMEOUT
+from messages import ALARM_PATH, FORGED
+from replies import FAILED
+
+# A slow machine or a full app causes these without any fault of ringside.
+LOAD_ERRORS = ("timeout", "overloaded", "store_unreachable", "state_unconfirmed")
+ASK_FOR_ANOTHER_ATTEMPT = (401, 403, 407, 408, 425, 429)
+TIMER_SLACK = 0.5  # seconds by which ringside's time limit may seem early to the app
+
+
+def identity(script):
+    """What a request and its repeats have in common; None if ringside stores no answer for it."""
+    is_stored = (script.repeat != PLAIN and script.verb in ("POST", "PUT", "PATCH", "DELETE")
+                 and script.route in (PLAIN, "stay", "held", "upgrade"))
+    return (script.key, script.nonce) if is_stored else None
+
+
+def is_alarm_path(target):
+    path = urllib.parse.unquote(target.partition("?")[0]).lower()
+    return posixpath.normpath("/" + path.lstrip("/")) == ALARM_PATH
+
+
+def check_fields(context, script, fields):
+    """The fields or trailers of a request at the app."""
+    for name, value in fields:
+        if FORGED in value and re.match(r"ringside[^a-z0-9]", name):
+            context.fail(f"the app got a client's field {name}", script)
+
+
+def check_arrival(context, script, target, fields):
+    """The head of a request at the app."""
+    asked = dict(fields)
+    check_fields(context, script, fields)
+    if script.id and script.listener == "ingress" and is_alarm_path(target):
+        context.fail(f"the app got a client's request for {target}", script)
+    key, value = asked.get("ringside-key"), asked.get("ringside-state")
+    if key and script.route != "scatter":
+        context.check(key == script.key, f"the app got the key {key}", script)
+    if value is not None:
+        context.check(value.startswith(f"{key}:"), f"the app got the state {value[:40]!r} for the key {key}", script)
+        context.check("ringside-state-length" not in asked, "the app got a value and Ringside-State-Length", script)
+        if value.endswith(FAILED) and context.choices.is_on("failed-state"):
+            context.fail(f"the app got the state {value[:40]!r}, which a failed response had set", script)
+
+
+def check_run(context, script, asked, body):
+    """A request whose body the app has read."""
+    script.runs += 1
+    if body != script.request_body():
+        context.fail(f"the app got a wrong body of {len(body)} bytes, with {asked}", script)
+    context.check(not script.refused, "the app ran a request whose client had got `executed: no`", script)
+    first, settled_at = context.settled.get(identity(script), (None, None))
+    if first and settled_at < script.sent_at:  # a former owner may run it once more, and its change is refused
+        context.fail_if_calm(script.sent_at, "a repeat ran though the response to the first request was stored", first, script)
+
+
+def check_answer(context, script, answer):
+    outcome = answer.error or ("tunnels" if answer.status == 101 else "served" if answer.whole else "broken off")
+    context.counts.update(["requests", outcome])
+    if answer.error:
+        check_error(context, script, answer)
+    elif script.route == "state-api":
+        is_value = answer.status == 200 and script.verb == "GET" and answer.whole and answer.body
+        context.check(not is_value or answer.body.startswith(f"{script.key}:".encode()), f"another state: {answer}", script)
+    elif script.route == "scatter":
+        for line in map(json.loads, answer.body.splitlines() if answer.whole else []):
+            is_own = script.answer_body().startswith(line.get("body", "").encode())
+            context.check(is_own, f"scatter has the answer of another request: {str(line)[:200]}", script)
+    elif script.route == "dapr":
+        nonce = answer.fields.get("x-nonce", script.nonce)
+        context.check(nonce == script.nonce, f"the answer of another request: {answer}", script)
+    elif answer.status and script.route != "page":
+        check_answer_of_app(context, script, answer)
+
+
+def check_error(context, script, answer):
+    context.check(answer.fields.get("x-request-id", script.id) == script.id, f"the error of another request: {answer}", script)
+    context.check(answer.error != "internal", f"an internal error: {answer}", script)
+    if answer.fields.get("ringside-executed") == "no":
+        script.refused = True
+        context.check(not script.runs, f"`executed: no`, but the app ran it: {answer}", script)
+
+
+def check_answer_of_app(context, script, answer):
+    fields = answer.fields
+    is_own = (answer.status, fields.get("x-nonce"), fields.get("x-variant")) == (script.code, script.nonce, script.variant)
+    context.check(is_own, f"the answer of another request: {answer}", script)
+    leaked = [name for name in fields if name in ("ringside-state", "ringside-state-ttl", "ringside-alarm")]
+    context.check(not leaked, f"the client got the app's {leaked}", script)
+    is_complete = answer.whole
+    if script.is_grpc and is_complete and fields.get("grpc-status") != str(script.grpc_code):
+        # ringside ends a call that breaks off with a status of its own.
+        context.check(fields.get("grpc-status", "0") != "0", f"a wrong gRPC status: {answer}", script)
+        is_complete = False
+    may_be_short = (not is_complete or script.verb == "HEAD" or answer.status in (204, 304) or script.grpc_code
+                    or script.answer in ("event-stream", "until-close"))
+    expected = script.answer_body()
+    is_right = expected.startswith(answer.body) if may_be_short else expected == answer.body
+    context.check(is_right, f"a wrong body of {len(answer.body)} bytes: {answer}", script)
+    if "set-cookie" in fields:
+        context.cookies[script.key] = fields["set-cookie"].split(";")[0]
+    is_final = answer.status < 500 and answer.status not in ASK_FOR_ANOTHER_ATTEMPT and not script.grpc_code
+    if identity(script) and is_complete and is_final:
+        context.settled.setdefault(identity(script), (script, time.monotonic()))
+
+
+def unexpected(context, script, answer, what):
+    """Reports an answer that a well-behaved request should not get, unless load or a disturbance explains it."""
+    if answer.error not in LOAD_ERRORS and time.monotonic() < script.sent_at + FORWARD_TIMEOUT - TIMER_SLACK:
+        context.fail_if_calm(script.sent_at, f"{what}: {answer}", script)
+
+
+class Turns:
+    """Finds two requests of one key that are inside the apps at the same time.
+
+    A turn lasts until the app begins its response or ends its connection, or until forward.timeout. It goes on when ringside
+    closes the connection, because the handler of a real app does not notice that.
+    """
+
+    def __init__(self, context):
+        self.context = context
+        self.holders = {}  # key -> (member, script)
+
+    def begin(self, key, member, script):
+        """The app has the whole request. An upload that breaks off has no handler that could go on."""
+        if not key or script.is_held or key in script.calling_keys or not self.context.choices.is_on("turns"):
+            return
+        other_member, other = self.holders.get(key, (None, None))
+        # The time limit includes the wait for the turn, so it is counted from the moment at which the client began.
+        if other and time.monotonic() < other.sent_at + FORWARD_TIMEOUT - TIMER_SLACK:
+            stays_elsewhere = other_member is not member and "stay" in (script.route, other.route)
+            if not stays_elsewhere:
+                what = f"two requests of {key} are inside the apps, at {other_member.name} and {member.name}"
+                self.context.fail_if_calm(min(other.sent_at, script.sent_at), what, other, script)
+        self.holders[key] = (member, script)
+
+    def end(self, key, script):
+        if key in self.holders and self.holders[key][1] is script:
+            del self.holders[key]

@@ -1,0 +1,117 @@
+"""A script says what the client and the app do with one request. The app finds it by the request's X-Request-Id."""
+import json
+import struct
+import types
+
+from choices import PLAIN, REQUEST
+
+PAUSES = [0, 0.001, 0.005, 0.02, 0.1, 0.3]
+OTHER_STATUSES = [201, 206, 302, 401, 404, 408, 421, 429, 500, 503]
+GRPC_ERRORS = [2, 5, 9, 13, 14]
+DEFAULTS = {
+    "listener": "api",
+    "protocol": PLAIN,
+    "security": PLAIN,
+    "depth": 0,  # of calls among keys
+    "callers": None,  # the value of Ringside-Call-Chain
+    "calling_keys": (),  # the keys of the requests in that chain
+    "work": 0,  # seconds that the app needs before it answers
+    "upgrade": None,
+    "salt": 0,  # changes the body of a repeat, but not its length
+    "credential": None,  # a header that tells a repeat from the first request
+    "extra_fields": (),
+    "path": None,  # replaces the path that the route gives
+    "content": None,  # replaces the body of the request
+    "id": None,  # this and the following belong to one sending of the script
+    "sent_at": None,
+    "runs": 0,
+    "refused": False,
+    "call_succeeded": False,
+}
+
+
+class Script(types.SimpleNamespace):
+    """Has an attribute for each group of choices.REQUEST and each of DEFAULTS, and these:
+
+    nonce: names the request and its repeats. stage: the piece of a message at which a client or app misbehaves.
+    pause: seconds. code, grpc_code: the app's status. request_units, answer_units: sizes of the bodies.
+    """
+
+    def changed(self, **changes):
+        return Script(**{**vars(self), **changes})
+
+    def __str__(self):
+        unusual = {name: value for name, value in vars(self).items() if value not in (PLAIN, None, (), 0)}
+        return json.dumps(unusual, default=lambda content: repr(content[:200]))
+
+    @property
+    def verb(self):
+        return "GET" if self.method == PLAIN else self.method.upper()
+
+    @property
+    def is_grpc(self):
+        return self.rpc != PLAIN
+
+    @property
+    def is_held(self):
+        return self.verb == "GET" and (self.route == "held" or self.accept != PLAIN)
+
+    @property
+    def may_never_end(self):
+        """Whether ringside has no time limit for the request or its answer."""
+        return self.is_held or self.route == "held" or self.answer == "event-stream" or (self.is_grpc and self.app == "app-hang")
+
+    @property
+    def variant(self):
+        """What distinguishes requests with the same Idempotency-Key. The app puts it into its answer."""
+        return f"{self.salt if self.request_units else 0}/{self.credential}"
+
+    def request_body(self):
+        if self.content is not None:
+            return self.content
+        body = f"{self.key}:{self.nonce}{self.salt};".encode() * self.request_units
+        return grpc_message(body) if self.is_grpc else body
+
+    def answer_body(self):
+        if self.is_grpc:
+            return b"" if self.grpc_status == "trailers-only" else grpc_message(self.nonce.encode() * self.answer_units)
+        websocket_frame = b"\x82\x08" if self.code == 101 else b""
+        return (websocket_frame + self.nonce.encode()) * self.answer_units
+
+
+def grpc_message(payload):
+    return struct.pack(">BI", 0, len(payload)) + payload
+
+
+def plain_script(rng, key, **fixed):
+    """A script with the ordinary behaviour in all groups but the fixed ones."""
+    return complete(rng, key, dict.fromkeys(REQUEST, PLAIN), fixed)
+
+
+def random_script(context, rng, key, **fixed):
+    drawn = {group: context.choices.pick(rng, group) for group in REQUEST}
+    script = {**DEFAULTS, **drawn, **fixed}
+    route = fixed.get("route", drawn[script["listener"]] if script["listener"] in drawn else PLAIN)
+    has_grpc_apps = context.setup["kind"] == "grpc"
+    if not has_grpc_apps or script["protocol"] != "http2" or route in ("state-api", "scatter"):
+        drawn["rpc"] = PLAIN
+    if script["switch"] != PLAIN and script["protocol"] == PLAIN and route in ("upgrade", "stay", "session"):
+        drawn.update(method=PLAIN, body=PLAIN, upgrade=rng.choice(["websocket", "websocket", "other"]))
+        if script["status"] == PLAIN and not has_grpc_apps:  # an app with HTTP/2 never sees the Upgrade header
+            drawn["code"] = 101
+    return complete(rng, key, drawn, {"route": route, **fixed})
+
+
+def complete(rng, key, chosen, fixed):
+    """Adds the numbers that follow from the choices."""
+    script = Script(**{**DEFAULTS, "key": key, "route": PLAIN, "nonce": f"{rng.getrandbits(32):08x}",
+                       "stage": rng.randrange(6), "pause": rng.choice(PAUSES), **chosen, **fixed})
+    if script.is_grpc:
+        script.method, script.status, script.expect = "post", PLAIN, PLAIN
+        script.answer = "empty" if script.answer == "empty" else PLAIN
+    statuses = {PLAIN: [200], "no-content": [204, 304], "other-status": OTHER_STATUSES}[script.status]
+    sizes = [0] if script.answer == "empty" else [1, 3, 200] if script.size == PLAIN else [7000, 30000, 90000]
+    request_units = {PLAIN: 0, "small-body": 2, "large-body": 40000 >> script.stage, "chunked-body": 5 ** script.stage - 1}
+    numbers = {"code": rng.choice(statuses), "answer_units": rng.choice(sizes), "request_units": request_units[script.body],
+               "grpc_code": rng.choice(GRPC_ERRORS) if script.is_grpc and script.grpc_status != PLAIN else 0}
+    return Script(**{**numbers, **vars(script)})

@@ -1,0 +1,178 @@
+"""Well-behaved clients with keys of their own, beside the random traffic. They know what each answer has to be."""
+import asyncio
+import itertools
+import json
+import random
+
+from checks import unexpected
+from choices import PLAIN
+from clients import CREDENTIALS, ask, polite_way, talk
+from script import plain_script
+
+FIELDS_OF_EACH_TRY = [("traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"), ("Ringside-Timeout", "30s")]
+
+
+async def canary(context, key, seed):
+    """Counts in the state of one key. No confirmed step may be lost, and none may count twice."""
+    rng, answered, maybe = random.Random(seed), 0, 0
+    while await context.rest(0.03):
+        writes = rng.random() < 0.5
+        script, answer = await ask(context, rng, key, **polite_way(context, rng),
+                                   **({"method": "post", "state": "count"} if writes else {}))
+        if not answer.is_ok:
+            unexpected(context, script, answer, "a canary was not served in a calm cluster")
+            maybe += writes and not script.refused
+            await asyncio.sleep(0.1)
+            continue
+        context.counts["canary steps"] += 1
+        counted = int(answer.fields["x-value"].partition(":")[2] or 0)
+        what = f"{key} has counted {counted}; {answered} steps were confirmed, and {maybe} more may have run"
+        if counted < answered and not writes:  # a former owner may still answer a read from its memory
+            context.fail_if_calm(script.sent_at, what, script)
+        else:
+            context.check(answered <= counted <= answered + maybe, what, script)
+        answered += writes
+
+
+class Interrupted(Exception):
+    """A step had another outcome than expected, so the story cannot go on."""
+
+
+class Story:
+    """A few requests for a new key, each through any member."""
+
+    def __init__(self, context, rng, key):
+        self.context, self.rng, self.key = context, rng, key
+        self.way = polite_way(context, rng)
+        self.script = self.answer = None
+
+    async def send(self, **fixed):
+        self.script, self.answer = await ask(self.context, self.rng, self.key, **fixed)
+        return self.answer
+
+    def expect(self, holds, what):
+        if not holds:
+            unexpected(self.context, self.script, self.answer, what)
+            raise Interrupted
+
+    async def post(self, **fixed):
+        return await self.send(**{**self.way, "method": "post", **fixed})
+
+    async def succeed(self, **fixed):
+        self.expect((await self.post(**fixed)).is_ok, "a plain request has failed")
+        return self.answer
+
+    def expect_error(self, status, code, what):
+        has_status = self.script.is_grpc or self.answer.status == status
+        self.expect(has_status and self.answer.error == code, f"{what} did not get {status} {code}")
+
+    async def state_api(self, **fixed):
+        return await self.send(route="state-api", path=f"/v1/state/{self.key}", **fixed)
+
+    async def set_value(self, **fixed):
+        await self.succeed(state="state", **fixed)
+        return f"{self.key}:{self.script.nonce}".encode()
+
+    async def expect_value(self, value, what):
+        answer = await self.state_api()
+        self.expect(answer.is_ok and answer.body == value, f"{what}; the value should be {value[:40]}")
+
+    async def alarms(self):
+        answer = await self.send(route="page", path="/v1/alarms")
+        self.expect(answer.is_ok, "the alarms are not listed")
+        return [alarm for alarm in json.loads(answer.body)["alarms"] if alarm["key"] == self.key]
+
+
+async def failed_response(story):
+    """A response with 5xx or a gRPC error changes neither the value nor the alarm."""
+    rng = story.rng
+    value = await story.set_value(alarm=rng.choice([PLAIN, "far-alarm"]))
+    alarms = await story.alarms()
+    if "rpc" in story.way:
+        failure = {"grpc_status": rng.choice(["grpc-error", "trailers-only"])}
+    else:
+        failure = {"code": rng.choice([500, 502, 503, 599])}
+    answer = await story.post(**failure, state=rng.choice([PLAIN, "state", "state-empty"]), ttl=rng.choice([PLAIN, "ttl"]),
+                              alarm=rng.choice([PLAIN, "alarm", "alarm-off"]), repeat=rng.choice([PLAIN, "idempotency"]))
+    story.expect(answer.whole and not answer.error, "the app's failure did not reach the client")
+    failed = story.script
+    await story.expect_value(value, f"the failed response of {failed} has changed the state")
+    story.expect(await story.alarms() == alarms, f"the failed response of {failed} has changed the alarm {alarms}")
+
+
+async def unseen_value(story):
+    """A value that fits no header is announced, and only an app that has read it in this turn can replace it."""
+    value = f"{story.key}:".encode() + story.rng.choice([b"x" * 4097, b"x" * 70000, b"\0\n\xff"])
+    story.expect((await story.state_api(method="put", content=value)).is_ok, "a value was not stored")
+    seen = (await story.succeed(call=story.rng.choice([PLAIN, "read-state"]), chain="chain")).fields
+    story.expect((seen["x-value"], seen["x-length"]) == ("none", str(len(value))), f"{len(value)} bytes were not announced")
+    await story.post(state=story.rng.choice(["state", "state-empty"]), call=story.rng.choice([PLAIN, "read-state"]))
+    story.expect_error(502, "app_error", "a response that replaces an unseen value")
+    await story.expect_value(value, "an unseen value was replaced")
+    answer = await story.post(state="state", call="read-state", chain="chain")
+    if answer.error == "app_error" and not story.script.call_succeeded:
+        raise Interrupted  # the app's own read has failed
+    story.expect(answer.is_ok, "the app could not replace a value that it had read")
+    await story.expect_value(f"{story.key}:{story.script.nonce}".encode(), "a value that the app had read was not replaced")
+
+
+async def two_fields(story):
+    """Two different values of one Ringside-* field are an error, and nothing changes."""
+    value = await story.set_value()
+    group = story.rng.choice(["state", "ttl", "alarm"])
+    await story.post(**{"state": "state", group: f"{group}-twice"})
+    story.expect_error(502, "app_error", "a response with two different fields of one name")
+    await story.expect_value(value, "a refused response has changed the state")
+    story.expect(not await story.alarms(), "a refused response has set an alarm")
+
+
+async def repeated_request(story):
+    """Only the same request gets the stored response. checks.check_run() sees to it that no repeat runs."""
+    rng = story.rng
+    same = {"repeat": "idempotency", "nonce": f"{rng.getrandbits(32):08x}", "state": rng.choice([PLAIN, "state"]),
+            "method": rng.choice(["post", "put", "patch"]), "answer_units": 3, "request_units": rng.choice([2, 2, 9000])}
+    await story.succeed(**same, body="small-body")
+    for change in rng.sample(["nothing", "try", "body", "header"], 4):
+        if change == "body":
+            await story.post(**same, body="small-body", salt=1)
+            story.expect_error(422, "idempotency_mismatch", "a repeat with another body")
+        elif change == "header":
+            await story.post(**same, body="small-body", credential=rng.choice(CREDENTIALS))
+            story.expect_error(409, "answer_not_kept", "a repeat with another header")
+        elif change == "try":
+            answer = await story.post(**same, body="chunked-body", stage=1, extra_fields=FIELDS_OF_EACH_TRY,
+                                      expect=rng.choice([PLAIN, "expect"]))
+            story.expect(answer.fields.get("ringside-repeat") == "replayed", "a repeat with other framing was not replayed")
+        else:
+            answer = await story.post(**same, body="small-body")
+            story.expect(answer.fields.get("ringside-repeat") == "replayed", "a repeat was not replayed")
+
+
+async def leaving_clients(story):
+    """Clients leave, or name a short timeout, while the app works. checks.Turns sees whether the next request waits."""
+    context, rng = story.context, story.rng
+    manners = [{"client": "client-close"}, {"client": "client-reset"}, {"timeout": "timeout"}, {}]
+    talks = []
+    for manner in rng.choices(manners, k=3):
+        script = plain_script(rng, story.key, **story.way, **manner, method="post", work=0.2, pause=0.05,
+                              stage=3 if "timeout" in manner else 5)
+        talks.append(talk(context, rng.choice(context.members), [script]))
+    await asyncio.gather(*talks)
+
+
+STORIES = {"failed-response": failed_response, "unseen-value": unseen_value, "two-fields": two_fields,
+           "repeated-request": repeated_request, "leaving-clients": leaving_clients}
+
+
+async def tell_stories(context, prefix, seed):
+    seeds = random.Random(seed)
+    for number in itertools.count():
+        rng = random.Random(seeds.random())  # an interrupted story does not change the later ones
+        name = context.choices.pick(rng, "story")
+        if name == PLAIN or not await context.rest(0.05):
+            return
+        try:
+            await STORIES[name](Story(context, rng, f"{prefix}-{number}"))
+            context.counts["stories"] += 1
+        except Interrupted:
+            context.counts["interrupted stories"] += 1
