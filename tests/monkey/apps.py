@@ -95,9 +95,11 @@ class App:
     def alarm_script(self, asked):
         key, is_grpc = asked["ringside-key"], asked.get("content-type", "").startswith("application/grpc")
         self.context.counts["alarms"] += 1
-        self.context.check(key.startswith("k"), f"{key} got an alarm, which only a failed response has asked for")
+        is_story = key.startswith("story")
+        if is_story:  # a gRPC response that stalls behind its head counts as a stream, whose fields take effect
+            self.context.fail_if_calm(time.monotonic() - FORWARD_TIMEOUT, f"{key} got the alarm of a failed response")
         fixed = {"route": "alarm", "method": "post", "body": PLAIN, "repeat": PLAIN, "rpc": "grpc-call" if is_grpc else PLAIN}
-        if self.context.playing:
+        if self.context.playing and not is_story:
             script = random_script(self.context, self.alarm_rng, key, **fixed)
         else:
             script = plain_script(self.alarm_rng, key, **fixed)

@@ -112,10 +112,10 @@ def check_answer_of_app(context, script, answer):
         context.settled.setdefault(identity(script), (script, time.monotonic()))
 
 
-def unexpected(context, script, answer, what):
+def unexpected(context, since, script, answer, what):
     """Reports an answer that a well-behaved request should not get, unless load or a disturbance explains it."""
     if answer.error not in LOAD_ERRORS and time.monotonic() < script.sent_at + FORWARD_TIMEOUT - TIMER_SLACK:
-        context.fail_if_calm(script.sent_at, f"{what}: {answer}", script)
+        context.fail_if_calm(since, f"{what}: {answer}", script)
 
 
 class Turns:

@@ -68,7 +68,7 @@ ACTOR = {
 SWITCHES = {
     "kept-empty": "the app keeps its connection after Content-Length: 0",
     "short-tunnel": "the app may end a tunnel right behind its 101",
-    "endless-post": "the event stream that answers a POST may stay open",
+    "endless-post": "the event stream or gRPC stream that answers a POST may stay open",
     "unlimited": "a route has no time limit",
     "poison": "glibc overwrites freed memory",
     "turns": "the check that a key has one request at a time",

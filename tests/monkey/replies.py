@@ -66,7 +66,7 @@ def closes_connection(script, asked, choices):
 
 def behaviour(script, method, choices):
     """How the app sends the response, without what the switches forbid."""
-    is_endless_post = script.answer == "event-stream" and script.app == "app-hang" and method != "GET"
+    is_endless_post = (script.answer == "event-stream" or script.is_grpc) and script.app == "app-hang" and method != "GET"
     if (script.code == 101 and not choices.is_on("short-tunnel")) or (is_endless_post and not choices.is_on("endless-post")):
         return PLAIN
     return script.app

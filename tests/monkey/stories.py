@@ -3,6 +3,7 @@ import asyncio
 import itertools
 import json
 import random
+import time
 
 from checks import unexpected
 from choices import PLAIN
@@ -20,7 +21,7 @@ async def canary(context, key, seed):
         script, answer = await ask(context, rng, key, **polite_way(context, rng),
                                    **({"method": "post", "state": "count"} if writes else {}))
         if not answer.is_ok:
-            unexpected(context, script, answer, "a canary was not served in a calm cluster")
+            unexpected(context, script.sent_at, script, answer, "a canary was not served in a calm cluster")
             maybe += writes and not script.refused
             await asyncio.sleep(0.1)
             continue
@@ -44,7 +45,8 @@ class Story:
     def __init__(self, context, rng, key):
         self.context, self.rng, self.key = context, rng, key
         self.way = polite_way(context, rng)
-        self.script = self.answer = None
+        self.began = time.monotonic()
+        self.script = self.answer = None  # of the last step
 
     async def send(self, **fixed):
         self.script, self.answer = await ask(self.context, self.rng, self.key, **fixed)
@@ -52,7 +54,7 @@ class Story:
 
     def expect(self, holds, what):
         if not holds:
-            unexpected(self.context, self.script, self.answer, what)
+            unexpected(self.context, self.began, self.script, self.answer, what)
             raise Interrupted
 
     async def post(self, **fixed):

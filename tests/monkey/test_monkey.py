@@ -1,0 +1,21 @@
+"""The random tester as a test of scripts/test.
+
+RINGSIDE_MONKEY_SECONDS: the time of play (30). RINGSIDE_SEED: the seed (1).
+"""
+import os
+import pathlib
+import subprocess
+import sys
+import unittest
+
+MONKEY = pathlib.Path(__file__).resolve().parent / "monkey.py"
+sys.path.append(str(MONKEY.parent.parent.parent / "scripts" / "lib"))
+from processes import die_with_parent  # noqa: E402
+
+
+class Monkey(unittest.TestCase):
+    def test_random_clients_apps_and_faults_break_no_promise(self):
+        arguments = [os.environ.get("RINGSIDE_MONKEY_SECONDS", "30"), os.environ.get("RINGSIDE_SEED", "1")]
+        done = subprocess.run([sys.executable, MONKEY, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              preexec_fn=die_with_parent, check=False)
+        self.assertEqual(done.returncode, 0, "\n" + done.stdout)
