@@ -26,7 +26,7 @@ class App:
         self.speaks_http2 = context.setup["kind"] == "grpc"
         self.server = None
         self.writers, self.http2_connections = set(), set()
-        self.running = {}  # task -> script
+        self.running = {}  # task -> script, or the target of a request without one
 
     async def listen(self):
         listener = narrow_socket()

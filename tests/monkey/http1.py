@@ -32,6 +32,10 @@ class Channel:
         head = f"{line}\r\n".encode() + lines(fields)
         return [head[:20], head[20:], *([] if message.head_only else parts)]
 
+    @staticmethod
+    def joined(pieces):
+        return [b"".join(pieces)]
+
     async def send(self, piece):
         if self.writer.is_closing():
             raise ConnectionResetError

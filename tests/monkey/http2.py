@@ -119,6 +119,10 @@ class Stream:
             contents.append(lower_case(message.trailers) or b"")
         return [None, *((content, place == len(contents)) for place, content in enumerate(contents, 1))]
 
+    @staticmethod
+    def joined(pieces):
+        return pieces  # each is a frame of its own
+
     async def send(self, piece):
         content, is_last = piece
         if self.id is None and self.connection.takes_streams and not self.broken.is_set():

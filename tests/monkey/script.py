@@ -5,7 +5,7 @@ import types
 
 from choices import PLAIN, REQUEST
 
-PAUSES = [0, 0.001, 0.005, 0.02, 0.1, 0.3]
+PAUSES = [0, 0, 0.001, 0.005, 0.02, 0.1, 0.3]
 OTHER_STATUSES = [201, 206, 302, 401, 404, 408, 421, 429, 500, 503]
 GRPC_ERRORS = [2, 5, 9, 13, 14]
 DEFAULTS = {
@@ -91,7 +91,7 @@ def plain_script(rng, key, **fixed):
 def random_script(context, rng, key, **fixed):
     drawn = {group: context.choices.pick(rng, group) for group in REQUEST}
     script = {**DEFAULTS, **drawn, **fixed}
-    route = fixed.get("route", drawn[script["listener"]] if script["listener"] in drawn else PLAIN)
+    route = fixed.get("route", drawn[script["listener"]])
     has_grpc_apps = context.setup["kind"] == "grpc"
     if not has_grpc_apps or script["protocol"] != "http2" or route in ("state-api", "scatter"):
         drawn["rpc"] = PLAIN
@@ -99,6 +99,9 @@ def random_script(context, rng, key, **fixed):
         drawn.update(method=PLAIN, body=PLAIN, upgrade=rng.choice(["websocket", "websocket", "other"]))
         if script["status"] == PLAIN and not has_grpc_apps:  # an app with HTTP/2 never sees the Upgrade header
             drawn["code"] = 101
+            for _ in range(3):  # tunnels are rare, and they can end in more ways than a response
+                if drawn["app"] == PLAIN:
+                    drawn["app"] = context.choices.pick(rng, "app")
     return complete(rng, key, drawn, {"route": route, **fixed})
 
 

@@ -94,8 +94,11 @@ async def perform(channel, pieces, behaviour, script, may_continue=None, on_begi
     """
     ending = BREAKS.get(behaviour)
     last_stage = min(script.stage, len(pieces) - (ending == "hang")) if ending else len(pieces)
+    pieces = pieces[:last_stage]
+    if script and not script.pause and not may_continue:  # ringside should find all of it, and the end, in one read
+        pieces = channel.joined(pieces)
     try:
-        for stage, piece in enumerate(pieces[:last_stage]):
+        for stage, piece in enumerate(pieces):
             if stage in SLOW.get(behaviour, ()):
                 await asyncio.sleep(script.pause * (8 if script.nonce.startswith("0") else 1))
             if stage == 2 and may_continue:
@@ -107,7 +110,8 @@ async def perform(channel, pieces, behaviour, script, may_continue=None, on_begi
     except BROKEN:
         return False
     if ending and ending != "hang":
-        await asyncio.sleep(script.pause)
+        if script.pause:
+            await asyncio.sleep(script.pause)
         on_begin()
         channel.end(ending)
     return not ending
