@@ -21,7 +21,7 @@ class Faults:
 
     async def play(self):
         # A long pause now and then leaves time for the checks that need a calm cluster.
-        while await self.context.rest(self.rng.uniform(2, 5) + self.rng.choice([0, 0, 0, 4])):
+        while await self.context.rest(self.rng.uniform(1, 4) + self.rng.choice([0, 0, 0, 0, 4])):
             fault = self.context.choices.pick(self.rng, "fault")
             member, length = self.rng.choice(self.context.members), self.rng.choice(LENGTHS)
             if fault == PLAIN:
