@@ -81,7 +81,7 @@ class App:
         script = self.context.scripts.get(asked.get("x-request-id"))
         self.running[asyncio.current_task()] = script or target
         try:
-            if target.startswith(("/actors/", "/dapr/")):
+            if target.startswith(("/actors/", "/dapr/")) and not (script and script.listener == "ingress"):
                 return await self.actors.serve(self, channel, method, target, asked)
             if not script and "ringside-alarm" not in asked:
                 self.context.check(target == "/", f"the app got {method} {target}, which nobody has sent: {asked}")

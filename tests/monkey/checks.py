@@ -25,7 +25,7 @@ def identity(script):
 
 def is_alarm_path(target):
     path = urllib.parse.unquote(target.partition("?")[0]).lower()
-    return posixpath.normpath("/" + path.lstrip("/")) == ALARM_PATH
+    return posixpath.normpath("/" + path.lstrip("/")) == ALARM_PATH.lower()
 
 
 def check_fields(context, script, fields):
@@ -39,7 +39,7 @@ def check_arrival(context, script, target, fields):
     """The head of a request at the app."""
     asked = dict(fields)
     check_fields(context, script, fields)
-    if script.id and script.listener == "ingress" and is_alarm_path(target):
+    if script.id and script.listener == "ingress" and (is_alarm_path(target) or script.route == "actor-path"):
         context.fail(f"the app got a client's request for {target}", script)
     key, value = asked.get("ringside-key"), asked.get("ringside-state")
     if key and script.route != "scatter":

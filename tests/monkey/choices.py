@@ -29,7 +29,7 @@ CONNECTION = {
 }
 # Drawn for each request: what the client does (messages.py, clients.py), then what the app does (replies.py, apps.py).
 REQUEST = {
-    "ingress": "plain*10 stay*4 session*2 held*2 upgrade*4 alarm-path",  # the route on listen.ingress
+    "ingress": "plain*10 stay*4 session*2 held*2 upgrade*4 alarm-path actor-path",  # the route on listen.ingress
     "api": "plain*6 state-api*3 scatter",  # the same on listen.api
     "switch": "plain switch*2",  # asks for another protocol where the route allows it
     "rpc": "plain grpc-call*3",  # needs HTTP/2 and gRPC apps

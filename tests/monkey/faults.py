@@ -9,6 +9,7 @@ import time
 from choices import PLAIN
 
 LENGTHS = [0.05, 0.3, 1.5, 3.5]  # seconds; the last is longer than forward.timeout and drain.timeout
+CALM_SHARE, LONGEST_WAIT_FOR_CALM = 0.4, 4
 
 
 class Faults:
@@ -20,8 +21,8 @@ class Faults:
         self.history = []  # (time, description)
 
     async def play(self):
-        # A long pause now and then leaves time for the checks that need a calm cluster.
-        while await self.context.rest(self.rng.uniform(1, 4) + self.rng.choice([0, 0, 0, 0, 4])):
+        began = time.monotonic()
+        while await self.pause(began):
             fault = self.context.choices.pick(self.rng, "fault")
             member, length = self.rng.choice(self.context.members), self.rng.choice(LENGTHS)
             if fault == PLAIN:
@@ -30,6 +31,16 @@ class Faults:
             self.history.append((time.monotonic(), f"{fault} ({member.name}, {length} s)"))
             with contextlib.nullcontext() if fault == "reload" else self.context.calm.fault():
                 await getattr(self, fault.replace("-", "_"))(member, length)
+
+    async def pause(self, began):
+        """Lasts longer while the checks that need a calm cluster lack their time. Returns whether the play goes on."""
+        await self.context.rest(self.rng.uniform(1, 4))
+        latest = time.monotonic() + LONGEST_WAIT_FOR_CALM
+        while self.context.playing and time.monotonic() < latest:
+            if self.context.calm.calm_seconds > CALM_SHARE * (time.monotonic() - began):
+                break
+            await asyncio.sleep(0.1)
+        return self.context.playing
 
     async def reload(self, member, _length):
         member.daemon.kill(signal.SIGHUP)

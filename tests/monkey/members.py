@@ -13,6 +13,7 @@ import subprocess
 from choices import MEMBER, PLAIN
 from cluster import Host
 from context import FORWARD_TIMEOUT, PATIENCE
+from messages import ALARM_PATH
 from processes import free_port
 
 REPORT = re.compile(r"Sanitizer|runtime error:|[Aa]ssertion|terminate called")
@@ -38,7 +39,7 @@ def settings(context, folder, store, certificates):
                    {"match": "/held/{key}", "key": "{key}", "held": True, **held},
                    {"match": "/upgrade/{key}", "key": "{key}", "upgrade": True},
                    {"match": "/**", "key": "{header:X-Key}"}],
-        "app": {"protocol": "h2c" if context.setup["kind"] == "grpc" else "http1"},
+        "app": {"protocol": "h2c" if context.setup["kind"] == "grpc" else "http1", "alarm_path": ALARM_PATH},
         "forward": {"timeout": f"{FORWARD_TIMEOUT}s", "idle_timeout": f"{FORWARD_TIMEOUT}s"},
         "drain": {"timeout": f"{FORWARD_TIMEOUT}s"},
         "gossip": {"damping": {"enabled": False}, "suspect_timeout": "1s", "ping_req_timeout": "1500ms"},  # a cut moves keys

@@ -5,9 +5,11 @@ import random
 from choices import PLAIN
 from wire import Message
 
-ALARM_PATH = "/alarm"
+ALARM_PATH = "/monkey.Keys/Alarm"  # a method of gRPC, so that it suits all apps
 # An app server may decode and normalise each of these to ALARM_PATH.
-ALARM_SPELLINGS = ["/alarm", "/alarm?x=1", "/%61larm", "//alarm", "/./alarm", "/x/../alarm", "/alarm/", "/ALARM"]
+ALARM_SPELLINGS = [ALARM_PATH, f"{ALARM_PATH}?x=1", f"{ALARM_PATH}/", f"/{ALARM_PATH}", f"/.{ALARM_PATH}", f"/x/..{ALARM_PATH}",
+                   ALARM_PATH.replace("m", "%6d"), ALARM_PATH.upper()]
+ACTOR_PATHS = ["/actors/monkey/a0/method/remind/r0", "/actors/monkey/a0/method/timer/t0", "/actors/monkey/a0", "/dapr/config"]
 FORGED = "forged"
 FORGED_NAMES = ["State", "State-Version", "State-Length", "Alarm", "Call-Chain", "Owner-Since", "From", "App-Token", "Unknown"]
 CONDITIONS = [("If-Match", "*"), ("If-None-Match", "*"), ("If-Match", '"1-abcdef"')]
@@ -18,6 +20,8 @@ def target(script, rng):
         return script.path
     if script.route == "alarm-path":
         return rng.choice(ALARM_SPELLINGS)
+    if script.route == "actor-path":
+        return rng.choice(ACTOR_PATHS)
     if script.listener == "ingress":
         return f"/{script.route}/{script.key}"
     return f"/v1/state/{script.key}" if script.route == "state-api" else f"/v1/route/{script.key}/x"
@@ -49,7 +53,7 @@ def request(script, cookies):
         message.trailers.append(("X-Trailer", "1"))
 
     fields = message.fields
-    if script.route == "alarm-path":
+    if script.route in ("alarm-path", "actor-path"):
         fields.append(("X-Key", script.key))
     if script.route == "session" and script.key in cookies:
         fields.append(("Cookie", cookies[script.key]))

@@ -93,6 +93,8 @@ def random_script(context, rng, key, **fixed):
     script = {**DEFAULTS, **drawn, **fixed}
     route = fixed.get("route", drawn[script["listener"]])
     has_grpc_apps = context.setup["kind"] == "grpc"
+    if route == "actor-path" and context.setup["kind"] != "dapr":
+        route = PLAIN
     if not has_grpc_apps or script["protocol"] != "http2" or route in ("state-api", "scatter"):
         drawn["rpc"] = PLAIN
     if script["switch"] != PLAIN and script["protocol"] == PLAIN and route in ("upgrade", "stay", "session"):
