@@ -83,7 +83,7 @@ class Member(Host):
     async def call(self, method, path, body=None):
         """The answer of the API, or None."""
         with contextlib.suppress(OSError, http.client.HTTPException):
-            return await asyncio.to_thread(self.get, path, method=method, body=body and json.dumps(body), timeout=5)
+            return await asyncio.to_thread(self.get, path, method=method, body=body and json.dumps(body), timeout=PATIENCE / 2)
         return None
 
     async def order(self, method, path, body=None):
