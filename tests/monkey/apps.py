@@ -86,7 +86,7 @@ class App:
             if not script and "ringside-alarm" not in asked:
                 self.context.check(target == "/", f"the app got {method} {target}, which nobody has sent: {asked}")
                 return await perform(channel, channel.pieces(Message([], framing="length", status=200)), PLAIN, None)
-            script = script or self.alarm_script(asked)
+            script = self.running[asyncio.current_task()] = script or self.alarm_script(asked)
             check_arrival(self.context, script, target, fields)
             return await self.follow(script, channel, method, asked)
         finally:

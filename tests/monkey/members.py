@@ -172,5 +172,5 @@ class Member(Host):
         lines = self.daemon.log().splitlines()
         first = next((number for number, line in enumerate(lines) if REPORT.search(line)), None)
         if first is None:
-            return self.daemon.tail(20)
+            return self.daemon.tail(12)
         return "\n    ".join([f"  {self.name} has reported:", *lines[max(0, first - 5):first + 150]])
