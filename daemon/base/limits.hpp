@@ -272,6 +272,8 @@ inline constexpr std::size_t deadlock_paths_bytes = 2048;  // of Ringside-Waits;
 
 // Turns
 inline constexpr auto queued_grace = 100ms;  // of waiting for a key, before only that key's limit applies
+inline constexpr auto upload_check_pause =
+    250ms;                                   // of an upload that has used up its turn: does anybody wait?
 inline constexpr auto grpc_end_time = 10ms;  // after the first message of a call, for the end of a unary one
 // A response that is committed as a whole (Idempotency-Key, gRPC) has this time from its head to its end. A slower one
 // is a stream.

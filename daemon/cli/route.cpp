@@ -125,7 +125,7 @@ Json explained(const SampleRequest& request, const config::Config& config, const
   out["target"] = request.target;
   out["routes"] = decision.kind == Kind::wrong_host ? Json::array() : tried(head, table);
   const auto callbacks = config::callbacks_of(config);
-  if (const auto* callback = routes::find_callback(callbacks, head.method, head.target);
+  if (const auto* callback = routes::find_callback(callbacks, head);
       callback != nullptr && decision.is_for_an_app()) {
     out["goes_to"] = "nobody: 403 reserved_path";
     out["refused"] = callback->refusal();

@@ -135,7 +135,8 @@ Action Request::slot_free(const Facts& facts) {
 
 void Request::body_awaited(Instant now) {
   assert(allows(Event::body_awaited) && at_app());
-  enter(AwaitingBody{}, std::min<Instant>(deadline(), now + limits::continue_time));
+  enter(AwaitingBody{now},
+        std::min<Instant>(times_.limited ? deadline() : never, now + limits::queued_grace));
 }
 
 Action Request::body_ready(const Facts& facts) {
@@ -149,7 +150,10 @@ Action Request::body_ready(const Facts& facts) {
 Action Request::body_timeout(Instant now) {
   if (times_.limited && now >= deadline()) return give_up(Failure::body_late);
   wake_at_ = times_.limited ? deadline() : never;
-  return AllowBody{};
+  const Instant allow_at = std::get<AwaitingBody>(state_).since + limits::continue_time;
+  if (now >= allow_at) return AllowBody{};
+  wake_at_ = std::min(wake_at_, allow_at);
+  return CountAsQueued{};
 }
 
 void Request::key_taken(Instant now) {

@@ -24,8 +24,10 @@ struct Idle {};           // no request, or its response is complete
 struct AwaitingOwner {};  // no member takes the request yet
 struct AwaitingApp {};    // this node's app restarts
 struct AwaitingSlot {};   // this node's app has as many requests as it takes (app.max_concurrency)
-struct AwaitingBody {};   // the key's turn begins only when a small body is complete
-struct AwaitingKey {      // the key's turn, or its state (app.key_concurrency, state.store)
+struct AwaitingBody {     // the key's turn begins only when a small body is complete
+  Instant since;
+};
+struct AwaitingKey {  // the key's turn, or its state (app.key_concurrency, state.store)
   Instant until;
 };
 struct Delayed {      // on the way to another member, by an injected fault (/v1/faults)

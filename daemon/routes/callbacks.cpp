@@ -4,7 +4,6 @@
 
 #include "daemon/base/text.hpp"
 #include "daemon/routes/table.hpp"
-#include "proto/http/message.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::routes {
@@ -40,11 +39,10 @@ std::string without_parameters(std::string_view path) {
   return out;
 }
 
-// The segments of a decoded path, without parameters and surrounding blanks. Empty ones and "." are left out. The path
-// ends at a byte that would have ended it before it was decoded.
+// The segments of a decoded path, without parameters and surrounding blanks. Empty ones and "." are left out.
 std::vector<std::string> segments_of(std::string_view path) {
-  constexpr std::string_view ends("?#\0", 3), blanks = " \t\n\v\f\r";
-  auto segments = split(without_parameters(path.substr(0, path.find_first_of(ends))), '/');
+  constexpr std::string_view blanks = " \t\n\v\f\r";
+  auto segments = split(without_parameters(path), '/');
   for (std::string& segment : segments) {
     segment.erase(segment.find_last_not_of(blanks) + 1);
     segment.erase(0, segment.find_first_not_of(blanks));
@@ -85,12 +83,16 @@ bool Callback::matches(std::string_view method, std::string_view target) const {
   if (shared_ && is_safe) return false;
   if (!segments_.empty() && path.find('%') == path.npos && !contains_in_any_case(path, segments_.front()))
     return false;
-  // Parameters may be removed after decoding, or before it.
-  return matches_reading(decoded_path(path), is_safe) ||
-         matches_reading(decoded_path(without_parameters(path)), is_safe);
+  // Parameters may be removed after decoding, or before it. A decoded byte may end the path, or not.
+  constexpr std::string_view ends("?#\0", 3);
+  for (const std::string& decoded : {decoded_path(path), decoded_path(without_parameters(path))})
+    if (matches_reading(decoded, is_safe) ||
+        matches_reading(decoded.substr(0, decoded.find_first_of(ends)), is_safe))
+      return true;
+  return false;
 }
 
-bool Callback::matches_reading(const std::string& path, bool is_safe) const {
+bool Callback::matches_reading(std::string_view path, bool is_safe) const {
   const auto segments = segments_of(path);
   // ".." and a leading "//" make servers drop segments, and they differ in which. So any segment may be dropped then.
   const bool may_drop = path.starts_with("//") || std::ranges::find(segments, "..") != segments.end();
@@ -117,6 +119,17 @@ const Callback* find_callback(const Callbacks& callbacks, std::string_view metho
   const auto found =
       std::ranges::find_if(callbacks, [&](const Callback& each) { return each.matches(method, target); });
   return found == callbacks.end() ? nullptr : &*found;
+}
+
+const Callback* find_callback(const Callbacks& callbacks, const http::RequestHead& head) {
+  if (callbacks.empty()) return nullptr;
+  for (const auto& field : head.fields) {
+    if (!http::equals_ignore_case(field.name, "script_name") || !head.target.starts_with(field.value))
+      continue;
+    if (const Callback* found = find_callback(callbacks, head.method, head.target.substr(field.value.size())))
+      return found;
+  }
+  return find_callback(callbacks, head.method, head.target);
 }
 
 }  // namespace ringside::routes

@@ -9,6 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "proto/http/message.hpp"
+
 namespace ringside::routes {
 
 inline constexpr std::string_view actors_folder = "/actors/";  // of an app that is written for Dapr
@@ -30,7 +32,7 @@ class Callback {
 
  private:
   Callback(std::string_view option, std::string_view target);
-  [[nodiscard]] bool matches_reading(const std::string& path, bool is_safe) const;
+  [[nodiscard]] bool matches_reading(std::string_view path, bool is_safe) const;
 
   std::string_view option_;
   std::string path_;
@@ -46,5 +48,8 @@ using Callbacks = std::vector<Callback>;
 // the callback "/".
 [[nodiscard]] const Callback* find_callback(const Callbacks&, std::string_view method,
                                             std::string_view target);
+// The same, also for the path without the prefix that a field SCRIPT_NAME names (RFC 3875 4.1.13): a server may trust that
+// field because it comes from its own host.
+[[nodiscard]] const Callback* find_callback(const Callbacks&, const http::RequestHead&);
 
 }  // namespace ringside::routes

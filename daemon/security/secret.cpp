@@ -142,10 +142,11 @@ void Sha256::add(std::string_view bytes) {
   if (::EVP_DigestUpdate(state_.get(), bytes.data(), bytes.size()) != 1) std::abort();
 }
 
-Digest Sha256::digest() const {
+Digest Sha256::digest(std::string_view rest) const {
   const State copy(::EVP_MD_CTX_new());
   Digest result;
   if (!copy || ::EVP_MD_CTX_copy_ex(copy.get(), state_.get()) != 1 ||
+      ::EVP_DigestUpdate(copy.get(), rest.data(), rest.size()) != 1 ||
       ::EVP_DigestFinal_ex(copy.get(), result.data(), nullptr) != 1)
     std::abort();
   return result;

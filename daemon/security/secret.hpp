@@ -51,7 +51,7 @@ class Sha256 {
  public:
   Sha256();
   void add(std::string_view bytes);
-  [[nodiscard]] Digest digest() const;  // of the bytes so far
+  [[nodiscard]] Digest digest(std::string_view rest) const;  // of the bytes so far, and then these
 
  private:
   struct Free {

@@ -19,7 +19,7 @@ constexpr std::size_t spare_traffic = 256;
 // What is going on with a key. Entries that are not in use have none.
 struct Table::Traffic {
   // Whether the value has changed since a request began to run.
-  enum class Changed : std::uint8_t { no, here, elsewhere };
+  enum class Changed : std::uint8_t { no, by_own_call, here, elsewhere };
   struct Running {
     AccessId id;
     Version saw;
@@ -35,6 +35,7 @@ struct Table::Traffic {
     }
     // A version that was made only for an answer or an alarm has the same value as the one before it.
     [[nodiscard]] bool comes_too_late(const Change& change, Version latest) const {
+      if (!change.value && change.lifetime) return changed > Changed::by_own_call;
       if (!change.value) return changed == Changed::elsewhere;  // its answer may be stored already
       return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);
     }
@@ -79,8 +80,10 @@ struct Table::Traffic {
     return !callers.empty() &&
            std::ranges::any_of(running, [callers](const Running& run) { return run.is_among(callers); });
   }
-  void note(Changed changed) {
-    for (auto& run : running) run.changed = std::max(run.changed, changed);
+  void note(Changed changed, std::string_view callers = {}) {
+    for (auto& run : running)
+      run.changed =
+          std::max(run.changed, !callers.empty() && run.is_among(callers) ? Changed::by_own_call : changed);
   }
   [[nodiscard]] bool has_tried(Version version) const {
     return std::ranges::find(tried, version) != tried.end();
@@ -264,7 +267,7 @@ void Table::change(Entry& entry, const Change& change, Now now) {
   if (entry.row.value == nullptr) entry.row.expires = now.wall;
   if (change.ends_alarm == entry.row.alarm) entry.row.alarm = {};
   if (change.alarm) entry.row.alarm = *change.alarm;
-  if (change.value) entry.traffic->note(Traffic::Changed::here);
+  if (change.value) entry.traffic->note(Traffic::Changed::here, change.callers);
   if (change.answer) entry.traffic->kept.push_back({change.answer, entry.row.version});
   resize(entry);
   want_write(entry);
@@ -600,6 +603,11 @@ void Table::resize(Entry& entry) {
                            (value == nullptr ? 0 : value->bytes.size() + value->type.size());
   bytes_ += size - entry.bytes;
   entry.bytes = static_cast<std::uint32_t>(size);
+}
+
+bool Table::has_waiting(std::string_view key) const {
+  const auto found = entries_.find(key);
+  return found != entries_.end() && found->second.traffic && !found->second.traffic->waiting.empty();
 }
 
 std::uint64_t Table::holder(std::string_view key) const {

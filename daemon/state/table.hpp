@@ -64,8 +64,8 @@ struct Seen {
   KeptAnswerPtr answer{};  // the request has been answered before, and is not to run again
 };
 
-// A change without a value overwrites nothing that the app has computed, so `over` does not apply to it. Only a change
-// by another member makes it stale.
+// `over` applies to a change of the value. A lifetime alone may follow a change by a call of the same request. An alarm or an
+// answer alone overwrites nothing that the app has computed: only a change by another member makes it stale.
 struct Change {
   std::optional<ValuePtr> value{};  // null: deletes it, and the alarm with it; none: stays as it is
   // The value is deleted after this time without a change; 0: never; none: never for a new value, else as it is.
@@ -73,8 +73,9 @@ struct Change {
   std::optional<Version> over{};    // counts only if this is still the version
   std::optional<WallTime> alarm{};  // the epoch: there is none any more; none: stays as it is
   KeptAnswerPtr answer{};           // for repeats of the request; null: they run again
-  std::optional<WallTime>
-      ends_alarm{};  // removes the alarm, unless it has been set to another time meanwhile
+  // Removes this alarm, unless it has been set to another time meanwhile.
+  std::optional<WallTime> ends_alarm{};
+  std::string_view callers{};  // of the call that makes it (Access::callers); read by answer() only
 };
 
 enum class Begun : std::uint8_t {
@@ -169,6 +170,7 @@ class Table {
   // Replaces the former list. Those that are no longer in it are read again.
   void set_in_use_elsewhere(std::vector<std::string> keys, bool wait, Now);
 
+  [[nodiscard]] bool has_waiting(std::string_view key) const;  // requests wait for the key
   // The request that others for the key wait for, by its ticket; 0: there is none, or more than one.
   [[nodiscard]] std::uint64_t holder(std::string_view key) const;
 

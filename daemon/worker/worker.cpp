@@ -138,6 +138,7 @@ struct Worker::State {
     const bool lost_owners = view->ring->servers().empty() && !context.view->ring->servers().empty();
     if (lost_owners) context.owner_until = Clock::now() + limits::owner_expected;
     context.view = std::move(view);
+    upstream_heads.release_views();
     if (new_routes) context.take_routes();
     context.take_self_address();
     if (app_moved) leave_app();

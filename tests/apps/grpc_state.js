@@ -2,7 +2,7 @@
 //
 //   grpc_state.js NAME PORT        serves. The message of a call is JSON that says how to answer:
 //                                  {head, trailers, bytes: of the message, only: trailers-only}
-//   grpc_state.js call PORT JSON   sends {metadata, message, half: its side stays open}
+//   grpc_state.js call PORT JSON   sends {metadata, message, half: its side stays open, or ends after so many ms}
 //                                  and prints {status, head, trailers, bytes}
 const http2 = require("http2");
 const [role, port, wish] = process.argv.slice(2);
@@ -13,8 +13,8 @@ function frame(bytes) {
   return Buffer.concat([prefix, bytes]);
 }
 
-function respond(stream, {head = {}, trailers = {}, bytes = 0, only = false}, runs) {
-  head = {":status": 200, "content-type": "application/grpc", "x-runs": runs, ...head};
+function respond(stream, {head = {}, trailers = {}, bytes = 0, only = false}, runs, asked) {
+  head = {":status": 200, "content-type": "application/grpc", "x-runs": runs, "x-asked": Object.keys(asked).join(" "), ...head};
   if (only) return stream.respond({...head, ...trailers}, {endStream: true});
   stream.respond(head, {waitForTrailers: true});
   stream.on("wantTrailers", () => stream.sendTrailers({"grpc-status": 0, ...trailers})).end(frame(Buffer.alloc(bytes)));
@@ -29,8 +29,8 @@ function serve() {
       body = Buffer.concat([body, piece]);
       if (body.length < 5 || body.length != 5 + body.readUInt32BE(1)) return;
       const count = runs[head["ringside-key"]] = (runs[head["ringside-key"]] ?? 0) + 1;
-      if (head[":path"] != "/shop.Cart/Alarm") return respond(stream, JSON.parse(body.subarray(5)), count);
-      respond(stream, {head: {"ringside-state": `rung at run ${count}`}, trailers: {"grpc-status": count == 2 ? 13 : 0}}, count);
+      if (head[":path"] != "/shop.Cart/Alarm") return respond(stream, JSON.parse(body.subarray(5)), count, head);
+      respond(stream, {head: {"ringside-state": `rung at run ${count}`}, trailers: {"grpc-status": count == 2 ? 13 : 0}}, count, head);
     });
   }).listen(Number(port), "127.0.0.1");
 }
@@ -45,6 +45,7 @@ function call({metadata, message, half = false}) {
   stream.on("data", (piece) => result.bytes += piece.length);
   stream.on("end", () => process.stdout.write(JSON.stringify(result), () => process.exit()));
   stream[half ? "write" : "end"](frame(Buffer.from(JSON.stringify(message))));
+  if (typeof half == "number") setTimeout(() => stream.end(), half);
 }
 
 role == "call" ? call(JSON.parse(wish)) : serve();

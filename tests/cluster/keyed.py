@@ -17,14 +17,15 @@ def state(host, key, method="GET", body=None, **headers):
 class App:
     """An app in this process: `answer(method, headers, body)` returns the headers, the body and perhaps the status of its
     answer. A body that is no bytes gives the chunks of one. `answer` may also return all bytes of a response, which
-    ends its connection."""
+    ends its connection. The body of a request with X-Unread is not read."""
 
     def __init__(self, test, answer):
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
 
             def do_GET(self):
-                answered = answer(self.command, self.headers, self.rfile.read(int(self.headers.get("Content-Length", 0))))
+                answered = answer(self.command, self.headers, self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                                  if "X-Unread" not in self.headers else b"")
                 if isinstance(answered, bytes):
                     self.close_connection = True
                     self.wfile.write(answered)

@@ -59,7 +59,9 @@ class ComputedTimes(ClusterTest):
             self.assertEqual(self.host.get(route("k"), headers={"Ringside-Timeout": value}).status, 204, value)
         self.app.reset(lambda *_: None)  # no response
         for value in PAST:
-            self.assertEqual(self.host.get("/v1/local/", headers={"Ringside-Timeout": value})["Ringside-Error"], "timeout", value)
+            # The millisecond ends either before the app has taken the connection, or after it.
+            late = self.host.get("/v1/local/", headers={"Ringside-Timeout": value})
+            self.assertIn("the request's time", late.json()["detail"], value)
 
     def test_the_configuration_takes_the_same_forms_but_no_negative_one(self):
         self.assertEqual(run("validate", "--state-ttl=30d", "--forward-timeout=1m30s", "--drain-timeout=0:01:30")[0], 0)

@@ -62,6 +62,7 @@ class Callbacks(PublicClients):
         hooks = '[{url: "/hook", types: [app-down]}]'
         for kind in ('key: "{header:X-User}"', "missing: random", "session: cookie", "node: owner"):
             with self.subTest(kind):
+                self.cluster.stop()
                 self.setUp()
                 self.start(*self.with_store(), "--drain-app-path", "/drain", "--events-webhooks", hooks, "--listen-dapr",
                            f"127.0.0.1:{free_port()}", routes=f'[{{match: "/**", {kind}}}]')
@@ -78,7 +79,7 @@ class Callbacks(PublicClients):
 
     def test_http2_and_upgrades_are_refused_too(self):
         self.start(*self.with_store(), routes='[{match: "/**", key: k, upgrade: true}]')
-        curl = subprocess.run(["curl", "-s", "--noproxy", "*", "--http2-prior-knowledge", "-dx",
+        curl = subprocess.run(["curl", "-s", "--noproxy", "*", "--http2-prior-knowledge", "-XPOST",
                                f"http://127.0.0.1:{self.owner.ingress_port}/alarm"], capture_output=True, check=True, timeout=PATIENCE)
         self.assertIn(b"reserved_path", curl.stdout)
         self.assert_refused(fetch(self.entry.ingress_port, "/alarm", headers={"Connection": "upgrade", "Upgrade": "chat"}), "app.alarm_path")

@@ -26,6 +26,7 @@ class Fields(TwoHosts):
         for status, headers in ((500, {}), (503, {"Idempotency-Key": "1"}), (599, {})):
             reply = self.post(raw("Ringside-State: 90", "Ringside-Alarm: 1h", status=status), **headers)
             self.assertEqual((reply.status, reply.body, reply["Ringside-Error"]), (status, b"ok", None))
+        self.post(raw("Ringside-State: 90", "Content-Type: application/grpc-web", "grpc-status: 13"))
         self.assertEqual((state(self.host, "k").body, self.host.get("/v1/alarms").json()["alarms"]), (b"100", []))
         self.assert_logs(self.host.daemon, 'field=Ringside-State cause="the response is an error')
         self.assertEqual(self.post(raw("Ringside-State: 90", status=402)).status, 402)
@@ -67,6 +68,7 @@ class Fields(TwoHosts):
         self.assertTrue(b"".join(iter(lambda: client.recv(65536), b"")).endswith(b"\r\n0\r\nX-Sum: 1\r\n\r\n"))
 
     def test_a_refusal_of_a_head_that_the_value_has_made_large_says_so(self):
+        state(self.host, "k", "PUT", b"small")
         self.assertEqual(self.post(raw(status=431)).status, 431)
         state(self.host, "k", "PUT", b"v" * 4000)
         reply = self.post(raw(status=431))
@@ -96,6 +98,16 @@ class ValuesOutsideTheHeader(TwoHosts):
                 self.assertIn("Ringside-Call-Chain", refused.json()["remedy"])
             self.assertEqual(post(value="42", chain=True, host=host).body, b"%d" % len(value))
             self.assertEqual(state(hosts[0], "k").body, b"42")
+
+    def test_a_lifetime_alone_applies_to_a_value_that_the_request_has_put_and_to_no_other(self):
+        def answer(_, headers, body):
+            state(host, "k", "PUT", b"newer", **{"Ringside-Call-Chain": headers["Ringside-Call-Chain"]} if body else {})
+            return {"Ringside-State-TTL": "1h"}, b""
+
+        host = self.start_alone(answer)
+        for body, status in ((b"", 409), (b"own", 200)):
+            self.assertEqual(host.get(route("k"), method="POST", body=body, timeout=PATIENCE).status, status)
+            self.assertEqual("expires" in host.get("/v1/state").json()["keys"][0], status == 200)
 
     def test_a_put_in_the_turn_does_not_conflict_with_alarms(self):
         alarms = []
@@ -129,6 +141,14 @@ class FailingAlarms(TwoHosts):
             state(host, key, "PUT", b"set", Ringside_Alarm="1ms")
         wait_until(lambda: state(host, "healthy").body == b"rung", PATIENCE, "the healthy alarm has come", [host.daemon])
         self.assert_logs(host.daemon, "alarms_slow")
+
+    def test_a_response_to_an_alarm_that_never_ends_is_closed(self):
+        release = threading.Event()
+        self.addCleanup(release.set)
+        host = self.start_alone(lambda *_: ({"Content-Type": "text/event-stream"}, iter(lambda: release.wait(3 * PATIENCE), True)),
+                                "--forward-timeout", "2s")
+        state(host, "k", "PUT", b"set", Ringside_Alarm="1ms")
+        wait_until(lambda: metric(host, 'ringside_alarms_total{result="over"}') == 1, PATIENCE, "the alarm has ended", [host.daemon])
 
     def test_the_log_names_the_key_and_the_target_of_a_redirect(self):
         host = self.start_alone(lambda *_: ({"Location": "https://shop.example/alarm"}, b"", 301))

@@ -15,8 +15,9 @@ class Grpc(ClusterTest):
                                                                       "--app-health-check", "connection", *flags])
         self.cluster.start()
 
-    def call(self, key="k", repeat=None, half=False, **message):
-        wish = {"metadata": {"ringside-key": key, **({"idempotency-key": repeat} if repeat else {})}, "message": message, "half": half}
+    def call(self, key="k", repeat=None, half=False, metadata=None, **message):
+        wish = {"metadata": {"ringside-key": key, **({"idempotency-key": repeat} if repeat else {}), **(metadata or {})},
+                "message": message, "half": half}
         return json.loads(subprocess.run([*PROGRAM, "call", str(self.host.api_port), json.dumps(wish)], capture_output=True,
                                          timeout=PATIENCE, check=True).stdout)
 
@@ -46,6 +47,17 @@ class Grpc(ClusterTest):
                 with self.subTest(only=only, status=status):
                     results = [self.call(f"{only}-{status}", "1", trailers={"grpc-status": status}, only=only) for _ in range(2)]
                     self.assertEqual([(each.get("status"), each["head"]["x-runs"]) for each in results], [(status, run) for run in runs])
+
+    def test_a_call_whose_stream_ends_after_the_response_can_be_repeated(self):
+        self.start()
+        self.assertEqual([self.call(repeat="1", half=half)["head"].get("ringside-repeat") for half in (200, False)], [None, "replayed"])
+
+    def test_the_app_gets_neither_the_deadline_of_the_client_nor_a_value_that_metadata_cannot_hold(self):
+        self.start()
+        state(self.host, "k", "PUT", "grün".encode())
+        asked = set(self.call(metadata={"grpc-timeout": "20S"})["head"]["x-asked"].split())
+        self.assertEqual(asked & {"grpc-timeout", "ringside-state", "ringside-state-length", "ringside-deadline"},
+                         {"ringside-state-length", "ringside-deadline"})
 
     def test_an_alarm_is_a_call_and_is_over_with_the_status_ok(self):
         self.start("--app-alarm-path", "/shop.Cart/Alarm")

@@ -1,7 +1,9 @@
 """When a key's turn begins and ends, and that a client or a key can harm no other key."""
 import collections
+import contextlib
 import queue
 import select
+import socket
 import threading
 import unittest
 
@@ -42,13 +44,25 @@ class Survival(TwoHosts):
                 self.assertTrue(reader.read().endswith(b"\r\n\r\n\x88\x00"))
         self.assertEqual(state(hosts[0], "room").body, b"20")
 
+    def test_a_head_that_waits_for_the_length_of_its_body_outlives_a_change_of_the_ring(self):
+        """Only AddressSanitizer is sure to notice a read of the former view."""
+        host = self.start_alone(lambda *_: ({}, b""))
+        for weight in (2, 3) * 3:
+            with socket.create_connection(("127.0.0.1", host.api_port), timeout=PATIENCE) as client:
+                client.sendall(b"POST /v1/local/ HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n")
+                self.assertLess(host.get("/v1/self", method="PATCH", body=b'{"weight": %d}' % weight).status, 300)
+                with contextlib.suppress(BrokenPipeError):  # on a slow machine the head has left, and has been answered
+                    client.sendall(b"0\r\n\r\n")
+                self.assertEqual(status_of(client), 200)
+
 
 class Beginning(TwoHosts):
     def test_a_stalled_upload_does_not_hold_its_key(self):
-        hosts = self.start(lambda _, __, body: ({}, b"got " + body[:5]))
+        hosts = self.start(lambda _, __, body: ({}, b"got " + body.strip(b"\0")))
         uploads = {"small": ("Content-Length: 5\r\n\r\nhel", b"lo"),
                    "large": ("Content-Length: 100000\r\n\r\nhel", b"lo" + bytes(99_995)),
                    "chunked": ("Transfer-Encoding: chunked\r\n\r\n3\r\nhel\r\n", b"2\r\nlo\r\n0\r\n\r\n"),
+                   "grpc": ("Content-Type: application/grpc\r\nContent-Length: 10\r\n\r\n\0\0\0\0\0", b"hello"),
                    "announced": ("Content-Length: 5\r\nExpect: 100-continue\r\n\r\n", b"hello")}
         owner = self.owner("room")
         for name, (begin, rest) in uploads.items():
@@ -76,7 +90,7 @@ class End(TwoHosts):
         self.running[key] -= 1
         return {"Ringside-State": int(headers.get("Ringside-State", 0)) + 1}, b"counted"
 
-    def check_the_turn_goes_on(self, key):
+    def check_the_turn_goes_on(self, key, count=b"2"):
         """The app has one request whose client is gone."""
         owner = self.owner(key)
         following = self.send_raw(owner, key)
@@ -84,13 +98,13 @@ class End(TwoHosts):
                    "the next request waits or runs")
         self.release.release(2)
         self.assertEqual((status_of(following), self.began.get(timeout=PATIENCE)), (200, 1))
-        self.assertEqual(state(owner, key).body, b"2")
+        self.assertEqual(state(owner, key).body, count)
 
     def test_the_turn_outlasts_a_short_timeout_of_the_client(self):
         hosts = self.start(self.answer)
         for key, (host, method) in zip(self.keys_of(hosts[0], 4), [(host, method) for host in hosts for method in ("POST", "GET")]):
             with self.subTest(host=host.name, method=method):
-                late = host.get(route(key), method=method, headers={"Ringside-Timeout": "1s"}, timeout=PATIENCE)
+                late = host.get(route(key), method=method, headers={"Ringside-Timeout": "3s"}, timeout=PATIENCE)
                 self.assertEqual((late.status, late["Ringside-Executed"], self.began.get(timeout=PATIENCE)), (504, "maybe", 1))
                 self.check_the_turn_goes_on(key)
 
@@ -103,6 +117,31 @@ class End(TwoHosts):
                     self.began.get(timeout=PATIENCE)
                 wait_until(lambda: metric(host, "ringside_requests_abandoned_total") > before, PATIENCE, "the client is gone")
                 self.check_the_turn_goes_on(key)
+
+    def test_the_turn_outlasts_a_client_that_breaks_its_upload_off_and_nothing_of_it_is_stored(self):
+        host = self.start_alone(self.answer)
+        with self.send_raw(host, "k", "X-Unread: 1\r\nContent-Length: 100000\r\nExpect: 100-continue\r\n\r\n"):
+            self.began.get(timeout=PATIENCE)
+        wait_until(lambda: metric(host, "ringside_requests_abandoned_total") > 0, PATIENCE, "the client is gone")
+        self.check_the_turn_goes_on("k", count=b"1")
+
+    def test_a_short_timeout_of_the_client_does_not_shorten_the_longer_turn_of_a_route(self):
+        port = free_port()
+        host = self.start_alone(self.answer, "--forward-timeout", "1s", "--listen-ingress", f"127.0.0.1:{port}",
+                                "--routes", '[{match: "/{key}", key: "{key}", timeout: 60s}]')
+        self.assertEqual(fetch(port, "/k", "POST", {"Ringside-Timeout": "3s"}, timeout=PATIENCE).status, 504)
+        self.release.release()
+        wait_until(lambda: state(host, "k").body == b"1", PATIENCE, "the change is stored", [host.daemon])
+
+    def test_an_upload_that_has_used_up_its_turn_ends_when_others_wait(self):
+        host = self.start_alone(self.answer, "--forward-timeout", "1s")
+        upload = self.send_raw(host, "k", "X-Unread: 1\r\nRingside-Timeout: 1h\r\nContent-Length: 100000\r\n\r\n" + "x" * 70000)
+        self.began.get(timeout=PATIENCE)
+        self.assertFalse(select.select([upload], [], [], 2)[0], "an upload that delays nobody has been ended")
+        waiting = self.send_raw(host, "k", "Ringside-Timeout: 1h\r\n\r\n")
+        self.assertEqual(status_of(upload), 504)
+        self.release.release(2)
+        self.assertEqual(status_of(waiting), 200)
 
     def test_a_request_without_a_client_has_a_time_limit_on_a_route_without_one(self):
         port = free_port()
@@ -158,6 +197,15 @@ class Isolation(TwoHosts):
         self.assertEqual([host.get(route(healthy), timeout=PATIENCE).body for host in (entry, owner)], [b"done"] * 2)
         release.set()
         self.assertEqual({status_of(client) for client in clients}, {200})
+
+    def test_stalled_uploads_close_neither_their_owner_nor_the_entry(self):
+        entry, owner = self.start(lambda *_: ({}, b"done"), "--forward-in-flight", "4", "--forward-in-flight-per-owner", "4")
+        stalled, healthy = self.keys_of(owner, 2)
+        for count in (4, 8):
+            for _ in range(4):
+                self.send_raw(entry, stalled, "Content-Length: 100\r\n\r\nx")
+            wait_until(lambda: metric(entry, "ringside_request_streams") == count, PATIENCE / 2, "the uploads wait", [entry.daemon])
+        self.assertEqual([host.get(route(healthy), timeout=PATIENCE).body for host in (entry, owner)], [b"done"] * 2)
 
 
 if __name__ == "__main__":

@@ -202,7 +202,8 @@ void ClientSession::read_body() {
       break;
     }
   }
-  if (upgraded_ && body_left_ && stream_.half_closed() && stream_.buffered().empty()) {
+  if (state_ == State::request && body_left_ && stream_.half_closed() && stream_.buffered().empty()) {
+    if (!upgraded_) return close();  // the rest of the request will never arrive
     body_left_ = false;
     request_.body_end({});
   }

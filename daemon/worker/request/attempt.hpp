@@ -42,7 +42,10 @@ class Upstream {
   virtual void more_reply() = 0;                // HttpExchange::reply_room() has grown
   virtual void cancel() = 0;      // the request has ended the attempt; exchange() is null already
   virtual void client_ended() {}  // HttpExchange::client_ended() was called: another ringside wants to know
-  virtual void is_queued() {}     // the member has said that the request waits for its key
+  // Tells the app that the rest of the body will not come, and goes on waiting for its response. False: the protocol
+  // cannot say that without ending the attempt.
+  [[nodiscard]] virtual bool break_off_body() { return false; }
+  virtual void is_queued() {}  // the member has said that the request waits for its key
 
   Attempt* attempt_ = nullptr;
 };
@@ -71,6 +74,7 @@ class Attempt {
   void client_ended() {
     if (active()) upstream_->client_ended();
   }
+  [[nodiscard]] bool break_off_body() { return active() && upstream_->break_off_body(); }
   void is_queued() {
     if (active()) upstream_->is_queued();
   }

@@ -138,7 +138,7 @@ api::Response render_for_grpc(const api::Problem& problem) {
   response.headers.emplace_back("Content-Type", "application/grpc");
   const std::string message = "ringside: " + std::string(row.name) + ": " +
                               (problem.detail.empty() ? std::string(row.title) : problem.detail) + ". " +
-                              std::string(row.remedy);
+                              std::string(problem.remedy.empty() ? row.remedy : problem.remedy);
   response.headers.emplace_back("grpc-status", std::to_string(static_cast<int>(status_of(problem.code))));
   response.headers.emplace_back("grpc-message", encode_grpc_message(message));
   return response;

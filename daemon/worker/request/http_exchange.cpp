@@ -11,7 +11,6 @@
 #include "daemon/worker/request/cluster.hpp"
 #include "daemon/worker/request/detached_requests.hpp"
 #include "daemon/worker/request/exchange_handle.hpp"
-#include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/ringpop/ringpop_client.hpp"
 #include "daemon/worker/state/key_call.hpp"
 #include "daemon/worker/upstream/app_links.hpp"
@@ -164,6 +163,7 @@ void HttpExchange::body_end(const http::Trailers& trailers) {
   if (!active()) return;
   if (request_.is<forward::AwaitingBody>()) return act(request_.body_ready(facts()));
   if (was_dropped) return replay();
+  if (gathers() && waiting_reply_->has_ended()) return gathered_all();
   if (gathers()) time_gathering();
   if (upgrade_ != nullptr) return upgraded_body_end();
   attempt_.send_end(trailers);
@@ -207,10 +207,9 @@ void HttpExchange::out_of_time() {
   const auto known = facts();
   if (request_.is<forward::AwaitingBody>() && body_is_ready(known.now))
     return act(request_.body_ready(known));
-  if (only_client_is_out_of_time(known.now)) return;
-  // The client of a gRPC call may rest as long as it likes, but not in its key's turn.
-  const bool may_be_slow = !uses_state() || !is_grpc(asked_.http().fields);
-  act(request_.timeout(known, {.client_is_slow = may_be_slow && !body_.ended() && body_room() > 0,
+  const bool client_is_slow = handle_ != nullptr && !body_.ended() && body_room() > 0;
+  if ((!client_is_slow || asked_.is_limited()) && only_client_is_out_of_time(known.now)) return;
+  act(request_.timeout(known, {.client_is_slow = client_is_slow,
                                .sent = !attempt_.active() || attempt_.sent(),
                                .backlog = downstream_->reply_backlog()}));
 }
@@ -296,8 +295,10 @@ void HttpExchange::carry_out(const forward::AllowBody&) {
   downstream_->more_body();
 }
 
+// Nobody reads the response to this node's own request, so it does not become a stream that could last for ever.
 void HttpExchange::carry_out(const forward::BecomeStream&) {
-  const bool accepted = context_.admission->become_stream(*this);
+  if (asked_.is_own() && Clock::now() >= request_.deadline()) return carry_out(forward::Abort{});
+  const bool accepted = !asked_.is_own() && context_.admission->become_stream(*this);
   request_.became_stream(Clock::now(), accepted, downstream_->reply_backlog());
   set_timer();
   count_at_app();
@@ -442,6 +443,7 @@ void HttpExchange::ask_app() {
   if (context_.served_keys && !asked_.key.empty() && !asked_.passport.keyless)
     context_.served_keys->add(upstream_head_->key());
   if (context_.config.observability.server_timing || uses_state()) asked_app_ = Clock::now();
+  if (uses_state() && !body_.ended()) watch_upload();
   send_to_app();
 }
 

@@ -201,6 +201,9 @@ class HttpExchange final : public RingWaiter,
   void await_body();
   void awaited_body_grew();
   [[nodiscard]] bool take_state(state::Seen&&);
+  [[nodiscard]] bool is_grpc_call() const;
+  void watch_upload();
+  void check_upload();
   [[nodiscard]] bool runs_in_turn() const;
   [[nodiscard]] Instant end_of_turn(Instant now) const;
   [[nodiscard]] bool only_client_is_out_of_time(Instant now);
@@ -217,6 +220,7 @@ class HttpExchange final : public RingWaiter,
   [[nodiscard]] bool gathers() const { return waiting_reply_ && waiting_reply_->gathering; }
   void gather(const http::ResponseHead&, bool end);
   void time_gathering();
+  void gathered_all();
   void reply_body_waits();
   void end_gathering(Kept);
   [[nodiscard]] state::KeptAnswerPtr keep_answer(Kept);
@@ -298,8 +302,11 @@ class HttpExchange final : public RingWaiter,
     // The turn lasts until the end of the response: a repeat is to get all of it, or gRPC's status is still to come.
     // The timer declares it a stream. None: the store has been asked.
     std::optional<net::Timer> gathering{};
+
+    [[nodiscard]] bool has_ended() const { return complete || trailers; }
   };
   std::unique_ptr<WaitingReply> waiting_reply_;
+  std::unique_ptr<net::Timer> upload_timer_;  // of a turn that has begun before the end of the body
   std::unique_ptr<Fingerprint> fingerprint_;  // with IncomingRequest::repeat
   // Of a call among keys, until it has a response.
   struct CallWait {

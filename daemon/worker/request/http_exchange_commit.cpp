@@ -18,13 +18,14 @@ constexpr std::string_view repeat_field = "Ringside-Repeat";
 
 // Frameworks keep the fields that a handler had set before it crashed. `trailers`: null while the response is incomplete.
 bool is_failure(const http::ResponseHead& head, const http::Trailers* trailers) {
-  if (head.status >= 500) return true;
+  if (head.status >= 500 || http::find(head.fields, "grpc-status").value_or("0") != "0") return true;
   return trailers != nullptr && is_grpc(head.fields) && grpc_status_of(head, *trailers) != "0";
 }
 
 }  // namespace
 
 void HttpExchange::settle(http::ResponseHead& head, bool end) {
+  if (handle_ == nullptr && !body_.ended()) return finish();  // nothing is stored of half a request
   if (takes_refusal_of_size(head.status)) return;
   const bool awaits_status = !end && !asked_.passport.held && is_grpc(head.fields);
   if (head.status < 500 && (asked_.repeat || awaits_status)) return gather(head, end);
@@ -69,7 +70,8 @@ HttpExchange::MaybeChange HttpExchange::change_in(const http::ResponseHead& head
 // Of a change that is well-formed.
 std::optional<RefusedField> HttpExchange::objection_to(const state::Change& change) const {
   const state::ValuePtr& former = asked_.state->value;
-  const bool was_withheld = change.value && former && !former->bytes.empty() && !fits_header(former->bytes);
+  const bool was_withheld =
+      change.value && former && !former->bytes.empty() && !fits_header(former->bytes, asked_.http());
   if (was_withheld && !context_.state->was_shown(*this, asked_.key))
     return RefusedField{
         "Ringside-State",
@@ -78,8 +80,7 @@ std::optional<RefusedField> HttpExchange::objection_to(const state::Change& chan
         "Let the app read the value first, by GET /v1/state/{key} with the Ringside-Call-Chain of its "
         "request, or change it by PUT or DELETE."};
   const std::string& path = context_.view->app_settings.alarm_path;
-  if (change.alarm.value_or(WallTime{}) != WallTime{} && !is_grpc_method(path) &&
-      is_grpc(asked_.http().fields) && context_.view->app_settings.protocol == config::AppProtocol::h2c)
+  if (change.alarm.value_or(WallTime{}) != WallTime{} && !is_grpc_method(path) && is_grpc_call())
     return RefusedField{"Ringside-Alarm",
                         "cannot be delivered, because app.alarm_path (" + path + ") is no method of gRPC",
                         "Set app.alarm_path to a method of the app, such as /shop.Cart/Alarm."};
@@ -104,8 +105,9 @@ void HttpExchange::hold_back(const http::ResponseHead& head, bool end) {
 // The change is stored with the whole response, or without it as soon as that turns out to be too large or a stream.
 void HttpExchange::gather(const http::ResponseHead& head, bool end) {
   hold_back(head, end);
-  waiting_reply_->gathering.emplace(context_.timers, [this] { end_gathering(Kept::stream); });
-  if (end) return end_gathering(Kept::whole);
+  waiting_reply_->gathering.emplace(
+      context_.timers, [this] { end_gathering(waiting_reply_->has_ended() ? Kept::whole : Kept::stream); });
+  if (end) return gathered_all();
   const auto type = http::find(head.fields, http::Name::content_type).value_or("");
   if (type.starts_with("text/event-stream") || head.status == 101) return end_gathering(Kept::stream);
   const auto most = static_cast<std::uint64_t>(context_.config.state.answer_max);
@@ -118,11 +120,17 @@ void HttpExchange::gather(const http::ResponseHead& head, bool end) {
 void HttpExchange::time_gathering() {
   if (asked_.alarm) return;
   const Instant now = Clock::now();
-  const bool is_duplex = !body_.ended() && is_grpc(asked_.http().fields);
+  const bool is_duplex = !body_.ended() && !waiting_reply_->has_ended() && is_grpc_call();
   const Duration left = end_of_turn(now) - now;  // the store needs some of it
   waiting_reply_->gathering->at(
       now +
       std::min<Duration>(is_duplex ? limits::duplex_gather_time : limits::answer_gather_time, left / 2));
+}
+
+// An app may answer a unary call before the end of its stream has come. A repeat is recognised by the whole body.
+void HttpExchange::gathered_all() {
+  if (asked_.repeat && !body_.ended() && is_grpc_call()) return time_gathering();
+  end_gathering(Kept::whole);
 }
 
 void HttpExchange::reply_body_waits() {
@@ -238,7 +246,7 @@ bool HttpExchange::drops_body() const {
 void HttpExchange::replay() {
   auto response = parse_response(asked_.state->answer->response);
   const bool has_digest = response && http::find(response->head.get().fields, Fingerprint::body_field);
-  if (!body_.ended() && (has_digest || !is_grpc(asked_.http().fields))) {
+  if (!body_.ended() && (has_digest || !is_grpc_call())) {
     request_.allow_body();
     return accepted();
   }
@@ -255,8 +263,16 @@ void HttpExchange::replay() {
   commit_waiting_reply(std::nullopt);
 }
 
-// Responses that an earlier version has stored lack the digests, and so are given to nobody.
 std::optional<api::Problem> HttpExchange::objection_to_replay(const http::ResponseHead& stored) const {
+  const auto body = http::find(stored.fields, Fingerprint::body_field),
+             why = http::find(stored.fields, repeat_field);
+  if (!body && !why) {
+    auto refusal =
+        problem(Code::answer_not_kept,
+                "an earlier version of ringside has stored the answer, without what recognises a repeat");
+    refusal.remedy = "Read what the request has changed with another request.";
+    return refusal;
+  }
   if (http::find(stored.fields, Fingerprint::credentials_field) != fingerprint_->credentials()) {
     auto refusal = problem(
         Code::answer_not_kept,
@@ -265,11 +281,9 @@ std::optional<api::Problem> HttpExchange::objection_to_replay(const http::Respon
         "Send a repeat with the headers of the first request, and a new request with a new Idempotency-Key.";
     return refusal;
   }
-  const auto body = http::find(stored.fields, Fingerprint::body_field);
   if (body && *body != fingerprint_->body())
     return problem(Code::idempotency_mismatch,
                    "a request with this Idempotency-Key and another body has been answered");
-  const auto why = http::find(stored.fields, repeat_field);
   if (!why) return std::nullopt;
   return problem(Code::answer_not_kept,
                  *why == "stream"

@@ -74,10 +74,15 @@ api::Problem HttpExchange::problem_of(const forward::GiveUp& end) const {
       return problem(Code::timeout,
                      "the request's time is over" +
                          (last_failure_.empty() ? "" : "; the last try failed: " + last_failure_));
-    case Failure::key_busy:
-      return problem(
+    case Failure::key_busy: {
+      auto late = problem(
           Code::overloaded,
           "the request's time ended while it waited for earlier requests of its key, or for the key's value");
+      late.remedy =
+          "Send it again with a longer timeout; if it lasts, find the slow request of this key in the access "
+          "log.";
+      return late;
+    }
     case Failure::not_stored:
       if (gathers())
         return problem(Code::timeout, "the app's answer was not complete within the request's time");
@@ -93,7 +98,7 @@ api::Problem HttpExchange::problem_of(const forward::GiveUp& end) const {
       if (!local)
         return problem(Code::peer_unreachable, receiver() + " took no connection within the request's time");
       return problem(Code::overloaded, app +
-                                           " took no connection within the request's time: more wait for "
+                                           " took no connection within the request's time; more may wait for "
                                            "it than its accept queue holds");
     case Failure::no_answer: return problem(Code::timeout, "no answer within the request's time");
     case Failure::delayed: return problem(Code::timeout, "late on purpose (/v1/faults)");
@@ -132,14 +137,15 @@ void HttpExchange::refuse(Code code, obs::Counter& limit, std::string detail) {
 }
 
 // What to add to a failure that the key's value may have caused, by making the head too large for the app's server.
-// `was_named`: the app has said that the head is too large. Otherwise the value has to carry it over a usual limit.
+// The value has to carry the head over a usual limit. `was_named`: the app has said that the head is too large, so an
+// eighth of it is enough.
 std::string HttpExchange::note_on_size(bool was_named) const {
   if (!asked_.state) return {};
   const auto [all, value] = upstream_head_->size();
   const bool crosses = std::ranges::any_of(
       usual_head_limits,
       [without = all - value, with = all](std::size_t limit) { return without <= limit && with > limit; });
-  if (value == 0 || !(crosses || was_named)) return {};
+  if (!crosses && !(was_named && value >= all / 8)) return {};
   return "; its head had about " + std::to_string(all) + " bytes, " + std::to_string(value) +
          " of them in Ringside-State, which may be more than the app's server takes";
 }

@@ -260,7 +260,7 @@ void HttpExchange::reply_body(std::string_view data) {
 void HttpExchange::reply_end(const http::Trailers& trailers) {
   if (waiting_reply_) {
     waiting_reply_->trailers.emplace().assign(trailers);
-    if (gathers()) end_gathering(Kept::whole);
+    if (gathers()) gathered_all();
     return;
   }
   if (upgrade_ != nullptr) return upgraded_reply_end();

@@ -92,11 +92,16 @@ bool HttpExchange::enter_key() {
 bool HttpExchange::body_is_ready(Instant now) const {
   const http::RequestHead& head = asked_.http();
   if (asked_.passport.held || body_.room() == 0) return true;
-  if (is_grpc(head.fields))
+  if (is_grpc_call())
     return has_grpc_message(body_.kept()) ||
            (body_.kept().empty() && now >= started_ + limits::continue_time);
   return request_.awaits_continue() && head.framing.kind == http::BodyKind::length &&
          head.framing.length > body_.room();
+}
+
+// Any client can send gRPC's content type.
+bool HttpExchange::is_grpc_call() const {
+  return context_.view->app_settings.protocol == config::AppProtocol::h2c && is_grpc(asked_.http().fields);
 }
 
 void HttpExchange::await_body() {
@@ -129,23 +134,42 @@ bool HttpExchange::take_state(state::Seen&& seen) {
   return false;
 }
 
-// The app has the whole request, and may be working on it.
+// The time for a response counts from the last piece of the body, and a caller may name a long one. So without this a
+// client could hold its key for as long as it likes.
+void HttpExchange::watch_upload() {
+  upload_timer_ = std::make_unique<net::Timer>(context_.timers, [this] { check_upload(); });
+  upload_timer_->after(std::max(asked_.response_time(context_), context_.config.forward.timeout));
+}
+
+// A long upload that delays nobody goes on.
+void HttpExchange::check_upload() {
+  if (body_.ended() || !runs_in_turn()) return;
+  if (!context_.state->service().has_waiting(asked_.key))
+    return upload_timer_->after(limits::upload_check_pause);
+  auto late =
+      problem(Code::timeout,
+              "the body was not complete within the time of a turn, and other requests wait for the key");
+  late.remedy = "Send the body faster, or give its route a longer timeout.";
+  answer(late);
+}
+
+// The app may be working on the request.
 bool HttpExchange::runs_in_turn() const {
-  if (!uses_state() || asked_.passport.held || !body_.ended()) return false;
+  if (!uses_state() || asked_.passport.held) return false;
   return gathers() || (request_.is<forward::Attempting>() && attempt_.sent());
 }
 
-// If the client left now. The app has at least forward.timeout, however long the request has waited, and whatever the
-// caller or the route has said. It has more only as far as the request's own time and a limit of its route allow.
+// If the client left now. The app has forward.timeout, or the longer limit of its route, however long the request has
+// waited and whatever the caller has said. Of further time that the request has, it gets at most as much again.
 Instant HttpExchange::end_of_turn(Instant now) const {
   const Millis usual = context_.config.forward.timeout, own = asked_.response_time(context_);
-  const Millis longest = own < limits::timeout_max ? std::max(own, usual) : usual;
-  return std::max<Instant>(asked_app_ + usual, std::min<Instant>(request_.deadline(), now + longest));
+  const Millis length = own < limits::timeout_max ? std::max(own, usual) : usual;
+  return std::max<Instant>(asked_app_ + length, std::min<Instant>(request_.deadline(), now + length));
 }
 
 bool HttpExchange::outlive_client(Downstream& nobody) {
   if (!active()) return false;
-  if (!runs_in_turn()) {
+  if (!runs_in_turn() || !(body_.ended() || (!gathers() && attempt_.break_off_body()))) {
     finish();
     return false;
   }
@@ -156,7 +180,7 @@ bool HttpExchange::outlive_client(Downstream& nobody) {
   return true;
 }
 
-// True: the client has been answered with a timeout, and the turn goes on.
+// True: the client has been answered with a timeout, and the turn goes on if it can.
 bool HttpExchange::only_client_is_out_of_time(Instant now) {
   if (handle_ == nullptr || now < request_.deadline() || !runs_in_turn()) return false;
   if (end_of_turn(now) <= now + limits::wait_margin) return false;
@@ -172,6 +196,7 @@ void HttpExchange::leave_key_state() {
   if (uses_state()) context_.state->end(*this, asked_.key);
   waiting_reply_.reset();
   fingerprint_.reset();
+  upload_timer_.reset();
 }
 
 void HttpExchange::state_is_here(state::Seen&& seen) {

@@ -262,7 +262,7 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
 // Every member on the way asks this, because the entry may have other settings than the owner, or no app at all.
 const routes::Callback* IncomingRequest::forbidden_callback(const api::View& view) const {
   if (is_own_ || passport.of_state || !other_app.empty()) return nullptr;
-  const routes::Callback* callback = routes::find_callback(view.callbacks, http().method, http().target);
+  const routes::Callback* callback = routes::find_callback(view.callbacks, http());
   // listen.dapr gives this field to each call of an actor. The entry removes it from all other requests.
   const bool calls_actor = callback != nullptr && callback->path() == routes::actors_folder &&
                            http::find(http().fields, http::Name::dapr_reentrancy_id);

@@ -55,6 +55,7 @@ struct IncomingRequest {
   [[nodiscard]] std::optional<api::Problem> objection(const api::View&) const;
 
   [[nodiscard]] const http::RequestHead& http() const { return head.get(); }
+  [[nodiscard]] bool is_own() const { return is_own_; }
   [[nodiscard]] bool to_head() const { return http().method == "HEAD"; }
 
   // --- sessions (routes/session.hpp)

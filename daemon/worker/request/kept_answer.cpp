@@ -28,18 +28,18 @@ state::RepeatId digest_of(std::string_view text) {
 template <std::size_t size>
 using Names = std::array<std::string_view, size>;
 
-// Vendors invent names for these all the time, so they are known by a word of the name. Words are separated by hyphens.
-constexpr Names<26> words_of_a_try = {
-    "attempt",     "attempts", "b3",         "baggage",     "correlation", "correlationid", "datadog",
-    "deadline",    "instana",  "newrelic",   "redelivered", "requestid",   "retries",       "retry",
-    "span",        "spanid",   "sw8",        "telemetry",   "timeout",     "trace",         "traceid",
-    "traceparent", "tracer",   "tracestate", "tracing",     "uberctx"};
+// Vendors invent names for these all the time, so they are known by a part of the name.
+constexpr Names<21> parts_of_a_try = {
+    "attempt",        "b3-",     "baggage",  "client-ip",  "correlation", "datadog", "deadline",
+    "executioncount", "instana", "newrelic", "request-id", "requestid",   "retrie",  "retry",
+    "span-id",        "spanid",  "sw8",      "telemetry",  "timeout",     "trace",   "viewer-address"};
 // These win over the former: x-retry-token is compared.
-constexpr Names<12> words_of_credentials = {"auth",        "authorization", "cookie",    "credential",
-                                            "credentials", "jwt",           "key",       "password",
-                                            "secret",      "session",       "signature", "token"};
-constexpr Names<27> names_of_a_try = {"amz-sdk-invocation-id",
+constexpr Names<13> parts_of_credentials = {"account", "auth",  "cookie", "credential", "jwt",
+                                            "key",     "pass",  "secret", "session",    "sign",
+                                            "tenant",  "token", "user"};
+constexpr Names<28> names_of_a_try = {"amz-sdk-invocation-id",
                                       "amz-sdk-request",
+                                      "b3",
                                       "cache-control",
                                       "cf-connecting-ip",
                                       "cf-ipcountry",
@@ -50,7 +50,6 @@ constexpr Names<27> names_of_a_try = {"amz-sdk-invocation-id",
                                       "pragma",
                                       "priority",
                                       "request-context",
-                                      "true-client-ip",
                                       "x-amz-cf-id",
                                       "x-azure-ref",
                                       "x-envoy-external-address",
@@ -64,20 +63,29 @@ constexpr Names<27> names_of_a_try = {"amz-sdk-invocation-id",
                                       "x-queue-start",
                                       "x-real-ip",
                                       "x-request-start",
-                                      "x-varnish"};
+                                      "x-varnish",
+                                      "x-vercel-id"};
 
 bool is_among(std::string_view name, std::span<const std::string_view> names) noexcept {
   return std::ranges::any_of(names,
                              [name](std::string_view each) { return http::equals_ignore_case(name, each); });
 }
 
-bool has_word(std::string_view name, std::span<const std::string_view> words) noexcept {
-  for (;;) {
-    const auto end = name.find('-');
-    if (is_among(name.substr(0, end), words)) return true;
-    if (end == name.npos) return false;
-    name.remove_prefix(end + 1);
-  }
+bool has_part(std::string_view name, std::span<const std::string_view> parts) noexcept {
+  return std::ranges::any_of(parts, [name](std::string_view part) {
+    return !std::ranges::search(name, part, {}, http::lower).empty();
+  });
+}
+
+// A view into the value of Content-Type; empty: the body has no parts.
+std::string_view boundary_of(std::string_view type) noexcept {
+  constexpr std::string_view multipart = "multipart/", parameter = "boundary=";
+  constexpr std::size_t longest = 70;
+  const auto at = type.find(parameter);
+  if (!http::equals_ignore_case(type.substr(0, multipart.size()), multipart) || at == type.npos) return {};
+  type.remove_prefix(at + parameter.size());
+  if (type.starts_with('"')) type.remove_prefix(1);
+  return type.substr(0, std::min(type.find_first_of("\";"), longest));
 }
 
 }  // namespace
@@ -92,11 +100,8 @@ state::RepeatId repeat_id(const http::RequestHead& head, std::string_view key) {
 }
 
 bool changes_with_each_try(std::string_view name) noexcept {
-  constexpr std::string_view id = "request-id";
-  const bool is_id =
-      name.size() >= id.size() && http::equals_ignore_case(name.substr(name.size() - id.size()), id);
-  return (is_id || is_among(name, names_of_a_try) || has_word(name, words_of_a_try)) &&
-         !has_word(name, words_of_credentials);
+  return (is_among(name, names_of_a_try) || has_part(name, parts_of_a_try)) &&
+         !has_part(name, parts_of_credentials);
 }
 
 Fingerprint::Fingerprint(const http::RequestHead& head, state::RepeatId id) {
@@ -108,10 +113,33 @@ Fingerprint::Fingerprint(const http::RequestHead& head, state::RepeatId id) {
     std::string& line = lines.emplace_back(field.name);
     std::ranges::transform(line, line.begin(), http::lower);
     line.append(":").append(field.value);
+    const auto boundary =
+        field.known == http::Name::content_type ? boundary_of(field.value) : std::string_view();
+    if (boundary.empty()) continue;
+    line.erase(line.rfind(boundary), boundary.size());
+    delimiter_.assign("--").append(boundary);
+    mark_ = to_string(id);
   }
   std::ranges::sort(lines);
   for (const auto& line : lines) append_part(text, line);
   credentials_ = to_string(digest_of(text));
+}
+
+void Fingerprint::add_body(std::string_view bytes) {
+  if (delimiter_.empty()) return body_.add(bytes);
+  std::string_view rest = tail_.append(bytes);
+  for (auto at = rest.find(delimiter_); at != rest.npos; at = rest.find(delimiter_)) {
+    body_.add(rest.substr(0, at));
+    body_.add(mark_);
+    rest.remove_prefix(at + delimiter_.size());
+  }
+  const std::size_t kept = std::min(rest.size(), delimiter_.size() - 1);
+  body_.add(rest.substr(0, rest.size() - kept));
+  tail_.erase(0, tail_.size() - kept);
+}
+
+std::string Fingerprint::body() const {
+  return security::hex(body_.digest(tail_));
 }
 
 bool is_final(int status) noexcept {

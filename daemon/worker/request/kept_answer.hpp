@@ -28,15 +28,19 @@ class Fingerprint {
   static constexpr std::string_view credentials_field = "Ringside-Credentials", body_field = "Ringside-Body";
 
   Fingerprint(const http::RequestHead&, state::RepeatId);
-  void add_body(std::string_view bytes) { body_.add(bytes); }
+  void add_body(std::string_view);
 
   // Of all fields but those that change with each try, in any order and any case of their names.
   [[nodiscard]] const std::string& credentials() const { return credentials_; }
-  [[nodiscard]] std::string body() const { return security::hex(body_.digest()); }
+  [[nodiscard]] std::string body() const;
 
  private:
   std::string credentials_;
   security::Sha256 body_;
+  // Clients choose another boundary for each try of a multipart body (findings/openai-retry-changes-the-body.sh). So
+  // `mark_` takes the place of each delimiter (RFC 2046 5.1.1). Empty: the body has no parts.
+  std::string delimiter_, mark_;
+  std::string tail_;  // of the body so far: a delimiter may begin in it
 };
 
 // Whether a repeat is to get this answer, and not to run again: not if the answer asks for credentials (401, 403, 407) or

@@ -10,7 +10,8 @@ OwnResult result_of(const http::ResponseHead& head) {
   if (problem != nullptr &&
       (problem->code == api::Code::state_differs || problem->code == api::Code::not_owner))
     return {.end = OwnResult::End::is_void, .cause = {}};
-  if (error) return {.cause = std::string(*error)};
+  if (error)
+    return {.cause = std::string(*error), .remedy = "config/reference.md explains this error of ringside"};
   if (head.status / 100 == 2) return {.end = OwnResult::End::done, .cause = {}};
   OwnResult failure{.cause = "status " + std::to_string(head.status)};
   if (const auto location = http::find(head.fields, http::Name::location);

@@ -1,14 +1,18 @@
 #include "daemon/worker/request/state_fields.hpp"
 
+#include <algorithm>
 #include <memory>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/worker/request/fields.hpp"
+#include "daemon/worker/request/grpc.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::worker {
 
-bool fits_header(std::string_view value) noexcept {
+bool fits_header(std::string_view value, const http::RequestHead& request) noexcept {
+  if (is_grpc(request.fields) && !std::ranges::all_of(value, [](char c) { return c >= ' ' && c <= '~'; }))
+    return false;
   return !value.empty() && value.size() <= limits::state_header_bytes &&
          http::all_of(value, http::value_byte) && http::trim(value).size() == value.size();
 }

@@ -14,8 +14,8 @@
 namespace ringside::worker {
 
 // Whether the value is given to the app in Ringside-State: 1 to limits::state_header_bytes that a field can hold
-// (RFC 9110 5.5). Any other is announced by Ringside-State-Length.
-[[nodiscard]] bool fits_header(std::string_view value) noexcept;
+// (RFC 9110 5.5), and for a request of gRPC only printable ASCII. Any other is announced by Ringside-State-Length.
+[[nodiscard]] bool fits_header(std::string_view value, const http::RequestHead&) noexcept;
 
 [[nodiscard]] constexpr bool is_state_field(http::Name name) noexcept {
   return name == http::Name::ringside_state || name == http::Name::ringside_state_ttl ||

@@ -21,6 +21,7 @@ void UpstreamHead::begin(const Context& context, const IncomingRequest& request)
 
 void UpstreamHead::compose(Towards towards, Context& context, const IncomingRequest& request,
                            const forward::Request& state, bool body_ended, bool detour) {
+  if (view_ != context.view) view_ = context.view;
   const bool to_app = towards == Towards::app, to_ringside = towards == Towards::ringside;
   const AppProtocol app_protocol = context.view->app_settings.protocol;
   const http::RequestHead& from = request.http();
@@ -121,7 +122,8 @@ void UpstreamHead::add_state(const state::Seen& seen) {
   add("Ringside-State-Version", state_version_);
   if (!seen.value) return;
   const std::string& text = seen.value->bytes;
-  if (fits_header(text)) return head_.fields.push_back({"Ringside-State", text, http::Name::ringside_state});
+  if (fits_header(text, head_))
+    return head_.fields.push_back({"Ringside-State", text, http::Name::ringside_state});
   state_length_ = std::to_string(text.size());
   add("Ringside-State-Length", state_length_);
 }
@@ -174,6 +176,8 @@ void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
   app_token_ = context.app_token;
   if (app_token_) add("Ringside-App-Token", *app_token_);
   fit_head(head_, request.http().fields.size());
+  // The app's server would end the stream at that time, and with it the turn, although the handler goes on.
+  if (request.ticket != 0) remove_fields(head_, http::Name::grpc_timeout);
 }
 
 }  // namespace ringside::worker

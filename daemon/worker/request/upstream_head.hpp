@@ -47,7 +47,10 @@ class UpstreamHead {
   void add_limits(const IncomingRequest&, const Context&, const forward::Request&);
   void add_for_app(const IncomingRequest&, Context&, const forward::Request&, bool body_ended);
 
+  friend class UpstreamHeads;
   http::RequestHead head_;
+  // That the head was composed with. It has views into it, and may be written after the worker has got another one.
+  api::ViewPtr view_;
   // Memory for values of its fields.
   std::string key_, binary_key_, via_, hops_, timeout_, passport_, retry_, patience_, check_, session_,
       since_, deadline_, state_version_, state_length_, callers_;
@@ -67,6 +70,9 @@ class UpstreamHeads {
   void give_back(std::unique_ptr<UpstreamHead> head) {
     assert(head != nullptr);
     spare_.push_back(std::move(head));
+  }
+  void release_views() {
+    for (const auto& head : spare_) head->view_.reset();
   }
 
  private:

@@ -120,7 +120,7 @@ void StateCall::state_is_here(state::Seen&& seen) {
   }
   if (method_ == Method::put && !value_)
     value_ = std::make_shared<const state::Value>(state::Value{std::exchange(body_, {}), type_});
-  state::Change change{.value = value_, .lifetime = lifetime_, .alarm = alarm_};
+  state::Change change{.value = value_, .lifetime = lifetime_, .alarm = alarm_, .callers = callers_};
   if (!if_match_.empty() || !if_none_match_.empty()) change.over = seen_.version;
   switch (context_.state->answer(*this, key_, changes_ ? &change : nullptr)) {
     case state::Answered::stored: return reply_settled(seen_.version);

@@ -72,6 +72,11 @@ void StateService::end(std::string_view key, state::AccessId id) {
   deliver(lock);
 }
 
+bool StateService::has_waiting(std::string_view key) const {
+  const std::lock_guard lock(mutex_);
+  return table_.has_waiting(key);
+}
+
 void StateService::note_shown(std::string_view key, std::string_view callers) {
   const std::lock_guard lock(mutex_);
   table_.note_shown(key, callers);

@@ -50,6 +50,7 @@ class StateService {
   [[nodiscard]] state::Begun begin(std::string_view key, const state::Access&, state::Seen&);
   [[nodiscard]] state::Answered answer(std::string_view key, state::AccessId, const state::Change*);
   void end(std::string_view key, state::AccessId);
+  [[nodiscard]] bool has_waiting(std::string_view key) const;
   void note_shown(std::string_view key, std::string_view callers);
   [[nodiscard]] bool was_shown(std::string_view key, state::AccessId) const;
 

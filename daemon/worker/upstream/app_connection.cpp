@@ -155,6 +155,13 @@ void AppConnection::cancel() {
   close();                                        // nobody awaits the rest of the reply
 }
 
+// The connection is not kept, because the request has not ended. A failure of the write is reported later, not in this call.
+bool AppConnection::break_off_body() {
+  breaks_off_ = true;
+  wants_flush();
+  return true;
+}
+
 void AppConnection::head_leaves() {
   if (request_ != Request::written) return;
   request_ = Request::sent;
@@ -175,7 +182,8 @@ void AppConnection::flush() {
     if (exchange()->body_room() > 0) return timer_.after(limits::app_body_time);
     send_gathered();
   }
-  stream_->flush();
+  if (std::exchange(breaks_off_, false)) stream_->end_output();
+  if (phase_ != Phase::closed) stream_->flush();
   if (phase_ == Phase::tunnel && exchange() == nullptr) return end_tunnel();
   if (phase_ == Phase::closed || exchange() == nullptr) return;
   head_leaves();

@@ -38,6 +38,7 @@ class AppConnection final : public Upstream, public net::StreamEvents, public Fl
   [[nodiscard]] bool sent() const override { return request_ == Request::sent; }
   void more_reply() override;
   void cancel() override;
+  [[nodiscard]] bool break_off_body() override;
 
   void on_bytes() override;
   [[nodiscard]] std::size_t passes_on() const override;
@@ -104,6 +105,7 @@ class AppConnection final : public Upstream, public net::StreamEvents, public Fl
   bool last_ = false;
   bool chunked_request_ = false;
   bool request_ended_ = false;
+  bool breaks_off_ = false;  // the next flush() ends the output
   bool reply_over_ = false;  // for a tunnel: the app has ended its side
   int interim_ = 0;
   forward::Answered answered_;

@@ -67,7 +67,7 @@ TEST_CASE_METHOD(Fixture, "while other members may hold it, an owner waits") {
     CHECK(routing.on_wake(start_of_time + 2ms, {*ring}) == Step(SendToApp{1}));
   }
   SECTION("and they do not say so in time") {
-    CHECK(routing.on_wake(std::get<Wait>(waits).until, unknown) == Step(GiveUp{Failure::no_owner, false}));
+    CHECK(routing.on_wake(std::get<Wait>(waits).until, unknown) == Step(GiveUp{Failure::handover, false}));
   }
 }
 

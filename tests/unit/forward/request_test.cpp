@@ -257,6 +257,8 @@ TEST_CASE(
     Request request = new_request(our_key, false, limited);
     (void)request.start(at(0s));
     request.body_awaited(start_of_time);
+    CHECK(request.timeout(at(limits::queued_grace), {}) == Action(CountAsQueued{}));
+    CHECK(request.wake_at() == start_of_time + limits::continue_time);
     CHECK(request.timeout(at(limits::continue_time), {}) == Action(AllowBody{}));
     CHECK(request.wake_at() == (limited ? start_of_time + response_time : never));
     Request moved = request, late = request;

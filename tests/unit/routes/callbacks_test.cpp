@@ -23,10 +23,10 @@ TEST_CASE("a callback matches the spellings of its path, with any method") {
   const auto alarm = Callback::at("app.alarm_path", "/alarm");
   for (const std::string_view method : {"GET", "POST"}) {
     check(alarm, method, true,
-          {"/alarm",         "/alarm?x=1",      "/ALARM",      "/%61larm",   "/%2561larm",
-           "/alarm/",        "//alarm",         "/alarm%2F",   "/alarm\\",   "/./alarm",
-           "/x/../alarm",    "/x/%2e%2E/alarm", "/alarm/x/..", "/alarm;v=1", "/alarm%3Bv=1",
-           "/alarm;v=1%2F2", "/;v=1/alarm",     "/alarm%20",   "/alarm%3F",  "//x/alarm"});
+          {"/alarm",      "/alarm?x=1", "/ALARM",        "/%61larm",       "/%2561larm",  "/alarm/",
+           "//alarm",     "/alarm%2F",  "/alarm\\",      "/./alarm",       "/x/../alarm", "/x/%2e%2E/alarm",
+           "/alarm/x/..", "/alarm;v=1", "/alarm%3Bv=1",  "/alarm;v=1%2F2", "/;v=1/alarm", "/alarm%20",
+           "/alarm%3F",   "//x/alarm",  "/x%3F/../alarm"});
     check(alarm, method, false,
           {"/", "*", "/alarms", "/alarm-clock", "/alarm_", "/alar", "/fire-alarm", "/alarm/settings",
            "/rooms/alarm", "/rooms/alarm;v=1", "/?next=/alarm", "/x;alarm", "/x/../y", "/100%", "/%zz"});
@@ -34,6 +34,18 @@ TEST_CASE("a callback matches the spellings of its path, with any method") {
   const auto nested = Callback::at("drain.app_path", "/Ring/Drain");
   check(nested, "POST", true, {"/ring/drain", "/ring//drain", "/ring%2Fdrain", "/ring/x/../drain"});
   check(nested, "POST", false, {"/ring", "/drain", "/ring/x/drain", "/ring.json/drain"});
+}
+
+TEST_CASE("a prefix that a field names does not hide a callback") {
+  const Callbacks callbacks{Callback::at("app.alarm_path", "/alarm")};
+  ringside::http::RequestHead head;
+  head.method = "POST";
+  head.target = "/shop/alarm";
+  CHECK(find_callback(callbacks, head) == nullptr);
+  head.fields.push_back({"Script_Name", "/shop"});
+  CHECK(find_callback(callbacks, head) == &callbacks.front());
+  head.target = "/shop/cart";
+  CHECK(find_callback(callbacks, head) == nullptr);
 }
 
 TEST_CASE("a suffix belongs to the callback, unless the request only reads") {

@@ -101,17 +101,17 @@ TEST_CASE("errors of our own are trailers-only answers to a gRPC call, with the 
 
 TEST_CASE("a path is a method of gRPC if its service has a package or a capital letter") {
   for (const auto* path : {"/shop.Cart/Alarm", "/Cart/Alarm", "/shop.v1.cart/alarm"})
-    CHECK(is_grpc_method(path));
+    CHECK(worker::is_grpc_method(path));
   for (const auto* path : {"", "/", "/alarm", "/hooks/alarm", "//Alarm", "/Cart/", "/shop.Cart/Alarm/1"})
-    CHECK_FALSE(is_grpc_method(path));
+    CHECK_FALSE(worker::is_grpc_method(path));
 }
 
 TEST_CASE("the first message of a call is complete when as many bytes have come as its prefix says") {
   const std::string message = std::string("\0\0\0\1\2", 5) + std::string(258, 'x');
   for (std::size_t size = 0; size < message.size(); ++size)
-    REQUIRE_FALSE(has_grpc_message(message.substr(0, size)));
-  CHECK((has_grpc_message(message) && has_grpc_message(message + "more") &&
-         has_grpc_message(empty_grpc_message)));
+    REQUIRE_FALSE(worker::has_grpc_message(message.substr(0, size)));
+  CHECK((worker::has_grpc_message(message) && worker::has_grpc_message(message + "more") &&
+         worker::has_grpc_message(worker::empty_grpc_message)));
 }
 
 }  // namespace grpc_test

@@ -35,11 +35,12 @@ TEST_CASE("every field of a repeat is compared, but for those that change with e
   for (const auto* name :
        {"traceparent", "X-B3-TraceId", "sentry-trace", "x-datadog-parent-id", "X-Amzn-Trace-Id",
         "X-Correlation-ID", "x-ms-client-request-id", "X-Stainless-Retry-Count", "x-envoy-attempt-count",
-        "grpc-previous-rpc-attempts", "grpc-timeout", "X-Forwarded-For", "CF-Ray", "Date"})
+        "grpc-previous-rpc-attempts", "grpc-timeout", "X-Forwarded-For", "CF-Ray", "Upstash-Retried",
+        "X-CloudTasks-TaskRetryCount", "Date"})
     CHECK(changes_with_each_try(name));
-  for (const auto* name :
-       {"Authorization", "Cookie", "X-Api-Key", "X-Forwarded-User", "X-Forwarded-Client-Cert",
-        "Cf-Access-Jwt-Assertion", "X-Retry-Token", "X-Tenant", "X-Spanish", "Content-Type"})
+  for (const auto* name : {"Authorization", "Cookie", "X-Api-Key", "X-Forwarded-User",
+                           "X-Forwarded-Client-Cert", "Cf-Access-Jwt-Assertion", "X-Retry-Token", "X-Tenant",
+                           "X-Spanish", "X-Datadog-Apikey", "X-Trace-User", "Content-Type"})
     CHECK_FALSE(changes_with_each_try(name));
 }
 
@@ -55,6 +56,23 @@ TEST_CASE("a fingerprint depends neither on the order and case of fields nor on 
   same.add_body("0");
   other.fields = {{"a", "2"}, {"b", "1"}};
   CHECK((one.credentials() != Fingerprint(other, id).credentials() && one.body() != same.body()));
+}
+
+// openai 3.76.1 for Python does this (findings/openai-retry-changes-the-body.sh).
+TEST_CASE("a repeat of a multipart body may have another boundary, wherever the body is cut") {
+  const auto digests = [](const std::string& boundary, const std::string& amount, std::size_t piece) {
+    auto head = request("POST", "/pay", "1");
+    const std::string type = "multipart/form-data; boundary=" + boundary;
+    head.fields.push_back({"Content-Type", type});
+    Fingerprint fingerprint(head, repeat_id(head, "k"));
+    const std::string body = "--" + boundary + "\r\n\r\n" + amount + "\r\n--" + boundary + "--\r\n";
+    for (std::size_t at = 0; at < body.size(); at += piece) fingerprint.add_body(body.substr(at, piece));
+    return fingerprint.credentials() + fingerprint.body();
+  };
+  for (std::size_t piece = 1; piece < 40; ++piece) {
+    REQUIRE(digests("first", "100", piece) == digests("the-second", "100", 1000));
+    REQUIRE(digests("first", "100", piece) != digests("first", "250", piece));
+  }
 }
 
 TEST_CASE("a response comes back from its bytes with all fields, its body and its trailers") {
