@@ -147,10 +147,10 @@ void stop_log() {
   least.store(off, std::memory_order_relaxed);
   own_level.store(off, std::memory_order_relaxed);
   the_log->logger.reset();
-  const auto pool = std::move(the_log->pool);
+  dropped_before += the_log->pool->overrun_counter();
+  the_log->pool.reset();  // writes what is queued and joins its thread, before the sinks end
   the_log.reset();
-  dropped_before += pool->overrun_counter();
-}  // the pool writes what is queued and joins its thread
+}
 
 void set_log_level(Level level) {
   if (!the_log) {

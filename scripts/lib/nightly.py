@@ -65,6 +65,7 @@ PARTS = {
     "state-mutations": Part("whether the unit tests find the faults planted in the state of keys",
                             ["scripts/dev", "sim", "--mutations", "--state"]),
     "loss": Part("1,000 simulated hours of loss without a false alarm", ["scripts/dev", "sim", "--lossy-hours", "1000"]),
+    "monkey": Part("random clients, apps and faults for an hour", ["scripts/dev", "monkey", "3600"]),
     "fuzz": Part("every fuzz target for an hour", ["scripts/dev", "fuzz", "--seconds", "3600"]),
 }
 

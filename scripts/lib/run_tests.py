@@ -3,7 +3,8 @@ documents, the demo. Goes on after a failure, so that one run tells all; ends wi
 
 Tests with real processes mostly wait for clocks. So they run while the rest is compiled, which has the lower priority.
 One that fails then runs once more at the end, with the machine to itself. If it passes, the summary names it as unsteady
-with its first failure, and the run passes. More than UNSTEADY_MAX of them are a failure.
+with its first failure, and the run passes. More than UNSTEADY_MAX of them are a failure. The random tester and the runs
+under a sanitizer get no second try.
 """
 import argparse
 import json
@@ -12,6 +13,7 @@ import pathlib
 import re
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -26,7 +28,7 @@ BENCH_PROGRAMS = ["bench_actor_app", "bench_app", "bench_load", "bench_open_load
                   "bench_tchannel_load"]
 SIMULATOR = BUILDS / "release" / "ringside_sim"
 PROCESS_TESTS = ["tests/cluster", "tests/interop", "tests/packaging", "tests/docs", "tests/browser",
-                 "tests/scenarios"]
+                 "tests/scenarios", "tests/monkey"]
 LONG = {"tests/interop/test_app_servers.py": "24 set-ups of app servers beside HAProxy",  # file -> what it is
         "tests/interop/test_frameworks.py": "stateful frameworks while hosts come and go"}
 # The files that test the data plane. They run a second time, without io_uring.
@@ -35,10 +37,16 @@ DATA_PLANE = [*(f"tests/cluster/test_{name}.py" for name in (
     "http_replies", "http_rules", "https", "ingress", "keys", "killed_owner", "leaving_clients", "next_owner", "proxy_protocol", "redirects", "rolling",
     "scatter", "security", "sessions", "slow_readers", "state", "streams", "tchannel")),
     *(f"tests/interop/test_{name}.py" for name in ("grpc", "relay", "websocket")), "tests/scenarios/test_requests.py"]
+# The files that test keyed state. They also run with assertions, under each sanitizer.
+KEYED = [f"tests/cluster/test_{name}.py" for name in (
+    "dapr", "turns", "state", "stay", "alarms", "state_faults", "repeats", "response_fields", "stored_responses", "state_grpc",
+    "public_clients")]
+MONKEY = "tests/monkey/test_monkey.py"
+MONKEY_SECONDS = {"release": "30", "asan": "180", "tsan": "30"}
 ON_EPOLL = {"RINGSIDE_NET_IO": "epoll"}
 ONLY_ALL = [*LONG.values(), "real processes on epoll as well as on io_uring", "the unit tests compiled by clang, with AddressSanitizer and UBSan", "threads under ThreadSanitizer",
-            "fuzzing"]
-SANITIZED = {"asan": [*UNIT_TESTS, "fuzzers"], "tsan": ["test_net"]}
+            "real processes with keyed state, and the random tester, under these sanitizers", "fuzzing"]
+SANITIZED = {"asan": [*UNIT_TESTS, "fuzzers", "ringside"], "tsan": ["test_net", "ringside"]}
 UNSTEADY_MAX = 3
 WERROR = "ON" if os.environ.get("CI") else "OFF"
 ENVIRONMENT = {**os.environ, "UBSAN_OPTIONS": "print_stacktrace=1"}
@@ -172,12 +180,13 @@ def count_unit(section, name, code, output):
 def run_file(file, environment, *options):
     folder = file.parent
     return run([sys.executable, "-u", "-m", "unittest", "discover", "-v", "-s", folder, "-t", folder, "-p", file.name, *options], 1200,
-               {**environment, "RINGSIDE_BINARY": str(BUILDS / "release" / "ringside")})
+               environment)
 
 
-def process_tests(file, environment):
+def process_tests(file, environment, preset="release"):
     """The tests of one file that start real processes, as a run of their own: one that hangs costs no result of others."""
-    section = Section(f"{file.relative_to(ROOT)}{io_of(environment)} (release)")
+    section = Section(f"{file.relative_to(ROOT)}{io_of(environment)} ({preset})")
+    environment = {**environment, "RINGSIDE_BINARY": str(BUILDS / preset / "ringside"), "RINGSIDE_MONKEY_SECONDS": MONKEY_SECONDS[preset]}
     code, output = run_file(file, environment)
     ran = re.search(r"^Ran (\d+) tests?", output, re.MULTILINE)
     skipped = re.findall(r"^(.*) \.\.\. skipped ['\"](.*)['\"]$", output, re.MULTILINE)
@@ -190,7 +199,7 @@ def process_tests(file, environment):
     if not reports and (code != 0 or total == 0 and not skipped):
         reports[file.name] = output
     for test, report in reports.items():
-        if test == file.name:
+        if test == file.name or preset != "release" or file == ROOT / MONKEY:
             count.fail(test, report)
         else:
             count.second_tries.append((file, environment, test, report))
@@ -201,6 +210,21 @@ def process_tests(file, environment):
     passed = max(0, total - len(others))
     count.succeed(passed)
     section.end(f"{passed} passed, {len(reports)} failed, {len(skipped)} skipped")
+
+
+def sanitized_processes(presets):
+    """A test may not notice that a daemon has ended, so every report of a sanitizer or of an assertion is a failure of its own."""
+    with tempfile.TemporaryDirectory() as folder:
+        options = f"log_path={folder}/report:handle_abort=1:halt_on_error=1:print_stacktrace=1"
+        environment = {f"{name}_OPTIONS": options for name in ("ASAN", "UBSAN", "TSAN")}
+        runs = [(ROOT / file, environment, preset) for file in (MONKEY, *KEYED) for preset in presets]
+        with ThreadPoolExecutor(2) as pool:
+            list(pool.map(lambda each: process_tests(*each), runs))
+        for report in pathlib.Path(folder).iterdir():
+            section, text = Section("the report of a sanitizer"), report.read_text(errors="replace")
+            count.fail(section.title, text)
+            section.tail(text, 120)
+            section.end("FAILED")
 
 
 def second_tries():
@@ -303,6 +327,7 @@ def main():
             [sys.executable, "scripts/lib/fuzz.py", "--seconds", str(options.fuzz_seconds), "--seed", FUZZ_SEED])
     if options.all and sanitized["tsan"].result():
         units("tsan", ["test_net"])
+    sanitized_processes([preset for preset, built in sanitized.items() if built.result()])
     if released:
         second_tries()
         alone()
