@@ -128,7 +128,7 @@ struct Credentials {
 // Log lines that strangers can cause.
 struct StrangersLog {
   obs::LogPace bad_proxy_headers, bad_handshakes, turned_away, large_heads;
-  std::array<obs::LogPace, 256> response_fields;  // by a hash of the field's name and of the cause
+  std::array<obs::LogPace, 256> response_fields;  // by a hash of the field's name and of the kind of cause
 };
 
 // Memory that each request uses again.

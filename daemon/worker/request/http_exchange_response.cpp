@@ -107,8 +107,9 @@ void HttpExchange::warn_of_fields(const std::vector<http::Field>& fields, std::s
 // The key is not logged: it may be a session's secret.
 void HttpExchange::warn_of_field(std::string_view name, std::string_view cause) {
   const std::hash<std::string_view> hash;
+  const auto kind = cause.substr(0, cause.find(':'));  // sizes and times follow, which differ each time
   auto& paces = context_.response_fields;
-  if (!paces[(hash(name) ^ hash(cause)) % paces.size()].due(Clock::now())) return;
+  if (!paces[(hash(name) ^ hash(kind)) % paces.size()].due(Clock::now())) return;
   obs::log(obs::Level::warn, "response_field_ignored",
            {{"field", name}, {"cause", cause}, {"request_id", asked_.passport.request_id}});
 }

@@ -71,8 +71,8 @@ bool HttpExchange::enter_key() {
                                 seen)) {
     case state::Begun::runs: watch_call(); return take_state(std::move(seen));
     case state::Begun::waits:
-      context_.admission->leave_app(
-          *this);  // of an earlier attempt: the request in the turn may need the slot
+      // The request in the turn may need the slot of an earlier attempt.
+      context_.admission->leave_app(*this);
       request_.key_taken(Clock::now());
       set_timer();
       watch_call();
