@@ -8,8 +8,11 @@
 namespace ringside {
 
 struct ClusterId {
-  std::string cluster;  // either may be empty: unknown
+  std::string cluster;  // each may be empty: unknown
   std::string app;
+  // On a connection for requests, the name of the member that accepts it. The dialler sends the name that it
+  // expects at the address (decision 0081).
+  std::string member{};
   friend bool operator==(const ClusterId&, const ClusterId&) = default;
 };
 
@@ -17,7 +20,7 @@ struct ClusterId {
 // app may have no app.id.
 [[nodiscard]] inline bool may_be_one(const ClusterId& a, const ClusterId& b) {
   const auto fits = [](std::string_view x, std::string_view y) { return x.empty() || y.empty() || x == y; };
-  return fits(a.cluster, b.cluster) && fits(a.app, b.app);
+  return fits(a.cluster, b.cluster) && fits(a.app, b.app) && fits(a.member, b.member);
 }
 
 // For messages: cluster 'shop', app.id 'orders'.

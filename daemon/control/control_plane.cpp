@@ -63,7 +63,7 @@ void ControlPlane::State::assemble() {
   proxy.emplace(io, *peers, config, metrics,
                 [this](net::ProxiedRequest request) { workers.serve_proxied(std::move(request)); });
   transport.emplace(
-      *peers, metrics,
+      config.node.name, *peers, metrics,
       [this](ReplyId id, const ringpop::Request& request) {
         if (statsd) statsd->add(obs::ringpop_stat(request));
         const bool alone = node->member_count() == 1 && std::holds_alternative<ringpop::Join>(request);

@@ -10,6 +10,7 @@ constexpr std::uint16_t oldest_version = 2;
 constexpr std::string_view hop_header = "ringside_hop";
 constexpr std::string_view cluster_header = "ringside_cluster";
 constexpr std::string_view app_header = "ringside_app";
+constexpr std::string_view member_header = "ringside_member";
 constexpr std::string_view instance_header = "ringside_instance";
 constexpr int hops_max = 8;  // the range of forward.max_hops
 
@@ -39,6 +40,7 @@ tchannel::Init make_init(const TchannelSelf& self) {
   if (self.hop > 0) init.headers.emplace_back(hop_header, std::to_string(self.hop));
   if (!self.cluster.cluster.empty()) init.headers.emplace_back(cluster_header, self.cluster.cluster);
   if (!self.cluster.app.empty()) init.headers.emplace_back(app_header, self.cluster.app);
+  if (!self.cluster.member.empty()) init.headers.emplace_back(member_header, self.cluster.member);
   if (!self.instance.empty()) init.headers.emplace_back(instance_header, self.instance);
   return init;
 }
@@ -56,7 +58,8 @@ Result<TchannelIdentity, std::string> judge_init(std::span<const std::uint8_t> p
   identity.language = tchannel::find(init->headers, "tchannel_language");
   identity.ringside_version = tchannel::find(init->headers, "ringside_version");
   identity.cluster = {std::string(tchannel::find(init->headers, cluster_header)),
-                      std::string(tchannel::find(init->headers, app_header))};
+                      std::string(tchannel::find(init->headers, app_header)),
+                      std::string(tchannel::find(init->headers, member_header))};
   identity.instance = tchannel::find(init->headers, instance_header);
   if (const auto hop = tchannel::find(init->headers, hop_header); !hop.empty()) {
     const auto number = parse_integer(hop);

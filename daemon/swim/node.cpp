@@ -265,9 +265,14 @@ void Node::State::detect_pause(Now now, Outbox& out) {
 
 void Node::State::send(Now now, Purpose purpose, const std::string& to, ringpop::Request body, Duration wait,
                        Outbox& out) {
+  // Addresses are reused. Only the seeds say that whoever has an address now belongs to this cluster.
+  const auto* heal = std::get_if<HealJoin>(&purpose);
+  const bool to_seed = std::holds_alternative<JoinSeed>(purpose) || (heal != nullptr && heal->to_seed);
+  const Member* known = to_seed ? nullptr : members.find(to);
+  const std::string addressee(known == nullptr ? "" : label_of(known->labels, ringpop::identity_label));
   const CallId id{++calls.last};
   calls.open.emplace(id, Call{std::move(purpose), to, now.steady, dissemination.mark()});
-  out.sends.push_back({id, to, std::move(body), now.steady + wait});
+  out.sends.push_back({id, to, std::move(body), now.steady + wait, addressee});
 }
 
 Instant Node::State::next_deadline() const {

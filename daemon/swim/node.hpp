@@ -59,7 +59,11 @@ struct Send {
   std::string to;  // address
   ringpop::Request body;
   Instant deadline;
+  // The name of the member that is known at that address. Any other member must reject the call with
+  // other_member_rejection (decision 0081). Empty: whoever listens there may answer.
+  std::string addressee{};
 };
+inline constexpr std::string_view other_member_rejection = "ringside.other-member";  // a Rejection's type
 struct Reply {
   ReplyId to;
   ringpop::Response body;

@@ -51,7 +51,8 @@ DeathProbe::PingResult Node::State::result_of(const Call& call, const Answer& fa
   if (failed) {
     const auto* rejection = std::get_if<ringpop::Rejection>(&*failed);
     const auto* response = std::get_if<ringpop::PingResponse>(&*failed);
-    const bool other_cluster = rejection != nullptr && rejection->message == other_cluster_message;
+    const bool other_cluster = rejection != nullptr && (rejection->message == other_cluster_message ||
+                                                        rejection->type == other_member_rejection);
     const bool other_member = response != nullptr && !response->source.empty() && response->source != call.to;
     return other_cluster || other_member ? refused : silent;
   }

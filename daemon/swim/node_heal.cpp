@@ -1,5 +1,6 @@
 // Merging partitions (healer.hpp). Each target gets a join, whose answer is its member list, and then one
 // ping with what it has to know. Several attempts may be under way; each has a number.
+#include <algorithm>
 #include <cassert>
 
 #include "daemon/swim/node_state.hpp"
@@ -35,7 +36,9 @@ void Node::State::start_heal(Now now, std::optional<TicketId> ticket, std::span<
       if (member.status == ringpop::Status::faulty) wanted.push_back(address);
   }
   const std::uint64_t number = ++heals.last;
-  heals.running.emplace(number, RunningHeal{Heal(members, wanted, config.heal_failures_max, rng), ticket});
+  heals.running.emplace(number, RunningHeal{Heal(members, wanted, config.heal_failures_max, rng),
+                                            ticket,
+                                            {hosts.begin(), hosts.end()}});
   next_heal_target(now, number, out);
 }
 
@@ -45,7 +48,8 @@ void Node::State::next_heal_target(Now now, std::uint64_t number, Outbox& out) {
   const std::string target = at->second.heal.take_target();
   if (!target.empty()) {
     out.measures.push_back({Stat::heal_attempted});
-    return send(now, HealJoin{number}, target, join_request(), config.join_timeout, out);
+    const bool to_seed = std::ranges::find(at->second.seeds, target) != at->second.seeds.end();
+    return send(now, HealJoin{number, to_seed}, target, join_request(), config.join_timeout, out);
   }
   const Heal& heal = at->second.heal;
   if (!heal.targets_reached().empty() || heal.failures() > 0)

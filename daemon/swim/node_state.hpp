@@ -65,6 +65,7 @@ struct Node::State {
   struct CatchUpList {};
   struct HealJoin {
     std::uint64_t heal;
+    bool to_seed;
   };
   struct HealPing {
     std::uint64_t heal;
@@ -279,6 +280,7 @@ struct Node::State {
   struct RunningHeal {
     Heal heal;
     std::optional<TicketId> ticket;
+    std::vector<std::string> seeds;
   };
   struct {
     HealClock clock;

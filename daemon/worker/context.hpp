@@ -182,22 +182,23 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
     self_address = *own_addresses.insert(view->address).first;
   }
 
-  // Of this member's cluster, for connections with other members.
-  [[nodiscard]] http2::ClusterMark cluster_mark() const {
+  // Of this member's cluster, for a connection that the member with the name `server` accepts.
+  [[nodiscard]] http2::ClusterMark cluster_mark(const std::string& server) const {
     const auto hash = [](const std::string& text) { return text.empty() ? 0 : ring::fingerprint32(text); };
-    return {hash(view->cluster), hash(view->cluster_app)};
+    return {hash(view->cluster), hash(view->cluster_app), hash(server)};
   }
-  [[nodiscard]] http2::Settings peer_settings() const {
+  [[nodiscard]] http2::Settings peer_settings(const std::string& server) const {
     http2::Settings settings = link_settings;
     // One link carries all that another worker has for this member.
     settings.streams_max = static_cast<std::uint32_t>(config.forward.streams + config.forward.in_flight);
-    settings.mark = cluster_mark();
+    settings.mark = cluster_mark(server);
     return settings;
   }
-  [[nodiscard]] bool is_of_other_cluster(const http2::ClusterMark& peer) const {
+  [[nodiscard]] bool is_of_other_cluster(const http2::ClusterMark& peer, const std::string& server) const {
     const auto differ = [](std::uint32_t a, std::uint32_t b) { return a != 0 && b != 0 && a != b; };
-    const auto ours = cluster_mark();
-    return differ(ours.cluster, peer.cluster) || differ(ours.app, peer.app);
+    const auto ours = cluster_mark(server);
+    return differ(ours.cluster, peer.cluster) || differ(ours.app, peer.app) ||
+           differ(ours.member, peer.member);
   }
 
   // What is to go wrong on purpose towards that member; null: nothing.

@@ -53,10 +53,11 @@ enum class Setting : std::uint16_t {
   max_header_list_size = 6,
   enable_connect_protocol = 8,  // RFC 8441
   no_rfc7540_priorities = 9,    // RFC 9218 2.1
-  // Private, from the range for experiments (RFC 9113 11.3), between ringsides: hashes of `cluster` and
-  // `app.id`.
+  // Private, from the range for experiments (RFC 9113 11.3), between ringsides: hashes of `cluster`, of
+  // `app.id` and of the name of the member that is the server.
   ringside_cluster = 0xf0c1,
   ringside_app = 0xf0c2,
+  ringside_member = 0xf0c3,
 };
 
 inline constexpr std::int64_t window_max = 0x7fffffff;      // RFC 9113 6.9.1

@@ -36,6 +36,7 @@ enum class Role : std::uint8_t { client, server };
 struct ClusterMark {
   std::uint32_t cluster = 0;
   std::uint32_t app = 0;
+  std::uint32_t member = 0;  // the server; a client sends the name that it expects
   friend bool operator==(const ClusterMark&, const ClusterMark&) = default;
 };
 

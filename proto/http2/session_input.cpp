@@ -364,6 +364,7 @@ void Session::State::apply(Setting setting, std::uint32_t value) {
       return;
     case Setting::ringside_cluster: peer_mark.cluster = value; return;
     case Setting::ringside_app: peer_mark.app = value; return;
+    case Setting::ringside_member: peer_mark.member = value; return;
     case Setting::max_header_list_size:
     case Setting::no_rfc7540_priorities: return;
   }

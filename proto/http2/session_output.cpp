@@ -31,6 +31,7 @@ void Session::State::append_settings() {
   if (role == Role::server && settings.upgrades) append_setting(entries, Setting::enable_connect_protocol, 1);
   if (settings.mark.cluster != 0) append_setting(entries, Setting::ringside_cluster, settings.mark.cluster);
   if (settings.mark.app != 0) append_setting(entries, Setting::ringside_app, settings.mark.app);
+  if (settings.mark.member != 0) append_setting(entries, Setting::ringside_member, settings.mark.member);
   append_frame_header(control, {entries.size(), FrameType::settings, 0, 0});
   control.append(entries);
   const std::int64_t more = static_cast<std::int64_t>(settings.connection_window) - receive_window;

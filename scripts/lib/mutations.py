@@ -135,16 +135,19 @@ def run(command, **options):
                           check=False, **options)
 
 
-def copy_sources(copy):
-    """Only what differs is written, so that a second run compiles little."""
+def copy_sources(copy, changed=None):
+    """Only what differs is written, so that a second run compiles little. `changed` has other texts for some paths."""
     for name in COPIED:
         source = ROOT / name
         files = [source] if source.is_file() else [p for p in source.rglob("*") if p.is_file() and "__pycache__" not in p.parts]
         for path in files:
             target = copy / path.relative_to(ROOT)
             target.parent.mkdir(parents=True, exist_ok=True)
-            if not target.exists() or target.read_bytes() != path.read_bytes():
-                shutil.copy(path, target)
+            text = (changed or {}).get(str(path.relative_to(ROOT)))
+            content = text.encode() if text else path.read_bytes()
+            if not target.exists() or target.read_bytes() != content:
+                target.write_bytes(content)
+                shutil.copymode(path, target)
 
 
 def build(tree, target):

@@ -19,6 +19,7 @@ class Part:
 
 
 PARTS = {
+    "uring": Part("the release build on io_uring: `scripts/test --all` runs its data plane on epoll", ["scripts/test"]),
     "transfer": Part("bodies of 1 GiB through two hops, up and down, each with its checksum",
                      ["scripts/dev", "test", "cluster", "-v", "-p", "test_streams.py"], {"RINGSIDE_TRANSFER_MIB": "1024"}),
     "connections": Part("100,000 requests to apps that close connections at any time, or send bodies after HEAD",
@@ -66,6 +67,9 @@ PARTS = {
                             ["scripts/dev", "sim", "--mutations", "--state"]),
     "loss": Part("1,000 simulated hours of loss without a false alarm", ["scripts/dev", "sim", "--lossy-hours", "1000"]),
     "monkey": Part("random clients, apps and faults for an hour", ["scripts/dev", "monkey", "3600"]),
+    "monkey-asan": Part("the same under AddressSanitizer; `scripts/test --all` builds it", ["tests/monkey/monkey.py", "3600", "2"],
+                        {"RINGSIDE_BINARY": "build/asan/ringside"}),
+    "planted": Part("whether the random tester finds the faults planted in the daemon", ["tests/monkey/planted.py"]),
     "fuzz": Part("every fuzz target for an hour", ["scripts/dev", "fuzz", "--seconds", "3600"]),
 }
 

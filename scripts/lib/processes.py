@@ -3,6 +3,7 @@
 The kernel kills every child when its parent dies, unless it was started with keep=True. Waiting polls a condition and
 never relies on a fixed time.
 """
+import atexit
 import ctypes
 import os
 import random
@@ -12,7 +13,8 @@ import subprocess
 import time
 
 _libc = ctypes.CDLL(None)
-_given = set()
+_PORTS_IN_BLOCK = 64
+_ports = []  # reserved, and not given out yet
 
 
 def die_with_parent():
@@ -20,22 +22,38 @@ def die_with_parent():
     _libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
-def free_port():
-    """A TCP port of the loopback nobody listens on, outside the range of ports that outgoing connections take (so
-    that it is still free when the process it is meant for, or its next life, binds it)."""
+def reserve_ports():
+    """Reserves a block of ports against other tests that run at the same time, by the name of an abstract socket. The block
+    is outside the range that outgoing connections take."""
     with open("/proc/sys/net/ipv4/ip_local_port_range", encoding="ascii") as file:
         first_ephemeral = int(file.read().split()[0])
-    low, high = (10_000, first_ephemeral - 1) if first_ephemeral > 12_000 else (1_100, 65_535)
-    while True:
-        port = random.randint(low, high)
-        if port in _given:
+    low, high = (10_000, first_ephemeral) if first_ephemeral > 12_000 else (1_100, 65_536)
+    firsts = list(range(low, high - _PORTS_IN_BLOCK, _PORTS_IN_BLOCK))
+    random.SystemRandom().shuffle(firsts)
+    for first in firsts:
+        lock = socket.socket(socket.AF_UNIX)
+        try:
+            lock.bind(f"\0ringside-test-ports-{first}")
+        except OSError:
+            lock.close()
             continue
+        atexit.register(lock.close)
+        _ports.extend(random.SystemRandom().sample(range(first, first + _PORTS_IN_BLOCK), _PORTS_IN_BLOCK))
+        return
+    raise OSError("all blocks of ports are reserved by tests")
+
+
+def free_port():
+    """A TCP port of the loopback that nobody listens on. It stays free for the process that it is meant for, and for its restarts."""
+    while True:
+        if not _ports:
+            reserve_ports()
+        port = _ports.pop()
         with socket.socket() as probe:
             try:
                 probe.bind(("127.0.0.1", port))
             except OSError:
                 continue
-        _given.add(port)
         return port
 
 

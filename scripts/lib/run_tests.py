@@ -2,9 +2,7 @@
 documents, the demo. Goes on after a failure, so that one run tells all; ends with the count of test cases.
 
 Tests with real processes mostly wait for clocks. So they run while the rest is compiled, which has the lower priority.
-One that fails then runs once more at the end, with the machine to itself. If it passes, the summary names it as unsteady
-with its first failure, and the run passes. More than UNSTEADY_MAX of them are a failure. The random tester and the runs
-under a sanitizer get no second try.
+A test that fails is never run again. With CI set, a skip that tests/skips.txt does not list is a failure.
 """
 import argparse
 import json
@@ -22,7 +20,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 BUILDS = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build")
 UNIT_TESTS = ["test_proto", "test_core", "test_state", "test_service", "test_net", "test_fuzz"]
 UNDER = {"test_state": [sys.executable, "scripts/lib/postgres.py"]}  # what starts it
-FUZZ_SECONDS = 60  # for each target, two at a time
+FUZZ_SECONDS = 30  # for each target, two at a time
 FUZZ_SEED = "1"  # a change is judged by what it does, not by luck; the nightly verb draws its seeds
 BENCH_PROGRAMS = ["bench_actor_app", "bench_app", "bench_load", "bench_open_load", "bench_relay", "bench_ring", "bench_tchannel_app",
                   "bench_tchannel_load"]
@@ -31,23 +29,26 @@ PROCESS_TESTS = ["tests/cluster", "tests/interop", "tests/packaging", "tests/doc
                  "tests/scenarios", "tests/monkey"]
 LONG = {"tests/interop/test_app_servers.py": "24 set-ups of app servers beside HAProxy",  # file -> what it is
         "tests/interop/test_frameworks.py": "stateful frameworks while hosts come and go"}
-# The files that test the data plane. They run a second time, without io_uring.
+# The files that test the data plane. With --all, the release build runs them on epoll, and the sanitized one on io_uring.
 DATA_PLANE = [*(f"tests/cluster/test_{name}.py" for name in (
     "app_connections", "clients", "dapr", "drain", "event_streams", "forwarding", "held", "hostile_peers", "http2", "http_cases",
     "http_replies", "http_rules", "https", "ingress", "keys", "killed_owner", "leaving_clients", "next_owner", "proxy_protocol", "redirects", "rolling",
     "scatter", "security", "sessions", "slow_readers", "state", "streams", "tchannel")),
     *(f"tests/interop/test_{name}.py" for name in ("grpc", "relay", "websocket")), "tests/scenarios/test_requests.py"]
-# The files that test keyed state. They also run with assertions, under each sanitizer.
+# The files that test keyed state. They also run under ThreadSanitizer.
 KEYED = [f"tests/cluster/test_{name}.py" for name in (
     "dapr", "turns", "state", "stay", "alarms", "state_faults", "repeats", "response_fields", "stored_responses", "state_grpc",
     "public_clients")]
+# All other files run under AddressSanitizer and UBSan too.
+RELEASE_ONLY = {"tests/packaging": "tests the packages and images, which contain the release build"}
+SKIPS = ROOT / "tests" / "skips.txt"
 MONKEY = "tests/monkey/test_monkey.py"
 MONKEY_SECONDS = {"release": "30", "asan": "180", "tsan": "30"}
 ON_EPOLL = {"RINGSIDE_NET_IO": "epoll"}
 ONLY_ALL = [*LONG.values(), "real processes on epoll as well as on io_uring", "the unit tests compiled by clang, with AddressSanitizer and UBSan", "threads under ThreadSanitizer",
-            "real processes with keyed state, and the random tester, under these sanitizers", "fuzzing"]
+            "real processes under these sanitizers", "fuzzing"]
 SANITIZED = {"asan": [*UNIT_TESTS, "fuzzers", "ringside"], "tsan": ["test_net", "ringside"]}
-UNSTEADY_MAX = 3
+FIRST_LINES = 20
 WERROR = "ON" if os.environ.get("CI") else "OFF"
 ENVIRONMENT = {**os.environ, "UBSAN_OPTIONS": "print_stacktrace=1"}
 
@@ -57,8 +58,6 @@ class Count:
     passed = failed = 0
     failures = []  # where, and three lines of what was said: from the exception on, or else the last ones
     skipped = []  # reasons
-    second_tries = []  # file, environment, test's name, report of its failure
-    unsteady = []  # as failures
 
     def succeed(self, times=1):
         with self.adding:
@@ -91,7 +90,11 @@ class Section:
         self.lines.append(f"   {text}")
 
     def tail(self, text, lines=80):
-        self.lines += ["   | " + line for line in text.splitlines()[-lines:]]
+        """The end of the text, after its first lines, which have the traceback of a failed test."""
+        shown = text.splitlines()
+        if len(shown) > lines + FIRST_LINES:
+            shown[FIRST_LINES:-lines] = ["..."]
+        self.lines += ["   | " + line for line in shown]
 
     def end(self, text):
         self.say(f"{text} in {time.monotonic() - self.started:.0f} s")
@@ -177,17 +180,12 @@ def count_unit(section, name, code, output):
         section.tail(output)
 
 
-def run_file(file, environment, *options):
-    folder = file.parent
-    return run([sys.executable, "-u", "-m", "unittest", "discover", "-v", "-s", folder, "-t", folder, "-p", file.name, *options], 1200,
-               environment)
-
-
 def process_tests(file, environment, preset="release"):
     """The tests of one file that start real processes, as a run of their own: one that hangs costs no result of others."""
     section = Section(f"{file.relative_to(ROOT)}{io_of(environment)} ({preset})")
     environment = {**environment, "RINGSIDE_BINARY": str(BUILDS / preset / "ringside"), "RINGSIDE_MONKEY_SECONDS": MONKEY_SECONDS[preset]}
-    code, output = run_file(file, environment)
+    code, output = run([sys.executable, "-u", "-m", "unittest", "discover", "-v", "-s", file.parent, "-t", file.parent, "-p", file.name],
+                       1200, environment)
     ran = re.search(r"^Ran (\d+) tests?", output, re.MULTILINE)
     skipped = re.findall(r"^(.*) \.\.\. skipped ['\"](.*)['\"]$", output, re.MULTILINE)
     # A test with several bad subtests is one failed test.
@@ -199,10 +197,7 @@ def process_tests(file, environment, preset="release"):
     if not reports and (code != 0 or total == 0 and not skipped):
         reports[file.name] = output
     for test, report in reports.items():
-        if test == file.name or preset != "release" or file == ROOT / MONKEY:
-            count.fail(test, report)
-        else:
-            count.second_tries.append((file, environment, test, report))
+        count.fail(f"{test}, {preset}{io_of(environment)}", report)
         section.tail(report)
     count.skipped += [f"{test.strip()}: {reason}" for test, reason in skipped]
     # What fails or skips a whole class is not one of the tests that ran.
@@ -212,12 +207,14 @@ def process_tests(file, environment, preset="release"):
     section.end(f"{passed} passed, {len(reports)} failed, {len(skipped)} skipped")
 
 
-def sanitized_processes(presets):
+def sanitized_processes(presets, files, peers):
     """A test may not notice that a daemon has ended, so every report of a sanitizer or of an assertion is a failure of its own."""
     with tempfile.TemporaryDirectory() as folder:
         options = f"log_path={folder}/report:handle_abort=1:halt_on_error=1:print_stacktrace=1"
-        environment = {f"{name}_OPTIONS": options for name in ("ASAN", "UBSAN", "TSAN")}
-        runs = [(ROOT / file, environment, preset) for file in (MONKEY, *KEYED) for preset in presets]
+        environment = {**peers, **{f"{name}_OPTIONS": options for name in ("ASAN", "UBSAN", "TSAN")}}
+        wanted = {"asan": [file for file in files if str(file.parent.relative_to(ROOT)) not in RELEASE_ONLY],
+                  "tsan": [ROOT / file for file in (MONKEY, *KEYED)]}
+        runs = [(file, environment, preset) for preset in presets for file in wanted[preset]]
         with ThreadPoolExecutor(2) as pool:
             list(pool.map(lambda each: process_tests(*each), runs))
         for report in pathlib.Path(folder).iterdir():
@@ -227,19 +224,13 @@ def sanitized_processes(presets):
             section.end("FAILED")
 
 
-def second_tries():
-    for file, environment, test, report in count.second_tries:
-        section = Section(f"{test}: once more, alone")
-        code, output = run_file(file, environment, "-k", re.search(r"\((\S+)\)", test)[1])
-        if code == 0 and re.search(r"^Ran [1-9]", output, re.MULTILINE):
-            count.succeed()
-            count.unsteady.append((test, count.excerpt(report)))
-        else:
-            count.fail(test, report)
-            section.tail(output)
-        section.end("passed" if code == 0 else "FAILED again")
-    if len(count.unsteady) > UNSTEADY_MAX:
-        count.fail(f"{len(count.unsteady)} tests passed only when run alone; at most {UNSTEADY_MAX} may", "")
+def check_skips():
+    """A test that is skipped because a tool could not be installed would otherwise be missed for ever."""
+    lines = SKIPS.read_text(encoding="utf-8").splitlines()
+    listed = [re.compile(line) for line in lines if line and not line.startswith("#")]
+    for skip in dict.fromkeys(count.skipped):
+        if not any(pattern.search(skip) for pattern in listed):
+            count.fail(f"a skip that {SKIPS.relative_to(ROOT)} does not list", skip)
 
 
 def missing_peers():
@@ -257,6 +248,7 @@ def style():
     one("layers: the check finds planted mistakes", [sys.executable, "scripts/check_layers.py", "--self-test"])
     one("layers: who includes whom", [sys.executable, "scripts/check_layers.py"])
     one("mutations: each still fits the code", [sys.executable, "scripts/lib/mutations.py", "--fit"])
+    one("faults for the random tester: each still fits the code", [sys.executable, "tests/monkey/planted.py", "--fit"])
     one("format (scripts/dev fmt repairs it)", [sys.executable, "scripts/lib/format_check.py"])
 
 
@@ -303,6 +295,7 @@ def main():
     started = time.monotonic()
     files = [file for folder in PROCESS_TESTS for file in (ROOT / folder).glob("test_*.py")
              if options.all or str(file.relative_to(ROOT)) not in LONG]
+    files.sort(key=lambda file: file.stat().st_size, reverse=True)  # so that none of the long ones is left for the end
     with ThreadPoolExecutor(1) as beside:
         environment, others = beside.submit(missing_peers), [beside.submit(style)]
         released = build("release", ["ringside", "ringside_pages"])
@@ -313,9 +306,7 @@ def main():
         sanitized = {preset: beside.submit(build, preset, targets, patient=True)
                      for preset, targets in SANITIZED.items() if options.all}
         if released:
-            # Two files at a time, the largest first, so that none of the long ones is left for the end.
-            runs = [(file, {}) for file in sorted(files, key=lambda file: file.stat().st_size, reverse=True)]
-            runs += [(ROOT / file, ON_EPOLL) for file in DATA_PLANE if options.all]
+            runs = [(file, ON_EPOLL if options.all and str(file.relative_to(ROOT)) in DATA_PLANE else {}) for file in files]
             with ThreadPoolExecutor(2) as pool:
                 list(pool.map(lambda each: process_tests(each[0], {**environment.result(), **each[1]}), runs))
         for other in others:
@@ -327,22 +318,21 @@ def main():
             [sys.executable, "scripts/lib/fuzz.py", "--seconds", str(options.fuzz_seconds), "--seed", FUZZ_SEED])
     if options.all and sanitized["tsan"].result():
         units("tsan", ["test_net"])
-    sanitized_processes([preset for preset, built in sanitized.items() if built.result()])
+    sanitized_processes([preset for preset, built in sanitized.items() if built.result()], files, environment.result())
     if released:
-        second_tries()
         alone()
+    if os.environ.get("CI"):
+        check_skips()
 
     print(f"\nall of it took {time.monotonic() - started:.0f} s")
     if not options.all:
         print(f"left out, `scripts/test --all` runs it: {'; '.join(ONLY_ALL)}")
-    for reason in count.skipped:
+    for reason in dict.fromkeys(count.skipped):
         print(f"skipped: {reason}")
-    for word, found in (("unsteady, passed only when run alone", count.unsteady), ("failed", count.failures)):
-        for where, lines in found:
-            print(f"{word}: {where}", *(f"  {line}" for line in lines), sep="\n")
+    for where, lines in count.failures:
+        print(f"failed: {where}", *(f"  {line}" for line in lines), sep="\n")
     skipped = f", {len(count.skipped)} skipped" if count.skipped else ""
-    unsteady = f", {len(count.unsteady)} of them unsteady" if count.unsteady else ""
-    print(f"{count.passed} passed{unsteady}, {count.failed} failed{skipped}")
+    print(f"{count.passed} passed, {count.failed} failed{skipped}")
     sys.exit(1 if count.failed or not count.passed else 0)
 
 

@@ -1,4 +1,6 @@
 """Neither gossip nor requests cross from one cluster to another, even when an address gets a new owner."""
+import signal
+
 from support import ClusterTest, metric, route, wait_until
 
 
@@ -9,7 +11,8 @@ class ClusterIds(ClusterTest):
 
     def test_a_request_is_not_run_by_a_member_of_another_cluster_that_took_the_owners_address(self):
         for name, ours, theirs in (("by its name", ["--cluster", "shop"], ["--cluster", "bank"]),
-                                   ("by its app", ["--app-id", "shop"], ["--app-id", "bank"])):
+                                   ("by its app", ["--app-id", "shop"], ["--app-id", "bank"]),
+                                   ("by its seeds alone", [], [])):
             with self.subTest(name):
                 slow = [*ours, "--gossip-suspect-timeout", "60s"]  # silence makes no member faulty here
                 a = self.start_host("a", *slow)
@@ -22,6 +25,42 @@ class ClusterIds(ClusterTest):
                 answers = {self.served_by(a, key) for key in keys}
                 self.assertEqual(answers, {(200, "a")})
                 self.assertEqual([m["name"] for m in c.members()], ["c"])
+                self.cluster.stop()
+                self.cluster.hosts.clear()
+
+    def test_the_address_of_a_member_that_has_ended_does_not_join_two_clusters_with_equal_names(self):
+        for how in (signal.SIGTERM, signal.SIGKILL):
+            with self.subTest(how.name):
+                a = self.start_host("a")
+                b = self.start_host("b", seeds=[a.peer])
+                self.cluster.wait_agreed(hosts=[a, b])
+                if how == signal.SIGTERM:
+                    b.daemon.kill(how)
+                    b.daemon.wait(30)
+                a.daemon.kill(signal.SIGSTOP)  # the address of a deleted pod is silent, so a must not find the port closed
+                b.kill()
+                c = self.start_host("c", peer_port=b.peer_port)
+                self.cluster.wait_ready(c)
+                a.daemon.kill(signal.SIGCONT)
+                wait_until(lambda: metric(c, "ringside_gossip_pings_received_total") > 0, 60, "c gets a ping for b", [a.daemon, c.daemon])
+                if how == signal.SIGKILL:  # a member that is alone also looks for the faulty ones
+                    wait_until(lambda: a.get("/v1/heal", method="POST") and "heal_ended" in a.daemon.log(), 60, "a looks for b", [a.daemon])
+                self.assertEqual([m["name"] for m in c.members()], ["c"])
+                self.assertNotIn("c", [m["name"] for m in a.members()])
+                self.cluster.stop()
+                self.cluster.hosts.clear()
+
+    def test_a_new_member_of_the_cluster_may_take_a_used_address(self):
+        for who_knows_whom in ("its seed is a member", "it is a seed of a member"):
+            with self.subTest(who_knows_whom):
+                b = self.start_host("b")
+                a = self.start_host("a", seeds=[b.peer])
+                self.cluster.wait_agreed(hosts=[a, b])
+                b.kill()
+                c = self.start_host("c", peer_port=b.peer_port, seeds=[a.peer] if who_knows_whom == "its seed is a member" else [])
+                self.cluster.wait_ready(c)
+                wait_until(lambda: a.get("/v1/heal", method="POST") and len(c.members()) == 2, 30, "they meet", [a.daemon, c.daemon])
+                self.cluster.wait_agreed(hosts=[a, c])
                 self.cluster.stop()
                 self.cluster.hosts.clear()
 

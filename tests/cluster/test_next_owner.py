@@ -39,7 +39,7 @@ class Replaced(ClusterTest):
                 for host in new:  # their daemons start before their apps
                     host.seeds = [other.peer for other in self.cluster.hosts]
                     host.start_daemon()
-                    wait_until(lambda h=host: h.answers("/v1/livez") == 204, 10, f"{host.name} is there", [host.daemon])
+                    wait_until(lambda h=host: h.answers("/v1/outboundz") == 204, 30, f"{host.name} has joined", [host.daemon])
                 for host in old:
                     host.daemon.kill(signal.SIGTERM)
                 asking += [clients.submit(self.ask, host, method, answers, stop)

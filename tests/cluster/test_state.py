@@ -463,6 +463,7 @@ class StoreAway(ClusterTest):
         if answer.status != 200:
             self.assertEqual((answer.status, answer["Ringside-Error"], answer["Ringside-Executed"]), (503, "state_unconfirmed", "maybe"))
         wait_until(lambda: state(self.host, "under way").body == b"2", PATIENCE, "the change is stored", [self.host.daemon])
+        wait_until(lambda: not self.refused("probe"), PATIENCE, "changes are accepted", [self.host.daemon])
         self.assertEqual([count(self.host, "known") for _ in range(2)], [2, 3])
 
     def test_a_member_that_starts_without_its_store_is_ready_once_the_store_answers(self):
@@ -471,9 +472,14 @@ class StoreAway(ClusterTest):
         self.server.stop()
         self.host.start_daemon()
         wait_until(lambda: self.host.answers("/v1/livez"), PATIENCE, "the API answers", [self.host.daemon])
-        waiting = self.host.get("/v1/readyz")
-        self.assertEqual(waiting.status, 503)
-        self.assertIn(b"state.store", waiting.body)
+
+        def waits_for_the_store():
+            """The seeds come first among the reasons."""
+            waiting = self.host.get("/v1/readyz")
+            self.assertEqual(waiting.status, 503)
+            return b"state.store" in waiting.body
+
+        wait_until(waits_for_the_store, PATIENCE, "it names the store", [self.host.daemon])
         self.server.start()
         self.cluster.wait_ready(self.host)
         self.assertEqual(count(self.host, "k"), 1)

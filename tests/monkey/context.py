@@ -30,6 +30,7 @@ class Context:
         self.scripts = {}  # by request id; the end of the round frees them
         self.cookies = {}  # of sessions, by key
         self.settled = {}  # requests whose final response is stored, by checks.identity()
+        self.store_silent_since = None  # while a fault keeps the store from writing
         self.violation = None
         self.ended = asyncio.Event()
         self.tasks = set()

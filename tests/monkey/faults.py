@@ -63,7 +63,7 @@ class Faults:
         if self.postgres:
             self.postgres.pause()
             try:
-                await asyncio.sleep(length)
+                await self.store_is_silent(length)
             finally:
                 self.postgres.resume()
             return
@@ -71,16 +71,21 @@ class Faults:
             for _ in range(200):  # the members' own transactions may leave no gap
                 with contextlib.suppress(sqlite3.OperationalError):
                     store.execute("BEGIN IMMEDIATE")
-                    break
+                    await self.store_is_silent(length)
+                    return
                 await asyncio.sleep(0.005)
-            await asyncio.sleep(length)
+
+    async def store_is_silent(self, length):
+        self.context.store_silent_since = time.monotonic()
+        await asyncio.sleep(length)
+        self.context.store_silent_since = None
 
     async def store_restart(self, member, length):
         if not self.postgres:
             await self.lock(member, length)
             return
         await asyncio.to_thread(self.postgres.stop)
-        await asyncio.sleep(length)
+        await self.store_is_silent(length)
         self.postgres.start()  # not in a thread, because the server dies with the thread that has started it
 
     async def cut(self, member, length):

@@ -176,6 +176,9 @@ class Stream:
         if self.id is not None and not self.broken.is_set():
             with contextlib.suppress(h2.exceptions.StreamClosedError):
                 self.machine.reset_stream(self.id, code)
+            # Until h2 has counted its streams, it takes a 1xx that crosses the reset for an error of the connection
+            # (findings/h2-late-interim-response.sh).
+            _ = self.machine.open_outbound_streams
             self.connection.flush()
         self.break_off()
 

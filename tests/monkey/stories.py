@@ -26,6 +26,8 @@ async def canary(context, key, seed):
             await asyncio.sleep(0.1)
             continue
         context.counts["canary steps"] += 1
+        if writes and context.store_silent_since and context.store_silent_since < script.sent_at:
+            context.fail(f"a step of {key} was confirmed while the store could not write", script)
         counted = int(answer.fields["x-value"].partition(":")[2] or 0)
         what = f"{key} has counted {counted}; {answered} steps were confirmed, and {maybe} more may have run"
         if counted < answered and not writes:  # a former owner may still answer a read from its memory

@@ -10,6 +10,7 @@
 namespace ringside::control {
 namespace {
 
+constexpr std::string_view addressee_header = "ringside_to";  // swim::Send::addressee
 constexpr ringpop::DecodeLimits decode_limits{.changes_max = limits::members};
 constexpr std::uint8_t ok = 0;
 constexpr std::uint8_t application_error = 1;
@@ -24,9 +25,11 @@ std::string rejection_body(const std::string& type, const std::string& message) 
   return ringpop::encode(ringpop::Response(ringpop::Rejection{type, message}));
 }
 
-SwimTransport::SwimTransport(net::TchannelPeers& peers, obs::ControlMetrics& metrics, OnRequest on_request,
-                             OnResponse on_response, NameOf name_of, OnMisbehaved on_misbehaved)
-    : peers_(peers),
+SwimTransport::SwimTransport(std::string name, net::TchannelPeers& peers, obs::ControlMetrics& metrics,
+                             OnRequest on_request, OnResponse on_response, NameOf name_of,
+                             OnMisbehaved on_misbehaved)
+    : name_(std::move(name)),
+      peers_(peers),
       metrics_(metrics),
       on_request_(std::move(on_request)),
       on_response_(std::move(on_response)),
@@ -48,6 +51,7 @@ void SwimTransport::send(swim::Send&& send) {
   tchannel::CallRequest request;
   request.service = ringpop::service;
   request.headers = {{"as", "json"}, {"cn", std::string(ringpop::service)}};
+  if (!send.addressee.empty()) request.headers.emplace_back(addressee_header, send.addressee);
   const auto endpoint = ringpop::endpoint(send.body);
   request.arg1 = endpoint;
   request.arg2 = "{}";
@@ -105,6 +109,10 @@ void SwimTransport::receive(net::IncomingCall&& call) {
   if (std::holds_alternative<ringpop::Join>(*request)) metrics_.joins_received.add();
   if (std::holds_alternative<ringpop::Ping>(*request)) metrics_.pings_received.add();
   if (std::holds_alternative<ringpop::PingReq>(*request)) metrics_.ping_reqs_received.add();
+  if (const auto addressee = tchannel::find(call.request.headers, addressee_header);
+      !addressee.empty() && addressee != name_)
+    return call.responder.answer(application_error, rejection_body(std::string(swim::other_member_rejection),
+                                                                   "another member has this address now"));
   const ReplyId id{next_reply_++};
   waiting_.emplace(id, std::move(call.responder));
   on_request_(id, *request);

@@ -22,7 +22,9 @@ class SwimTransport {
   using OnResponse = std::function<void(CallId, Result<ringpop::Response>)>;
   using OnRequest = std::function<void(ReplyId, const ringpop::Request&)>;
   using OnMisbehaved = std::function<void(const std::string& peer, const std::string& what)>;
-  SwimTransport(net::TchannelPeers&, obs::ControlMetrics&, OnRequest, OnResponse, NameOf, OnMisbehaved);
+  // `name` is this member's.
+  SwimTransport(std::string name, net::TchannelPeers&, obs::ControlMetrics&, OnRequest, OnResponse, NameOf,
+                OnMisbehaved);
 
   // While silent, every call fails without being sent. For a member whose address another process has.
   void set_silent(bool silent) { silent_ = silent; }
@@ -35,6 +37,7 @@ class SwimTransport {
  private:
   void on_answer(CallId, const std::string& to, std::string_view endpoint, net::CallResult);
 
+  std::string name_;
   net::TchannelPeers& peers_;
   obs::ControlMetrics& metrics_;
   OnRequest on_request_;

@@ -12,7 +12,7 @@ Http2Server::Http2Server(Context& context, net::Socket socket, std::string_view 
     : context_(context),
       asker_(Asker::peer),
       on_closed_(std::move(on_closed)),
-      session_(http2::Role::server, context.peer_settings(), *this),
+      session_(http2::Role::server, context.peer_settings(context.view->name), *this),
       stream_(std::move(socket), *this, limits::link_buffer_bytes),
       timer_(context.timers, [this] { rest(); }) {
   context_.metrics.peer_links.add(1);
@@ -25,7 +25,7 @@ Http2Server::Http2Server(Context& context, net::Stream&& stream, OnClosed on_clo
     : context_(context),
       asker_(Asker::peer),
       on_closed_(std::move(on_closed)),
-      session_(http2::Role::server, context.peer_settings(), *this),
+      session_(http2::Role::server, context.peer_settings(context.view->name), *this),
       stream_(std::move(stream), *this, limits::link_buffer_bytes),
       timer_(context.timers, [this] { rest(); }) {
   context_.metrics.peer_links.add(1);
@@ -195,7 +195,8 @@ void Http2Server::on_client_ended(http2::StreamId id) {
 // The SETTINGS of a peer come before its first request. A peer of another cluster takes us for the member
 // that had our address before. Its requests are not executed, and it learns our cluster from our SETTINGS.
 void Http2Server::on_settings() {
-  if (asker_ == Asker::client || !context_.is_of_other_cluster(session_.peer_mark())) return;
+  if (asker_ == Asker::client || !context_.is_of_other_cluster(session_.peer_mark(), context_.view->name))
+    return;
   context_.metrics.links_other_cluster.add();
   session_.goaway();
   wants_flush();

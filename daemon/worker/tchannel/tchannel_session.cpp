@@ -60,7 +60,8 @@ void TchannelSession::on_open(net::TchannelIdentity&& peer) {
 // No call was made yet, and none will be: the peer takes us for the member that had this address before.
 void TchannelSession::part_from(const ClusterId& theirs) {
   if (side_ == Side::owner)
-    return connection_.close({Errc::other_cluster, "a member of " + to_text(theirs) + " answers there"});
+    return connection_.close(
+        {Errc::other_cluster, "another member, of " + to_text(theirs) + ", answers there"});
   context_.metrics.links_other_cluster.add();
   connection_.leave();
 }

@@ -83,7 +83,10 @@ class TchannelSession final : public net::TchannelEvents,
   [[nodiscard]] int incoming_hops(const net::TchannelIdentity&) const;
   [[nodiscard]] bool dialled() const { return side_ == Side::owner || side_ == Side::app; }
   [[nodiscard]] bool with_member() const { return side_ == Side::owner || side_ == Side::peer; }
-  [[nodiscard]] ClusterId own_cluster() const { return {context_.view->cluster, context_.view->cluster_app}; }
+  [[nodiscard]] ClusterId own_cluster() const {
+    return {context_.view->cluster, context_.view->cluster_app,
+            dialled() ? context_.name_of(target_) : context_.view->name};
+  }
   void part_from(const ClusterId& theirs);
   void begin_watch();
   [[nodiscard]] bool awaits_answer() const override { return !outgoing_.empty(); }

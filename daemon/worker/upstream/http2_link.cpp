@@ -86,8 +86,9 @@ Http2Link::Http2Link(Context& context, To to, std::string target, const std::vec
     : context_(context),
       to_(to),
       target_(std::move(target)),
+      member_(to == To::peer ? context.name_of(target_) : std::string()),
       on_closed_(std::move(on_closed)),
-      session_(http2::Role::client, to == To::peer ? context.peer_settings() : app_settings, *this),
+      session_(http2::Role::client, to == To::peer ? context.peer_settings(member_) : app_settings, *this),
       connector_(context.io, context.timers, at,
                  to == To::peer ? Duration(limits::peer_connect_time) : context.config.app.connect_timeout,
                  [this](Result<net::Socket> socket) { on_connected(std::move(socket)); }),
@@ -121,7 +122,7 @@ void Http2Link::too_slow() {
 
 security::TlsSessionPtr Http2Link::new_tls() const {
   const auto* tls = to_ == To::peer ? context_.security.dials_with() : nullptr;
-  return tls == nullptr ? nullptr : tls->dial(security::Protocol::http2, context_.name_of(target_));
+  return tls == nullptr ? nullptr : tls->dial(security::Protocol::http2, member_);
 }
 
 // --- checking whether the other end is alive
@@ -436,7 +437,7 @@ void Http2Link::on_writable(http2::StreamId id) {
 }
 
 void Http2Link::on_settings() {
-  foreign_ = to_ == To::peer && context_.is_of_other_cluster(session_.peer_mark());
+  foreign_ = to_ == To::peer && context_.is_of_other_cluster(session_.peer_mark(), member_);
   wants_flush();
 }
 

@@ -135,6 +135,7 @@ class Http2Link final : public net::StreamEvents,
   Context& context_;
   To to_;
   std::string target_;
+  std::string member_;  // the name of the member that is expected there; empty: any
   OnClosed on_closed_;
   http2::Session session_;
   net::Connector connector_;
@@ -154,7 +155,7 @@ class Http2Link final : public net::StreamEvents,
   int unheard_ = 0;          // streams begun since the other end last sent something
   bool going_away_ = false;  // the other side accepts no new streams
   bool retired_ = false;     // no new streams are started
-  bool foreign_ = false;     // a member of another cluster answers
+  bool foreign_ = false;     // another member answers, or one of another cluster
   bool closed_ = false;
 };
 

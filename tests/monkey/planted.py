@@ -1,0 +1,101 @@
+#!/usr/bin/env python3
+"""Does the random tester find what is wrong? Plants faults in the request path and in the state's threads, in a copy of the sources
+below the build folder, and gives the tester a minute for each. Fails if it misses one.
+
+All faults are compiled into one daemon, and the environment variable PLANTED_FAULT selects one of them.
+"""
+import argparse
+import os
+import pathlib
+import re
+import sys
+import time
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+sys.path.append(str(ROOT / "scripts" / "lib"))
+from mutations import BUILDS, build, copy_sources, run  # noqa: E402
+
+SECONDS = 60
+FORGET = ("request/attempt.hpp", "  void cancel() {\n", "  void forget() { if (active()) upstream_->release(); }\n  void cancel() {\n")
+
+# What is wrong, and its edits: the file in daemon/worker, the text that is there, and the text that replaces it. PLANTED is true
+# while this fault is selected. The first two are the crashes of version 0.1.0.
+FAULTS = {
+    "a refused response without a body closes the connection that is reading it": [
+        FORGET,
+        ("upstream/app_connection.cpp", "    detach().reply(head, true);\n",
+         "    (PLANTED ? *exchange() : detach()).reply(head, true);\n    release();\n"),
+        ("request/http_exchange_response.cpp", "  const bool at_app = request_.at_app();\n  const Instant now",
+         "  if (PLANTED && end) attempt_.forget();\n  const bool at_app = request_.at_app();\n  const Instant now"),
+        ("request/http_exchange_commit.cpp", "  context_.admission->leave_key(*this);\n",
+         "  if (PLANTED && end) attempt_.forget();\n  context_.admission->leave_key(*this);\n")],
+    "a tunnel loses its connection if the app closes while the 101 waits for the store": [
+        ("request/http_exchange_response.cpp", "    waiting_reply_->trailers.emplace().assign(trailers);\n",
+         "    if (PLANTED) attempt_.forget();\n    waiting_reply_->trailers.emplace().assign(trailers);\n"),
+        ("request/attempt.hpp", "if (active()) upstream_->send_body(data);", "if (active() || PLANTED) upstream_->send_body(data);")],
+    "a turn ends when its client leaves": [
+        ("request/http_exchange_state.cpp", "  if (!runs_in_turn() || !(body_", "  if (PLANTED || !runs_in_turn() || !(body_")],
+    "a response with 5xx changes the value": [
+        ("request/http_exchange_commit.cpp", "if (head.status >= 500 ||", "if ((!PLANTED && head.status >= 500) ||")],
+    "a response replaces a value that the app has not seen": [
+        ("request/http_exchange_commit.cpp", "if (was_withheld &&", "if (!PLANTED && was_withheld &&")],
+    "a repeat with another body gets the stored response": [
+        ("request/http_exchange_commit.cpp", "if (body && *body !=", "if (!PLANTED && body && *body !=")],
+    "a response leaves before its change is stored": [
+        ("request/http_exchange_commit.cpp", "return hold_back(head, end);",
+         "return PLANTED ? (leave_key_state(), pass_on(head, take_reply(head), end)) : hold_back(head, end);")],
+    "a request that ends while it waits for its turn stays in the queue": [
+        ("state/state_client.cpp", "  waiting_.erase(id.value);\n", "  if (waiting_.erase(id.value) > 0 && PLANTED) return;\n")],
+    "the events of all requests go to the first worker": [
+        ("state/state_service.cpp", "all[id.value >> 48]", "all[PLANTED ? 0 : id.value >> 48]")],
+    "the reading thread is not woken to look for a stored response": [
+        ("state/state_service.cpp", "return stopping_ || table_.has_reads() || table_.has_lookups();",
+         "return stopping_ || table_.has_reads() || (!PLANTED && table_.has_lookups());")],
+    "a request that ends changes the table without the lock": [
+        ("state/state_service.cpp", "  table_.end(key, id, net::now());\n",
+         "  if (PLANTED) lock.unlock();\n  table_.end(key, id, net::now());\n  if (PLANTED) lock.lock();\n")],
+}
+
+
+def planted_files():
+    """The text of each file that has faults, by its path from the root."""
+    files = {}
+    for number, (title, edits) in enumerate(FAULTS.items(), 1):
+        for name, there, planted in edits:
+            path = f"daemon/worker/{name}"
+            text = files.get(path) or "#include <cstdlib>\n" + (ROOT / path).read_text()
+            if text.count(there) != 1:
+                sys.exit(f"planted: '{title}' fits {text.count(there)} places in {path}; bring the list up to date")
+            files[path] = text.replace(there, planted.replace("PLANTED", f'(std::atoi(std::getenv("PLANTED_FAULT")) == {number})'))
+    return files
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("numbers", nargs="*", type=int, help="only these faults (all)")
+    parser.add_argument("--seed", type=int, default=1, help="(1)")
+    parser.add_argument("--fit", action="store_true", help="only see whether each still fits the code")
+    options = parser.parse_args()
+    files = planted_files()
+    if options.fit:
+        return 0
+    copy, tree = BUILDS / "planted" / "source", BUILDS / "planted" / "dev"
+    copy_sources(copy, files)
+    if (configured := run(["cmake", "--preset", "dev", "-B", tree], cwd=copy)).returncode != 0:
+        sys.exit(f"planted: {configured.stdout}")
+    build(tree, "ringside")
+    chosen = [(number, title) for number, title in enumerate(FAULTS, 1) if number in options.numbers or not options.numbers]
+    found = 0
+    for number, title in chosen:
+        began = time.monotonic()
+        played = run([sys.executable, ROOT / "tests/monkey/monkey.py", SECONDS, options.seed],
+                     env={**os.environ, "RINGSIDE_BINARY": str(tree / "ringside"), "PLANTED_FAULT": str(number)})
+        violation = re.search(r"^VIOLATION after [\d.]+ s: (.{0,100})", played.stdout, re.MULTILINE)
+        found += violation is not None
+        print(f"{number:3}  {title}\n     {violation[1] if violation else 'NOT FOUND'} ({time.monotonic() - began:.0f} s)", flush=True)
+    print(f"{found} of {len(chosen)} planted faults found")
+    return 0 if found == len(chosen) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
