@@ -1,6 +1,7 @@
 #include "daemon/net/listener.hpp"
 
 #include <fcntl.h>
+#include <linux/filter.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -116,6 +117,19 @@ Result<int, std::string> open_tcp(Address& address, std::string_view option) {
   return fd;
 }
 
+// A connection that is established between the last accept and the close would be reset, and its client could not
+// tell whether its request has run. A dropped SYN is sent again and then refused. The filter sees the TCP header
+// (socket(7), SO_ATTACH_FILTER). If the kernel refuses it, the short window stays.
+void drop_syns(int listening) {
+  constexpr std::uint32_t flags_offset = 13, whole_packet = 0xffffffff;
+  std::array<sock_filter, 4> code{{{BPF_LD | BPF_B | BPF_ABS, 0, 0, flags_offset},
+                                   {BPF_JMP | BPF_JSET | BPF_K, 0, 1, TH_SYN},
+                                   {BPF_RET | BPF_K, 0, 0, 0},
+                                   {BPF_RET | BPF_K, 0, 0, whole_packet}}};
+  const sock_fprog program{code.size(), code.data()};
+  ::setsockopt(listening, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program);
+}
+
 }  // namespace
 
 std::string host_of(const sockaddr* address, socklen_t size) {
@@ -209,6 +223,7 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
   }
 
   void take_waiting() {
+    if (!address.is_unix()) drop_syns(acceptor.native_handle());
     for (;;) {
       boost::system::error_code error;
       Socket socket = acceptor.accept(peer, error);

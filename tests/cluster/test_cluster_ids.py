@@ -31,7 +31,7 @@ class ClusterIds(ClusterTest):
     def test_the_address_of_a_member_that_has_ended_does_not_join_two_clusters_with_equal_names(self):
         for how in (signal.SIGTERM, signal.SIGKILL):
             with self.subTest(how.name):
-                a = self.start_host("a")
+                a = self.start_host("a", "--observability-log-level", "debug", "--observability-log-format", "text")
                 b = self.start_host("b", seeds=[a.peer])
                 self.cluster.wait_agreed(hosts=[a, b])
                 if how == signal.SIGTERM:
@@ -44,7 +44,7 @@ class ClusterIds(ClusterTest):
                 a.daemon.kill(signal.SIGCONT)
                 wait_until(lambda: metric(c, "ringside_gossip_pings_received_total") > 0, 60, "c gets a ping for b", [a.daemon, c.daemon])
                 if how == signal.SIGKILL:  # a member that is alone also looks for the faulty ones
-                    wait_until(lambda: a.get("/v1/heal", method="POST") and "heal_ended" in a.daemon.log(), 60, "a looks for b", [a.daemon])
+                    wait_until(lambda: a.get("/v1/heal", method="POST") and " heal " in a.daemon.log(), 60, "a looks for b", [a.daemon])
                 self.assertEqual([m["name"] for m in c.members()], ["c"])
                 self.assertNotIn("c", [m["name"] for m in a.members()])
                 self.cluster.stop()

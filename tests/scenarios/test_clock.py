@@ -7,6 +7,7 @@ import time
 import unittest
 
 from scenario import NOBODY, USUAL, ScenarioTest, Timeline
+from support import sanitized
 
 LIBRARY = next(iter(glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")), None)
 QUIET = 8  # seconds: longer than a suspicion
@@ -19,6 +20,7 @@ int timerfd_settime(int fd, int flags, const void* new, void* old) { return sysc
 
 
 @unittest.skipUnless(LIBRARY, "libfaketime is missing: scripts/bootstrap test installs it")
+@unittest.skipIf(sanitized(), "a sanitizer does not start under libfaketime")
 class Clocks(ScenarioTest):
     def setUp(self):
         super().setUp()

@@ -6,9 +6,10 @@ import resource
 import signal
 import socket
 import time
+import unittest
 
 from scenario import ScenarioTest, Timeline, USUAL, wait_until
-from support import ECHO, metric, route
+from support import ECHO, metric, route, sanitized
 
 KEYS = [f"user:{i}" for i in range(60)]
 MIB = 1024 * 1024
@@ -59,6 +60,7 @@ class Troubles(ScenarioTest):
         self.assertEqual({answer.result().status for answer in asked}, {200})
         self.assertEqual(self.timeline.removals(), [])
 
+    @unittest.skipIf(sanitized(), "a sanitizer needs descriptors of its own")
     def test_with_all_descriptors_taken_by_clients_gossip_goes_on_and_requests_pass_when_they_are_gone(self):
         a, _, _ = self.three()
         resource.prlimit(a.daemon.pid, resource.RLIMIT_NOFILE, (64, 64))
@@ -69,12 +71,14 @@ class Troubles(ScenarioTest):
                 clients.append(socket.create_connection(("127.0.0.1", a.api_port), timeout=5))
             self.let(8)
             self.assertEqual(self.timeline.removals(began), [])
+            self.assertNotIn("address_lost", a.daemon.log())
         finally:
             for client in clients:
                 client.close()
         wait_until(lambda: a.answers(route("any", "/echo")) == 200, 5, "requests pass again", self.running())
         self.cluster.wait_agreed(5)
 
+    @unittest.skipIf(sanitized(), "a sanitizer's memory is not the daemon's")
     def test_with_little_memory_it_refuses_what_it_has_no_room_for_and_lives(self):
         """The limit is hard: a failed allocation ends the process. 200 uploads may hold at most 70 MiB."""
         app = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=256))  # accepts connections and never reads

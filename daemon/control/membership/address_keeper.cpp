@@ -35,6 +35,7 @@ void AddressKeeper::start() {
 
 void AddressKeeper::look() {
   const auto hosts = network_.own_hosts();
+  if (hosts.empty()) return;  // the list cannot be read, for example without a free descriptor
   const bool gone = had_it_ && !has(hosts, now_.host);
   if (gone && chosen_) {
     auto other = host_towards(network_.members());

@@ -3,6 +3,7 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <boost/asio/error.hpp>
@@ -181,6 +182,33 @@ TEST_CASE("the kernel knows whether a server has taken a connection and read wha
 TEST_CASE("localhost is listened on where tools look first") {
   const auto listening = listen_on("localhost");
   CHECK(dial({{"127.0.0.1", listening.address().port, {}}}).result->has_value());
+}
+
+TEST_CASE("a client that connects after the last accept is refused, and not reset later") {
+  boost::asio::io_context io;
+  std::optional listening = listen_on("127.0.0.1");
+  const sockaddr_in address{AF_INET, htons(listening->address().port), {htonl(INADDR_LOOPBACK)}, {}};
+  const auto connect = [&] {
+    const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    REQUIRE(::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == -1);
+    return fd;
+  };
+  const auto outcome = [](int fd) {
+    pollfd wanted{fd, POLLOUT, 0};
+    REQUIRE(::poll(&wanted, 1, 60'000) == 1);
+    int error = 0;
+    socklen_t size = sizeof error;
+    ::getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size);
+    ::close(fd);
+    return error;
+  };
+  std::optional<Acceptor> acceptor(std::in_place, io, *listening, [](Socket, const std::string&) {});
+  CHECK(outcome(connect()) == 0);
+  acceptor->take_waiting();
+  const int late = connect();
+  acceptor.reset();
+  listening.reset();
+  CHECK(outcome(late) == ECONNREFUSED);
 }
 
 TEST_CASE("only sockets for the loopback get another congestion control than the host's") {
