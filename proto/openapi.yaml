@@ -210,8 +210,29 @@ paths:
     delete:
       tags: [state]
       summary: Delete the state of a key
+      description: Deletes the value and the alarm. The answers that are stored for repeated requests stay.
       parameters: *state_conditions
       responses: *state_changed
+    post:
+      tags: [state]
+      summary: Erase the state of a key and its stored answers
+      description: >-
+        Deletes the value, the alarm and the answers that are stored for repeated requests, in one transaction. The version
+        remains. A repeat of a request that has run gets 409 `answer_not_kept`, and does not run. An owner of an earlier
+        version answers 405, and deletes nothing.
+      parameters:
+        - {name: erase, in: query, required: true, schema: {type: boolean, enum: [true]}}
+        - {name: If-Match, in: header, schema: {type: string}, description: "an ETag, or * for any value; 412 if the key has another version"}
+      responses:
+        "204":
+          description: Erased
+          headers:
+            ETag: {schema: {type: string, example: '"18-09b1e7"'}, description: its new version}
+        "400": {$ref: "#/components/responses/problem"}
+        "405": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "412": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
   /v1/state:
     get:
       tags: [state]

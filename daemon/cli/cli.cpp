@@ -160,6 +160,7 @@ changed.
   ringside state get user:42
   ringside state set user:42 '{"cart": []}' --ttl 30m
   ringside state rm user:42
+  ringside state rm --all user:42
   ringside state ls user:
   ringside state copy file:/var/lib/ringside/shop/state.db postgres://app@db/shop
   ringside state copy file:/var/lib/ringside/shop/state.db file:/backup/monday.db
@@ -167,6 +168,7 @@ changed.
 
       --ttl DURATION          with set: delete the value after this time without a change
       --version-is VERSION    with set: only if the key has this version; 0: only if it has no value
+      --all                   with rm: also erase the answers that are stored for repeated requests
       --replace               with copy: make a target that has keys already the same as the source; with import:
                               replace actors that it has already
       --dapr-app ID           with import: the app, as Dapr knows it (app-id)

@@ -28,6 +28,10 @@ HttpResponse send(const Terminal& terminal, const Arguments& arguments, const Ht
   auto response = fetch(api_address(terminal, arguments), request, ask_timeout);
   if (!response) throw stop_for(response.error());
   if (response->status == 404) throw Stop(not_found, problem_text(*response));
+  if (response->status == 405)
+    throw Stop(failed,
+               "the key's owner is an earlier version of ringside, which cannot do this; nothing was "
+               "changed. Upgrade it, and try again");
   if (response->status / 100 != 2) throw Stop(failed, problem_text(*response));
   return std::move(*response);
 }
@@ -53,7 +57,9 @@ int set(Terminal& terminal, const Arguments& arguments, const std::string& key, 
 
 int remove(Terminal& terminal, const Arguments& arguments, const std::string& key) {
   HttpRequest request = request_for_key(terminal, key);
-  request.method = "DELETE";
+  const bool erases = arguments.has("--all");
+  request.method = erases ? "POST" : "DELETE";
+  if (erases) request.target += "?erase=true";
   (void)send(terminal, arguments, request);
   return ok;
 }
@@ -216,7 +222,7 @@ int state(Terminal& terminal, const Arguments& arguments) {
   };
   if (what == "get") return need(1, "get KEY"), get(terminal, arguments, words[1]);
   if (what == "set") return need(2, "set KEY VALUE"), set(terminal, arguments, words[1], words[2]);
-  if (what == "rm") return need(1, "rm KEY"), remove(terminal, arguments, words[1]);
+  if (what == "rm") return need(1, "rm [--all] KEY"), remove(terminal, arguments, words[1]);
   if (what == "ls" && words.size() <= 2) return list(terminal, arguments, words.size() == 2 ? words[1] : "");
   if (what == "copy") return need(2, "copy FROM TO"), copy_store(terminal, arguments, words[1], words[2]);
   if (what == "import") return import_state(terminal, arguments);

@@ -43,4 +43,9 @@ std::optional<RepeatId> parse_repeat_id(std::string_view text) {
   return id;
 }
 
+KeptAnswerPtr erased(const KeptAnswer& answer) {
+  return std::make_shared<const KeptAnswer>(
+      KeptAnswer{answer.id, std::string(erased_response), answer.expires});
+}
+
 }  // namespace ringside::state

@@ -64,11 +64,16 @@ struct RepeatId {
 // The answer that a repeated request gets, instead of running again.
 struct KeptAnswer {
   RepeatId id;
-  std::string response{};  // the HTTP response; empty: it was too large to be kept
+  std::string response{};  // the HTTP response, or erased_response
   WallTime expires{};
   friend bool operator==(const KeptAnswer&, const KeptAnswer&) = default;
 };
 using KeptAnswerPtr = std::shared_ptr<const KeptAnswer>;
+
+// What erasure leaves of a response. It is no HTTP, so earlier versions refuse the repeat, too.
+inline constexpr std::string_view erased_response = "erased";
+// Says only that the request has run.
+[[nodiscard]] KeptAnswerPtr erased(const KeptAnswer&);
 
 // One row for the store, and the answers that belong to it. It counts only if the key's row there still has the version
 // `was`; otherwise nothing of it is stored.
@@ -77,6 +82,7 @@ struct Write {
   Row row;
   Version was;
   std::vector<KeptAnswerPtr> answers{};
+  bool erases = false;  // the key's other answers in the store become erased_response
 };
 
 }  // namespace ringside::state

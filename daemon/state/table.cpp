@@ -26,7 +26,9 @@ struct Table::Traffic {
     std::uint64_t ticket;
     bool takes_turn, reads_only;
     RepeatId repeat;
-    bool void_ = false;  // it has seen a change that was refused later
+    bool replays;            // it has got a kept answer
+    bool void_ = false;      // it has seen a change that was refused later, or an answer that was erased
+    bool is_erased = false;  // the key was erased while it ran, so its answer may have erased data
     Changed changed = Changed::no;
     bool was_shown = false;  // Table::note_shown()
 
@@ -63,7 +65,9 @@ struct Table::Traffic {
   std::vector<Held> held;
   std::vector<Kept> kept;
   std::uint64_t lookups_taken = 0;
-  std::uint64_t others_changes = 0;  // how often a change of another member was found
+  std::uint64_t others_changes = 0;          // how often a change of another member was found
+  std::optional<Version> erasure;            // the last one, until it is stored
+  std::uint64_t lookups_before_erasure = 0;  // that had been taken when the last one was stored
   bool lookup_wanted = false;
   int looking_up = 0;
   std::uint64_t reads_taken = 0, reads_done = 0;
@@ -92,6 +96,22 @@ struct Table::Traffic {
     const auto is_it = [id](const Kept& each) { return each.answer->id == id; };
     const auto found = std::ranges::find_if(kept, is_it);
     return found == kept.end() ? nullptr : found->answer;
+  }
+  // What counts of an answer that the last lookup has found. The store may have had it from before an erasure.
+  [[nodiscard]] KeptAnswerPtr as_found(const KeptAnswerPtr& answer) const {
+    if (!erasure && lookups_taken > lookups_before_erasure) return answer;
+    const KeptAnswerPtr own = answer_to(answer->id);
+    return own ? own : erased(*answer);
+  }
+  void erase_answers(Version version) {
+    erasure = version;
+    for (auto& each : kept) each.answer = erased(*each.answer);
+    for (auto& next : waiting)
+      if (next.answer) next.answer = erased(*next.answer);
+    for (auto& run : running) {
+      run.is_erased = true;
+      if (run.replays) run.void_ = true;
+    }
   }
   [[nodiscard]] bool runs_same(RepeatId id) const {
     return id && std::ranges::find(running, id, &Running::repeat) != running.end();
@@ -169,8 +189,7 @@ Begun Table::begin(std::string_view key, const Access& access, Now now, Seen& se
   const auto turns = std::ranges::count_if(traffic.running, &Traffic::Running::takes_turn);
   const auto queued = std::ranges::count_if(traffic.waiting, &Access::takes_turn);
   if (known && has_row && (!wish.takes_turn || most == 0 || (queued == 0 && turns < most))) {
-    run(entry, wish, now, seen, wish.unchecked);
-    seen.answer = std::move(wish.answer);
+    run(entry, wish, now, seen, wish.unchecked, std::move(wish.answer));
     return Begun::runs;
   }
   if (wish.takes_turn && std::cmp_greater_equal(queued, settings_.queue)) {
@@ -190,10 +209,11 @@ bool Table::counts(const Entry& entry, const Access& access) const {
   return entry.known && access.tenure != 0 && entry.tenure == access.tenure && !is_elsewhere(*entry.key);
 }
 
-void Table::run(Entry& entry, const Access& access, Now now, Seen& seen, bool unchecked) {
-  seen = {entry.row.version, entry.row.value_at(now.wall), entry.row.alarm, unchecked};
-  entry.traffic->running.push_back(
-      {access.id, entry.row.version, access.ticket, access.takes_turn, access.reads_only, access.repeat});
+void Table::run(Entry& entry, const Access& access, Now now, Seen& seen, bool unchecked,
+                KeptAnswerPtr answer) {
+  seen = {entry.row.version, entry.row.value_at(now.wall), entry.row.alarm, unchecked, std::move(answer)};
+  entry.traffic->running.push_back({access.id, entry.row.version, access.ticket, access.takes_turn,
+                                    access.reads_only, access.repeat, seen.answer != nullptr});
 }
 
 // Those that wait for a read do not let others overtake them.
@@ -218,8 +238,7 @@ void Table::give_turns(Entry& entry, Now now) {
     }
     if (next.takes_turn) ++turns;
     Seen seen;
-    run(entry, next, now, seen, next.unchecked);
-    seen.answer = std::move(next.answer);
+    run(entry, next, now, seen, next.unchecked, std::move(next.answer));
     events_.emplace_back(Runs{next.id, std::move(seen)});
     return true;
   });
@@ -240,7 +259,7 @@ Answered Table::answer(std::string_view key, AccessId id, const Change* change, 
     if (change != nullptr && run.comes_too_late(*change, entry.row.version)) {
       answered = Answered::changed;
     } else if (change != nullptr) {
-      this->change(entry, *change, now);
+      this->change(entry, *change, now, run.is_erased);
       traffic.held.push_back({id, entry.row.version});
       answered = Answered::waits;
     } else if (run.void_) {
@@ -255,8 +274,10 @@ Answered Table::answer(std::string_view key, AccessId id, const Change* change, 
   return answered;
 }
 
-void Table::change(Entry& entry, const Change& change, Now now) {
+void Table::change(Entry& entry, const Change& change, Now now, bool erases_answer) {
+  assert(!change.erases || (change.value && *change.value == nullptr));
   entry.row.version = entry.row.version.next(rng_);
+  if (change.erases) entry.traffic->erase_answers(entry.row.version);
   if (change.value) {
     entry.row.value = *change.value;
     entry.row.expires = {};
@@ -268,7 +289,9 @@ void Table::change(Entry& entry, const Change& change, Now now) {
   if (change.ends_alarm == entry.row.alarm) entry.row.alarm = {};
   if (change.alarm) entry.row.alarm = *change.alarm;
   if (change.value) entry.traffic->note(Traffic::Changed::here, change.callers);
-  if (change.answer) entry.traffic->kept.push_back({change.answer, entry.row.version});
+  if (change.answer)
+    entry.traffic->kept.push_back(
+        {erases_answer ? erased(*change.answer) : change.answer, entry.row.version});
   resize(entry);
   want_write(entry);
 }
@@ -385,6 +408,7 @@ std::vector<Write> Table::take_writes(Instant now) {
     traffic.writing = true;
     if (!traffic.has_tried(entry->row.version)) traffic.tried.push_back(entry->row.version);
     writes.push_back({*entry->key, entry->row, entry->stored});
+    writes.back().erases = traffic.erasure.has_value();
     for (const auto& each : traffic.kept)
       if (each.lookups == 0) writes.back().answers.push_back(each.answer);
   }
@@ -420,6 +444,10 @@ void Table::stored(Entry& entry, Version version) {
   entry.stored = version;
   traffic.tried.clear();
   traffic.in_doubt = false;
+  if (traffic.erasure && traffic.erasure->count() <= version.count()) {
+    traffic.erasure.reset();
+    traffic.lookups_before_erasure = traffic.lookups_taken;
+  }
   for (auto& each : traffic.kept)
     if (each.lookups == 0 && each.made.count() <= version.count()) each.lookups = traffic.lookups_taken + 1;
   traffic.drop_kept();
@@ -439,6 +467,7 @@ void Table::refused(Entry& entry, const Row& row) {
     events_.emplace_back(Settled{answer.id, fate, answer.saw});
   for (auto& run : traffic.running) run.void_ = run.void_ || run.saw.count() > entry.stored.count();
   std::erase_if(traffic.kept, [](const Traffic::Kept& each) { return each.lookups == 0; });
+  traffic.erasure.reset();
   take(entry, row, 0);  // somebody else serves the key, too
 }
 
@@ -455,7 +484,10 @@ void Table::take(Entry& entry, const Row& row, std::int64_t tenure) {
   if (entry.row.version != row.version) {
     ++entry.traffic->others_changes;
     entry.traffic->note(Traffic::Changed::elsewhere);
-    for (auto& next : entry.traffic->waiting) {  // the answers may have come with the change
+    // The change may have added answers, or erased them.
+    entry.traffic->kept.clear();
+    for (auto& next : entry.traffic->waiting) {
+      next.answer = nullptr;
       next.lookup = 0;
       next.is_looked_up = false;
     }
@@ -503,7 +535,7 @@ void Table::looked_up(std::span<const KeptAnswerPtr> answers, Now now) {
     --traffic.looking_up;
     const auto next = std::ranges::find(traffic.waiting, all[i].id, &Access::id);
     if (next != traffic.waiting.end()) {
-      if (answers[i]) next->answer = answers[i];
+      if (answers[i]) next->answer = traffic.as_found(answers[i]);
       next->is_looked_up = traffic.others_changes == all[i].others_changes;
     }
     if (i + 1 < all.size() && all[i + 1].entry == all[i].entry) continue;

@@ -76,6 +76,9 @@ struct Change {
   // Removes this alarm, unless it has been set to another time meanwhile.
   std::optional<WallTime> ends_alarm{};
   std::string_view callers{};  // of the call that makes it (Access::callers); read by answer() only
+  // With a null `value`: the key's answers are erased, too, and so are those of the requests that are running
+  // (decisions/0080).
+  bool erases = false;
 };
 
 enum class Begun : std::uint8_t {
@@ -200,9 +203,9 @@ class Table {
   void want_read(Entry&, const Access&);
   void want_write(Entry&);
   void want_lookup(Entry&);
-  void run(Entry&, const Access&, Now, Seen&, bool unchecked);
+  void run(Entry&, const Access&, Now, Seen&, bool unchecked, KeptAnswerPtr);
   void give_turns(Entry&, Now);
-  void change(Entry&, const Change&, Now);
+  void change(Entry&, const Change&, Now, bool erases_answer);
   void stored(Entry&, Version);
   void refused(Entry&, const Row& now);
   void take_replacement(Entry&);

@@ -24,6 +24,8 @@ constexpr int swept_at_once = 1000;         // a longer DELETE would delay reads
 constexpr int most_tries = 10;              // of a transaction that another one was in the way of
 constexpr const char* replace_answer =
     "ON CONFLICT (id) DO UPDATE SET key = excluded.key, answer = excluded.answer, expires = excluded.expires";
+constexpr const char* index_answers =
+    "CREATE INDEX IF NOT EXISTS ringside_answers_key ON ringside_answers (key)";
 
 // Adds answers from four arrays, of which `first` is the number of the first parameter.
 std::string keep_text(std::size_t first) {
@@ -208,6 +210,7 @@ class Postgres final : public Store {
 
   Answer<Millis> maintain(WallTime now) override {
     if (auto there = connect(); !there) return std::move(there).error();
+    if (auto indexed = add_key_index(); !indexed) return std::move(indexed).error();
     PgParameters parameters(2);
     parameters.add_number(millis(now - tombstone_time));
     parameters.add_number(swept_at_once);
@@ -281,7 +284,7 @@ class Postgres final : public Store {
   bool write_all(std::span<const state::Write> writes, std::span<const std::string> keys, WallTime now,
                  std::vector<Written>& results) {
     results.assign(writes.size(), {});
-    const bool is_one = writes.size() <= rows_at_once;
+    const bool is_one = writes.size() <= rows_at_once && std::ranges::none_of(writes, &state::Write::erases);
     if (!is_one && !connection_.ask("BEGIN")) return false;
     for (std::size_t from = 0; from < writes.size(); from += rows_at_once) {
       const std::size_t count = std::min(rows_at_once, writes.size() - from);
@@ -300,7 +303,7 @@ class Postgres final : public Store {
     PgParameters parameters(writes.size() * columns + 4);
     AnswerArrays arrays;
     for (std::size_t i = 0; i < writes.size(); ++i) {
-      const auto& [key, row, was, answers] = writes[i];
+      const auto& [key, row, was, answers, erases] = writes[i];
       for (const auto& answer : answers) arrays.add(keys[i], *answer);
       parameters.add_text(keys[i]);
       parameters.add_number(row.version.number);
@@ -325,7 +328,24 @@ class Postgres final : public Store {
     std::ranges::sort(stored);
     for (std::size_t i = 0; i < writes.size(); ++i)
       results[i].stored = std::ranges::binary_search(stored, std::string_view(keys[i]));
+    for (std::size_t i = 0; i < writes.size(); ++i)
+      if (writes[i].erases && results[i].stored && !erase_answers(keys[i], writes[i].answers)) return false;
     return true;
+  }
+
+  // All of the key but those that were written with the erasure. It is a statement of its own, because CockroachDB
+  // lets one statement change a table only once.
+  bool erase_answers(const std::string& encoded, std::span<const state::KeptAnswerPtr> written) {
+    std::vector<std::string> ids;
+    for (const auto& answer : written) ids.push_back(to_string(answer->id));
+    const std::string mark(state::erased_response), array = pg_array(ids);
+    PgParameters parameters(3);
+    parameters.add_text(encoded);
+    parameters.add_bytes(mark);
+    parameters.add_texts(array);
+    return bool(connection_.ask(
+        "UPDATE ringside_answers SET answer = $2 WHERE key = $1 AND answer <> $2 AND id <> ALL($3)",
+        parameters));
   }
 
   // Does nothing if the connection is there.
@@ -376,7 +396,21 @@ class Postgres final : public Store {
                "CREATE TABLE IF NOT EXISTS ringside_answers (id " + key_type() +
                " PRIMARY KEY, key text NOT NULL, answer bytea NOT NULL, expires bigint NOT NULL)") &&
            connection_.ask(
-               "CREATE INDEX IF NOT EXISTS ringside_answers_expires ON ringside_answers (expires)");
+               "CREATE INDEX IF NOT EXISTS ringside_answers_expires ON ringside_answers (expires)") &&
+           connection_.ask(index_answers);
+  }
+  // For a table of an earlier version. Only the speed of erasure depends on the index, so connect() does not wait for it,
+  // and it is tried once: the server goes on with a statement that has taken too long for its client.
+  Answer<void> add_key_index() {
+    if (has_tried_index_) return {};
+    const PgRows there = connection_.ask(
+        R"(SELECT 1 FROM pg_indexes
+           WHERE indexname = 'ringside_answers_key' AND schemaname = ANY(current_schemas(false)))");
+    if (!there) return connection_.failure();
+    has_tried_index_ = true;
+    if (there.size() > 0 || connection_.ask(index_answers) || is_race()) return {};
+    return Failure{connection_.failure().text +
+                   "; erasure is slow until the owner of the tables has run: " + index_answers};
   }
   // CockroachDB compares bytes anyway, and refuses the word.
   [[nodiscard]] std::string key_type() const {
@@ -417,6 +451,7 @@ class Postgres final : public Store {
   PgConnection connection_;
   std::string app_;
   std::string id_;
+  bool has_tried_index_ = false;
 };
 
 }  // namespace

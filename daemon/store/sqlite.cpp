@@ -378,6 +378,7 @@ class File final : public Store {
     if (step != SQLITE_DONE) return trouble();
     // RETURNING, as PostgreSQL needs it, makes a temporary table for each row here.
     if (sqlite()->sqlite3_changes(db_.get()) > 0) {
+      if (write.erases && !erase_answers(encoded)) return trouble();
       for (const auto& answer : write.answers)
         if (!keep(encoded, *answer)) return trouble();
       return Written{.stored = true};
@@ -407,6 +408,18 @@ class File final : public Store {
     sqlite()->sqlite3_bind_int64(add, 4, millis(answer.expires));
     const int step = sqlite()->sqlite3_step(add);
     sqlite()->sqlite3_reset(add);
+    return step == SQLITE_DONE;
+  }
+
+  bool erase_answers(const std::string& encoded) {
+    sqlite3_stmt* const erase = statement(erase_,
+                                          "UPDATE ringside_answers SET answer = CAST(?2 AS BLOB) WHERE key = "
+                                          "?1 AND answer <> CAST(?2 AS BLOB)");
+    if (erase == nullptr) return false;
+    bind(erase, 1, encoded);
+    bind(erase, 2, state::erased_response);
+    const int step = sqlite()->sqlite3_step(erase);
+    sqlite()->sqlite3_reset(erase);
     return step == SQLITE_DONE;
   }
 
@@ -461,6 +474,7 @@ class File final : public Store {
         R"(CREATE TABLE IF NOT EXISTS ringside_answers (id TEXT PRIMARY KEY, key TEXT NOT NULL, answer
              BLOB NOT NULL, expires INTEGER NOT NULL);
            CREATE INDEX IF NOT EXISTS ringside_answers_expires ON ringside_answers (expires);
+           CREATE INDEX IF NOT EXISTS ringside_answers_key ON ringside_answers (key);
            CREATE INDEX IF NOT EXISTS ringside_state_expires ON ringside_state (expires)
            WHERE expires > 0;
            CREATE INDEX IF NOT EXISTS ringside_state_alarm ON ringside_state (alarm, key)
@@ -486,7 +500,7 @@ class File final : public Store {
   std::optional<LockFile> lock_;
   std::unique_ptr<sqlite3, CloseDb> db_;
   // After db_: finalized before it is closed.
-  Statement begin_, commit_, read_, write_, list_, alarms_, answers_, keep_;
+  Statement begin_, commit_, read_, write_, list_, alarms_, answers_, keep_, erase_;
   std::string id_;
   WallTime sweep_at_{};
 };

@@ -11,7 +11,7 @@
 //                   expires  bigint   milliseconds since 1970; 0: never
 //                   changed  bigint   the same
 //                   alarm    bigint   the same: when the app gets a request for the key
-//   ringside_answers  id, key, answer, expires   what repeated requests get (state::KeptAnswer)
+//   ringside_answers  id, key, answer, expires   what repeated requests get (state::KeptAnswer); indexed by key for erasure
 //   ringside_store  id, format, app   one row: a random name of the store, the version of the table, and whose it is
 #pragma once
 

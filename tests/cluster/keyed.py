@@ -50,10 +50,11 @@ class App:
 class TwoHosts(ClusterTest):
     """Two hosts, and an app for both that the test plays."""
 
-    def start(self, answer, *flags, names="ab"):
+    def start(self, answer, *flags, names="ab", store=None):
         address = App(self, answer).address
         for name in names:
-            self.cluster.add(name, app_address=address, flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1", *flags])
+            self.cluster.add(name, app_address=address, flags=["--state-store", store or f"file:{self.folder}/state.db",
+                                                               "--workers", "1", *flags])
         self.cluster.start()
         self.cluster.wait_agreed()
         return self.cluster.hosts

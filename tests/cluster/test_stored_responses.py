@@ -1,11 +1,16 @@
 """Requests with an Idempotency-Key: which repeats get the stored response, and which are refused."""
 import contextlib
 import http.client
+import http.server
+import json
+import sqlite3
+import subprocess
 import threading
 import unittest
 
 from keyed import PATIENCE, TwoHosts, state
-from support import route
+from support import free_port, route, run, serve, wait_until
+from postgres import Postgres, programs
 
 
 class Repeats(TwoHosts):
@@ -125,6 +130,132 @@ class Repeats(TwoHosts):
                  "traceparent": f"00-{'1' * 32}-{'2' * 16}-01", "Expect": "100-continue", "Ringside-Timeout": "10s"}
         for host in hosts:
             self.assertEqual(self.send(host, iter([b"1", b"00"]), **again), (200, b"paid 100", "replayed"))
+
+
+class Erasure(TwoHosts):
+    """`state rm --all` leaves a key's version, and the knowledge that its requests have run."""
+
+    send = staticmethod(Repeats.send)
+
+    def erase(self, host, key="k"):
+        code, _, text = run("state", "rm", "--all", key, "--addr", f"127.0.0.1:{host.api_port}", timeout=PATIENCE)
+        self.assertEqual(code, 0, text)
+
+    def assert_erased(self, host, name="1"):
+        reply = host.get(route("k") + "/pay", method="POST", headers={"Idempotency-Key": name}, timeout=PATIENCE)
+        self.assertEqual((reply.status, reply["Ringside-Error"], reply["X-Name"]), (409, "answer_not_kept", None))
+        self.assertIn("erased", json.loads(reply.body)["detail"])
+
+    def rows(self):
+        with contextlib.closing(sqlite3.connect(self.folder / "state.db")) as file:
+            return repr([file.execute(f"SELECT * FROM {table} WHERE key = 'k'").fetchall() for table in ("ringside_state", "ringside_answers")])
+
+    def check_erasure(self, rows, store=None):
+        runs = []
+        hosts = self.start(lambda *_: runs.append(1) or ({"Ringside-State": "Alice", "Ringside-Alarm": "1h", "X-Name": "Alice"}, b"Alice"),
+                           store=store)
+        owner = self.owner("k")
+        other = next(host for host in hosts if host is not owner)
+        neighbour = {"method": "POST", "headers": {"Idempotency-Key": "1"}, "timeout": PATIENCE}
+        self.assertEqual([self.send(other, b"", name)[0] for name in "12"] + [other.get(route("k2"), **neighbour).status], [200] * 3)
+        self.assertIn("Alice", rows())
+        self.erase(other)
+        self.assertNotIn("Alice", rows())
+        for host in hosts:
+            self.assert_erased(host)
+        self.assertIn("its version is 3-", json.loads(state(other, "k").body)["detail"])
+        self.assertEqual([each["key"] for each in json.loads(other.get("/v1/alarms").body)["alarms"]], ["k2"])
+        self.assertEqual(other.get(route("k2"), **neighbour).body, b"Alice")
+        self.assertEqual([self.send(other, b"", "3")[1:] for _ in range(2)], [(b"Alice", None), (b"Alice", "replayed")])
+        owner.daemon.stop()
+        self.assert_erased(other, "2")
+        self.assertEqual(len(runs), 4)
+
+    def test_value_alarm_and_responses_are_erased_in_a_file(self):
+        self.check_erasure(self.rows)
+
+    @unittest.skipUnless(programs(), "PostgreSQL is not installed")
+    def test_value_alarm_and_responses_are_erased_in_postgresql(self):
+        server = self.enterContext(Postgres(fsync=False))
+        query = ("SELECT encode(value, 'escape') FROM ringside_state WHERE key = 'k' UNION ALL "
+                 "SELECT encode(answer, 'escape') FROM ringside_answers WHERE key = 'k'")
+        self.check_erasure(lambda: subprocess.check_output([programs() / "psql", server.url, "-c", query], text=True), server.store())
+
+    def test_a_plain_delete_leaves_the_responses_and_a_key_without_a_value_can_be_erased(self):
+        host = self.start_alone(lambda *_: ({"Ringside-State": "1"}, b"Alice"))
+        self.assertEqual(self.send(host, b"")[0], 200)
+        self.assertEqual(state(host, "k", "DELETE").status, 204)
+        for method, query, headers, status in (("DELETE", "all=true", {}, 400), ("DELETE", "erase", {}, 400), ("POST", "erase=no", {}, 405),
+                                               ("POST", "erase=true", {"Ringside-Alarm": "1h"}, 400),
+                                               ("POST", "erase=true", {"If-Match": "*"}, 412)):
+            self.assertEqual(host.get(f"/v1/state/k?{query}", method=method, headers=headers, timeout=PATIENCE).status, status)
+        self.assertEqual(self.send(host, b""), (200, b"Alice", "replayed"))
+        self.erase(host)
+        self.assert_erased(host)
+        self.assertNotIn("Alice", self.rows())
+
+    def test_the_response_of_a_request_that_runs_during_the_erasure_is_not_stored(self):
+        runs = []
+
+        def answer(_, headers, __):
+            runs.append(host.get("/v1/state/k?erase=true", method="POST", timeout=PATIENCE).status)
+            return {}, headers["Ringside-State"].encode()
+
+        host = self.start_alone(answer)
+        self.assertEqual(state(host, "k", "PUT", b"Alice").status, 204)
+        self.assertEqual(self.send(host, b""), (200, b"Alice", None))
+        self.assert_erased(host)
+        self.assertNotIn("Alice", self.rows())
+        self.assertEqual(runs, [204])
+
+    def test_an_actor_is_deactivated_and_cannot_save_what_was_erased(self):
+        port, calls = free_port(), []
+
+        def ask(method, path, body=None):
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)) as client:
+                client.request(method, f"/v1.0/actors/user/1/{path}", body)
+                return client.getresponse().status
+
+        class Actor(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                calls.append(self.command)
+                self.send_response(200)
+                self.end_headers()
+                self.wfile.write(b'{"entities": ["user"]}')
+
+            do_PUT = do_POST = do_DELETE = do_GET
+
+            def log_message(self, *_):
+                pass
+
+        host = self.cluster.add("a", app_address=serve(self, Actor),
+                                flags=["--state-store", f"file:{self.folder}/state.db", "--listen-dapr", f"127.0.0.1:{port}"])
+        self.cluster.start()
+        wait_until(lambda: ask("PUT", "method/greet") == 200, PATIENCE, "the actor is active", [host.daemon])
+        save = json.dumps([{"operation": "upsert", "request": {"key": "name", "value": "Alice"}}])
+        self.assertEqual(ask("POST", "state", save), 204)
+        self.erase(host, "dapr/user/1")
+        self.assertNotEqual(ask("POST", "state", save), 204)
+        wait_until(lambda: "DELETE" in calls, PATIENCE, "the actor is deactivated", [host.daemon])
+        self.assertEqual(state(host, "dapr/user/1").status, 404)
+
+    def test_an_owner_of_an_earlier_version_makes_the_command_fail(self):
+        class Earlier(http.server.BaseHTTPRequestHandler):
+            """Ignores parameters."""
+
+            def do_DELETE(self):
+                self.send_response(204 if self.command == "DELETE" else 405)
+                self.send_header("Content-Length", "0")
+                self.end_headers()
+
+            do_POST = do_DELETE
+
+            def log_message(self, *_):
+                pass
+
+        code, _, text = run("state", "rm", "--all", "k", "--addr", serve(self, Earlier), timeout=PATIENCE)
+        self.assertEqual(code, 1)
+        self.assertIn("earlier version", text)
 
 
 if __name__ == "__main__":

@@ -109,7 +109,7 @@ class Names(unittest.TestCase):
 
     def test_metrics_are_in_the_catalog(self):
         catalog = set(re.findall(r"\bringside_[a-z_]+\b", (ROOT / "daemon/obs/catalog.cpp").read_text(encoding="utf-8")))
-        catalog.add("ringside_state")  # a table of the store
+        catalog |= {"ringside_state", "ringside_answers", "ringside_answers_key"}  # tables and an index of the store
         found = list(self.named(r"\b(ringside_[a-z_]+)\b", FOR_USERS))
         self.assertGreater(len(found), 8)
         self.check(((d, name) for d, name in found if not name.endswith("_")), catalog)

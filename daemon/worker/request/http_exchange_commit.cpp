@@ -264,6 +264,11 @@ void HttpExchange::replay() {
 }
 
 std::optional<api::Problem> HttpExchange::objection_to_replay(const http::ResponseHead& stored) const {
+  if (asked_.state->answer->response == state::erased_response) {
+    auto refusal = problem(Code::answer_not_kept, "the answer has been erased with the key's state");
+    refusal.remedy = "Send a new request with a new Idempotency-Key if it is to run again.";
+    return refusal;
+  }
   const auto body = http::find(stored.fields, Fingerprint::body_field),
              why = http::find(stored.fields, repeat_field);
   if (!body && !why) {

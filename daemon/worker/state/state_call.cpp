@@ -10,7 +10,10 @@
 #include "daemon/api/state_keys.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/dapr/actor_name.hpp"
 #include "daemon/net/clock.hpp"
+#include "daemon/worker/dapr/actor_service.hpp"
+#include "proto/http/syntax.hpp"
 
 namespace ringside::worker {
 namespace {
@@ -30,7 +33,30 @@ bool names(std::string_view list, const state::Seen& seen) {
   return false;
 }
 
+Result<api::Query, std::string> query_of(std::string_view target) {
+  const auto mark = target.find('?');
+  return api::Query::parse(mark == target.npos ? std::string_view() : target.substr(mark + 1));
+}
+
 }  // namespace
+
+// Erasure is a POST because earlier versions refuse that. They would take a DELETE with a parameter for a plain one.
+Result<StateCall::Method, api::Problem> StateCall::method_of(const http::RequestHead& head) {
+  if (head.method == "GET") return Method::get;
+  if (head.method == "HEAD") return Method::head;
+  if (head.method == "PUT") return Method::put;
+  const auto query = query_of(head.target);
+  if (!query) return api::Problem{.code = Code::bad_request, .detail = query.error()};
+  if (head.method == "POST" && query->flag("erase")) return Method::erase;
+  if (head.method != "DELETE")
+    return api::Problem{.code = Code::method_not_allowed,
+                        .detail = "the state of a key takes GET, PUT, DELETE, and POST with ?erase=true"};
+  if (query->get("erase") || query->get("all"))
+    return api::Problem{.code = Code::bad_request,
+                        .detail = "DELETE does not erase stored answers; nothing was deleted",
+                        .remedy = "Send POST /v1/state/{key}?erase=true."};
+  return Method::remove;
+}
 
 void StateCall::start(const IncomingRequest& request, bool end) {
   begin();
@@ -44,14 +70,9 @@ void StateCall::start(const IncomingRequest& request, bool end) {
                    .detail = "no state is kept (state.store is not set)",
                    .remedy = "Set state.store, or start the app with `ringside run --state`."});
   if (key_.empty()) return list(head.target);
-  const std::string_view method = head.method;
-  if (method != "GET" && method != "HEAD" && method != "PUT" && method != "DELETE")
-    return refuse(
-        {.code = Code::method_not_allowed, .detail = "the state of a key takes GET, PUT and DELETE"});
-  method_ = method == "GET"    ? Method::get
-            : method == "HEAD" ? Method::head
-            : method == "PUT"  ? Method::put
-                               : Method::remove;
+  const auto method = method_of(head);
+  if (!method) return refuse(method.error());
+  method_ = *method;
   const auto field = [&](std::string_view name) {
     return std::string(http::find(head.fields, name).value_or(""));
   };
@@ -67,6 +88,9 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   }
   alarm_.reset();
   if (const std::string& text = request.passport.alarm; !text.empty()) {
+    if (method_ == Method::erase)
+      return refuse(
+          {.code = Code::bad_request, .detail = "erasure deletes the alarm, and takes no Ringside-Alarm"});
     const auto time = parse_alarm(text, net::wall_now());
     if (!time) return refuse({.code = Code::bad_request, .detail = "Ringside-Alarm: " + time.error()});
     alarm_ = *time;
@@ -113,7 +137,7 @@ bool StateCall::allowed(const state::Seen& seen) const {
 void StateCall::state_is_here(state::Seen&& seen) {
   seen_ = std::move(seen);
   differs_ = writes() && !allowed(seen_);
-  changes_ = writes() && !differs_ && (method_ == Method::put || seen_.value != nullptr);
+  changes_ = writes() && !differs_ && (method_ != Method::remove || seen_.value != nullptr);
   if (writes() && !changes_ && !anew_) {
     context_.state->end(*this, key_);
     return run(true);
@@ -122,6 +146,10 @@ void StateCall::state_is_here(state::Seen&& seen) {
     value_ = std::make_shared<const state::Value>(state::Value{std::exchange(body_, {}), type_});
   state::Change change{.value = value_, .lifetime = lifetime_, .alarm = alarm_, .callers = callers_};
   if (!if_match_.empty() || !if_none_match_.empty()) change.over = seen_.version;
+  change.erases = changes_ && method_ == Method::erase;
+  // The app has an actor's state in memory. Deactivation comes first, so that no save can follow the erasure.
+  if (change.erases && context_.actors != nullptr && dapr::is_actor(key_))
+    context_.actors->use([this](dapr::Actors& actors) { actors.lose(key_, Clock::now()); });
   switch (context_.state->answer(*this, key_, changes_ ? &change : nullptr)) {
     case state::Answered::stored: return reply_settled(seen_.version);
     case state::Answered::waits: return;
@@ -173,8 +201,7 @@ void StateCall::cancel() {
 
 // They come from the store, so any member can answer.
 void StateCall::list(std::string_view target) {
-  const auto mark = target.find('?');
-  const auto query = api::Query::parse(mark == target.npos ? std::string_view() : target.substr(mark + 1));
+  const auto query = query_of(target);
   if (!query) return refuse({.code = Code::bad_request, .detail = query.error()});
   int most = limits::state_list;
   if (const auto limit = query->get("limit")) {

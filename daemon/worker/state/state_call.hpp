@@ -32,12 +32,13 @@ class StateCall final : public KeyCall, public StateClient::User {
   void ring_moved_while_waiting() override {}
 
  private:
-  enum class Method : std::uint8_t { get, head, put, remove };
+  enum class Method : std::uint8_t { get, head, put, remove, erase };
   using Page = Result<std::string, api::Problem>;
   using OnPage = std::function<void(const Page&)>;
 
+  [[nodiscard]] static Result<Method, api::Problem> method_of(const http::RequestHead&);
   void run(bool anew);
-  [[nodiscard]] bool writes() const { return method_ == Method::put || method_ == Method::remove; }
+  [[nodiscard]] bool writes() const { return method_ != Method::get && method_ != Method::head; }
   [[nodiscard]] bool allowed(const state::Seen&) const;
   void reply_settled(state::Version);
   void reply_with(int status, std::string body, std::string_view type, state::Version);

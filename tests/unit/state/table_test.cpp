@@ -371,6 +371,121 @@ TEST_CASE("an alarm is part of the row: an answer sets it, and it goes with the 
   CHECK(node.seen.alarm == due);
 }
 
+namespace {
+
+// The key has no value. Its requests with an id are numbered from 1, and those that erase it from 100.
+struct ErasingNode : Node {
+  static KeptAnswerPtr answer_of(std::uint64_t name) {
+    return std::make_shared<const KeptAnswer>(KeptAnswer{{name, 1}, "Alice"});
+  }
+  ErasingNode() {
+    REQUIRE(begin(99, "k", {.takes_turn = false}) == Begun::waits);  // a long poll keeps the key in use
+    read();
+    (void)events();
+  }
+  Begun request(std::uint64_t id, std::uint64_t name) { return begin(id, "k", {.repeat = {name, 1}}); }
+  void look_up(KeptAnswerPtr found) {
+    REQUIRE(table.take_lookups(now.steady).size() == 1);
+    table.looked_up(std::vector{std::move(found)}, now);
+    (void)events();
+  }
+  void run_first(std::uint64_t id) {
+    REQUIRE(request(id, id) == Begun::waits);
+    look_up(nullptr);
+  }
+  void respond(std::uint64_t id) {
+    const Change change{.answer = answer_of(id)};
+    REQUIRE(table.answer("k", {id}, &change, now) == Answered::waits);
+  }
+  void erase(std::uint64_t id = 100) {
+    REQUIRE(begin(id, "k", {.takes_turn = false}) == Begun::runs);
+    const Change change{.value = ValuePtr(), .erases = true};
+    REQUIRE(table.answer("k", {id}, &change, now) == Answered::waits);
+  }
+};
+
+}  // namespace
+
+TEST_CASE(
+    "erasure takes the answers that are not stored yet and those of running requests, but no later one") {
+  ErasingNode node;
+  node.run_first(1);
+  node.respond(1);
+  node.run_first(2);
+  node.erase();
+  node.respond(2);
+  node.run_first(3);
+  node.respond(3);
+  (void)node.take();
+  node.table.write_failed(node.now);
+  auto writes = node.take();
+  CHECK(writes.at(0).erases);
+  REQUIRE(writes[0].answers.size() == 3);
+  CHECK(writes[0].answers[0]->response == erased_response);
+  CHECK(writes[0].answers[1]->response == erased_response);
+  CHECK(writes[0].answers[2]->response == "Alice");
+  node.write(writes);
+  node.run_first(4);
+  node.respond(4);
+  CHECK_FALSE(node.take().at(0).erases);
+}
+
+TEST_CASE("a repeat does not get an answer that was read before an erasure was stored") {
+  ErasingNode node;
+  REQUIRE(node.request(1, 7) == Begun::waits);
+  SECTION("it has the answer already") {
+    node.look_up(node.answer_of(7));
+    node.erase();
+    CHECK(node.unchanged(1) == Answered::changed);
+  }
+  SECTION("the erasure is not stored yet") {
+    node.erase();
+    node.look_up(node.answer_of(7));
+    CHECK(node.seen.answer->response == erased_response);
+  }
+  SECTION("the erasure overtakes the lookup") {
+    REQUIRE(node.table.take_lookups(node.now.steady).size() == 1);
+    node.erase();
+    node.write(node.take());
+    node.table.looked_up(std::vector{node.answer_of(7)}, node.now);
+    CHECK(node.events() == "100 stored, 1 runs");
+    CHECK(node.seen.answer->response == erased_response);
+    REQUIRE(node.request(2, 8) == Begun::waits);
+    node.look_up(node.answer_of(8));
+    CHECK(node.seen.answer->response == "Alice");
+  }
+}
+
+TEST_CASE("answers in memory do not outlast a change by another member, which may be an erasure") {
+  ErasingNode node;
+  node.run_first(1);
+  REQUIRE(node.request(2, 2) == Begun::waits);
+  REQUIRE(node.table.take_lookups(node.now.steady).size() == 1);  // the first answer is kept for this lookup
+  node.respond(1);
+  node.write(node.take());
+  node.table.looked_up(std::vector<KeptAnswerPtr>{nullptr}, node.now);
+  node.others_write("");
+  ++node.tenure;
+  REQUIRE(node.request(3, 1) == Begun::waits);
+  (void)node.events();
+  node.read();
+  CHECK(node.events().empty());
+  node.look_up(erased(*node.answer_of(1)));
+  CHECK(node.seen.answer->response == erased_response);
+}
+
+TEST_CASE("an erasure that the store has refused leaves the answers as they are") {
+  ErasingNode node;
+  node.erase();
+  node.others_write("a");
+  node.write(node.take());
+  CHECK(node.events() == "100 void");
+  REQUIRE(node.request(1, 7) == Begun::waits);
+  node.read();
+  node.look_up(node.answer_of(7));
+  CHECK(node.seen.answer->response == "Alice");
+}
+
 TEST_CASE("a repeated request gets the first answer, from memory or from the store, and does not run") {
   Node node;
   const Access named{.repeat = {1, 2}};

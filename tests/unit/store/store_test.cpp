@@ -157,6 +157,49 @@ TEST_CASE("an answer is stored with the row that it belongs to, or not at all") 
   CHECK(store->list_answers({}, 10, now)->empty());
 }
 
+TEST_CASE("erasure takes the answers of its key with its row, and leaves those that are written with it") {
+  const StorePlace place(GENERATE(from_range(engines())));
+  const auto store = open(place.where(), "");
+  const auto answer = [](std::uint64_t id) {
+    return std::make_shared<const state::KeptAnswer>(state::KeptAnswer{{id, 7}, "Alice", now + 1h});
+  };
+  const auto responses = [&] {
+    std::string all;
+    const auto listed = *store->list_answers({}, 10, now);
+    for (const auto& each : listed) all += each.answer->response + " ";
+    return all;
+  };
+  const Row one = row(1, "a"), gone{row(2, "").version, nullptr, now};
+  REQUIRE(store
+              ->write(std::vector<Write>{{"a b", one, {}, {answer(1)}},
+                                         {"b", one, {}, {answer(2)}},
+                                         {"c", one, {}, {answer(3)}}},
+                      now)
+              .has_value());
+  auto written = store->write(
+      std::vector<Write>{
+          {"a b", gone, one.version, {answer(4)}, true}, {"b", gone, {}, {}, true}, {"c", gone, one.version}},
+      now);
+  REQUIRE((written && written->at(0).stored && !written->at(1).stored && written->at(2).stored));
+  CHECK(responses() == "erased Alice Alice Alice ");
+  written = store->write(std::vector<Write>{{"b", gone, one.version, {}, true}}, now);
+  REQUIRE((written && written->at(0).stored));
+  CHECK(responses() == "erased erased Alice Alice ");
+  CHECK(*store->answers(std::vector<state::RepeatId>{{1, 7}}, now)->front() == *state::erased(*answer(1)));
+}
+
+TEST_CASE("a table of answers in PostgreSQL from an earlier version gets the index for erasure") {
+  if (test::is_without_postgres()) return;
+  test::PostgresSchema schema;
+  (void)open(schema.url(), "");
+  schema.ask("DROP INDEX ringside_answers_key");
+  REQUIRE(open(schema.url(), "")->maintain(now).has_value());
+  CHECK(schema
+            .ask("SELECT 1 FROM pg_indexes WHERE indexname = 'ringside_answers_key' AND schemaname = "
+                 "current_schema()")
+            .size() == 1);
+}
+
 TEST_CASE("a store of another app is refused with a remedy") {
   const StorePlace place(GENERATE(from_range(engines())));
   (void)open(place.where(), "shop");
