@@ -155,7 +155,7 @@ the ringsides that use the store.
 `import` reads the actors of one app from the stores of Dapr: their state from dapr-redis://HOST:PORT/DB or
 dapr-postgres://USER@HOST/DATABASE, their reminders from the etcd of its scheduler, dapr-scheduler://HOST:PORT. Redis takes a
 password from ?passfile=FILE. The last argument is the store for them, as state.store names it. Without --write nothing is
-changed.
+changed. If something cannot be taken over, `import` lists all of it, writes nothing, and fails.
 
   ringside state get user:42
   ringside state set user:42 '{"cart": []}' --ttl 30m
@@ -173,6 +173,9 @@ changed.
                               replace actors that it has already
       --dapr-app ID           with import: the app, as Dapr knows it (app-id)
       --write                 with import: write the actors into the store
+      --incomplete            with import: write what can be taken over although there are problems; it fails all the same
+      --no-reminders          with import: the app has no reminders, so no scheduler is named
+      --value-max SIZE        with import: state.value_max of the ringsides (default 1MiB)
 )"},
 
     Command{.run = alarms, .text = R"(alarms

@@ -112,10 +112,14 @@ T must(store::Answer<T> answer) {
 
 }  // namespace
 
-std::unique_ptr<store::Store> open_store(const std::string& where) {
+void check_store_name(const std::string& where) {
   if (const std::string fault = config::check_store(where);
       !fault.empty() || where == "file" || where.empty())
     throw Stop(usage, fault.empty() ? "name the file: file:/path/state.db" : fault);
+}
+
+std::unique_ptr<store::Store> open_store(const std::string& where) {
+  check_store_name(where);
   return must(store::open({.where = where}));
 }
 

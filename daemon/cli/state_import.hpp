@@ -10,10 +10,12 @@
 
 namespace ringside::cli {
 
-// As state.store names it.
+// `where`: as state.store names it. Both throw Stop.
+void check_store_name(const std::string& where);
 [[nodiscard]] std::unique_ptr<store::Store> open_store(const std::string& where);
 
-// `words`: `import`, sources, and the store that they are copied to.
+// `words`: `import`, sources, and the store that they are copied to. Throws Stop after it has listed all that it
+// cannot take over, or that will not work afterwards.
 int import_state(Terminal&, const Arguments&);
 
 }  // namespace ringside::cli

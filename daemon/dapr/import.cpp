@@ -1,11 +1,17 @@
 #include "daemon/dapr/import.hpp"
 
 #include <algorithm>
+#include <limits>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <utility>
 
+#include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
 #include "daemon/dapr/actor_name.hpp"
 #include "daemon/dapr/fields.hpp"
+#include "daemon/dapr/json_parts.hpp"
+#include "proto/http/message.hpp"
 
 namespace ringside::dapr {
 namespace {
@@ -19,19 +25,10 @@ std::string_view take_part(std::string_view& rest) {
   return part;
 }
 
-// TYPE||ID||NAME. An id may have bars itself; a name seldom does.
-struct Named {
-  ActorName actor;
-  std::string name;
-};
-std::optional<Named> split_name(std::string_view text) {
-  Named named;
-  named.actor.type = take_part(text);
-  const auto last = text.rfind(bars);
-  if (last == text.npos || last == 0 || named.actor.type.empty()) return std::nullopt;
-  named.actor.id = text.substr(0, last);
-  named.name = text.substr(last + bars.size());
-  return named.name.empty() ? std::nullopt : std::optional(std::move(named));
+int read_count(protozero::pbf_reader& message) {
+  const std::int64_t count = number_of(message);
+  if (count < 0 || count > std::numeric_limits<int>::max()) throw protozero::exception();
+  return static_cast<int>(count);
 }
 
 // google.protobuf.Timestamp
@@ -45,21 +42,28 @@ WallTime read_time(protozero::pbf_reader message) {
     else
       message.skip();
   }
+  constexpr std::int64_t year_10000 = 253'402'300'800;
+  if (seconds < 0 || seconds >= year_10000 || nanos < 0 || nanos >= 1'000'000'000)
+    throw protozero::exception();
   return WallTime(std::chrono::seconds(seconds) + Millis(nanos / 1'000'000));
 }
 
 // The bytes in a google.protobuf.BytesValue in a google.protobuf.Any.
-std::string read_data(protozero::pbf_reader any) {
+std::string read_data(std::string_view bytes) {
+  protozero::pbf_reader any(bytes.data(), bytes.size());
   while (any.next(2)) {
     auto value = part_of(any);
-    if (value.next(1)) return text_of(value);
+    if (!value.next()) continue;
+    if (value.tag() != 1) throw protozero::exception();  // a message of another type
+    return text_of(value);
   }
   return {};
 }
 
 struct Job {
-  std::string schedule, app, data;
-  int repeats = 0;  // 0: any number
+  std::string schedule, app, payload;
+  std::int64_t id = 0;  // its partition id
+  int repeats = 0;      // 0: any number
   WallTime starts{}, due{}, ends{};
 };
 
@@ -68,7 +72,7 @@ void read_api_job(protozero::pbf_reader message, Job& job) {
     if (message.tag() == 1) {
       job.schedule = text_of(message);
     } else if (message.tag() == 4) {
-      job.repeats = static_cast<int>(number_of(message));
+      job.repeats = read_count(message);
     } else if (message.tag() == 5) {  // Any with a JobMetadata, whose first field is the app's id
       auto any = part_of(message);
       while (any.next(2)) {
@@ -76,7 +80,7 @@ void read_api_job(protozero::pbf_reader message, Job& job) {
         if (metadata.next(1)) job.app = text_of(metadata);
       }
     } else if (message.tag() == 6) {
-      job.data = read_data(part_of(message));
+      job.payload = text_of(message);
     } else {
       message.skip();
     }
@@ -87,7 +91,9 @@ Job read_job(std::string_view bytes) {
   Job job;
   protozero::pbf_reader message(bytes.data(), bytes.size());
   while (message.next()) {
-    if (message.tag() == 2)
+    if (message.tag() == 1)
+      job.id = number_of(message);
+    else if (message.tag() == 2)
       job.starts = read_time(part_of(message));
     else if (message.tag() == 3)
       job.due = read_time(part_of(message));
@@ -103,84 +109,192 @@ Job read_job(std::string_view bytes) {
 
 }  // namespace
 
-void Import::add_row(std::string_view key, std::string value, WallTime expires) {
-  if (key.starts_with("actors||")) {
-    ++counts_.old_reminders;
-    return;
+void Import::add_problem(std::string_view subject, std::string_view text) {
+  problems_.insert(std::string(subject).append(": ").append(text));
+}
+
+// `text`: TYPE||ID||NAME. nullopt: it is not taken over, and that is among the problems.
+std::optional<Import::Named> Import::name_of(std::string_view subject, std::string_view text) {
+  const auto type = take_part(text);
+  const auto last = text.rfind(bars);
+  if (type.empty() || last == text.npos || last == 0 || last + bars.size() == text.size()) {
+    add_problem(subject,
+                "it belongs to no actor, and ringside has Dapr's API for actors only; keep it by PUT "
+                "/v1/state/{key}");
+    return std::nullopt;
   }
+  const ActorName actor{std::string(type), std::string(text.substr(0, last))};
+  Named named{key_of(actor), std::string(text.substr(last + bars.size()))};
+  if (type.starts_with("dapr.internal.")) {
+    add_problem(named.key,
+                "it belongs to a workflow, and ringside runs none; let it end under Dapr, and purge it");
+    return std::nullopt;
+  }
+  std::string encoded;
+  http::encode_value(named.key, encoded);
+  if (encoded.size() > limits::state_key_bytes) {
+    add_problem(subject, "its actor's key would have " + std::to_string(encoded.size()) +
+                             " bytes, and the limit is " + std::to_string(limits::state_key_bytes) +
+                             "; give the actor a shorter id");
+    return std::nullopt;
+  }
+  // An id has bars more often than a name does. `a|||b` has two readings, too.
+  if (text.find(bars) != last)
+    add_problem(subject, "its bars allow several readings; it is taken as " + quote(named.name) +
+                             " of the actor " + quote(actor.id) +
+                             ", and the app will not find it under another name");
+  return named;
+}
+
+void Import::add_row(std::string_view key, std::string value, WallTime expires) {
   std::string_view rest = key;
-  if (take_part(rest) != app_) return;
-  const auto named = split_name(rest);
-  if (!named) {
-    ++counts_.of_no_actor;
+  if (const auto app = take_part(rest); app != app_) {
+    if (app == "actors") add_old_reminders(key, value);
     return;
   }
   if (expires != WallTime{} && expires <= now_) {
-    ++counts_.expired;
+    ++expired_;
     return;
   }
-  Document& document = documents_[key_of(named->actor)];
+  const auto named = name_of(key, rest);
+  if (!named) return;
+  Document& document = documents_[named->key];
+  // Redis may list a key twice, which does no harm.
+  const auto before = std::ranges::lower_bound(document.state, named->name, {}, &StateValue::key);
+  if (before != document.state.end() && before->key == named->name && before->value != value)
+    add_problem(key,
+                "it was read twice, with different values; name one store only, and stop the apps first");
   const Operation operation{.key = named->name,
                             .value = std::move(value),
                             .ttl = expires == WallTime{} ? Millis() : expires - now_};
   document.apply({&operation, 1}, now_, 1);
-  ++counts_.values;
+}
+
+// These rows do not say whose they are.
+void Import::add_old_reminders(std::string_view key, std::string_view value) {
+  if (key.ends_with("||metadata") || value.empty() || value == "null") return;
+  const auto elements = elements_of(value);
+  if (!elements) return add_problem(key, "it is no list of reminders as Dapr kept them before 1.15");
+  for (const auto element : *elements) {
+    const Members members = members_of(element).value_or(Members());
+    const auto part = [&members](std::string_view name) {
+      return string_of(member(members, name)).value_or("?");
+    };
+    old_reminders_.insert(
+        part("actorType").append(bars).append(part("actorID")).append(bars).append(part("name")));
+  }
 }
 
 void Import::add_key(std::string_view key, std::string_view value) {
+  if (key.starts_with(counters_prefix)) return add_counter(key.substr(counters_prefix.size()), value);
   try {
-    if (key.starts_with(jobs_prefix)) return add_job(key.substr(jobs_prefix.size()), value);
-    if (!key.starts_with(counters_prefix)) return;
-    Counter& counter = counters_[std::string(key.substr(counters_prefix.size()))];
+    if (key.starts_with(all_jobs_prefix)) add_job(key, value);
+  } catch (const protozero::exception&) {
+    add_problem(key, "it cannot be read as a job of Dapr's scheduler 1.15 or 1.16");
+  }
+}
+
+// Only its job says whether it belongs to this app.
+void Import::add_counter(std::string_view name, std::string_view value) {
+  std::optional<Counter> counter(std::in_place);
+  try {
     protozero::pbf_reader message(value.data(), value.size());
     while (message.next()) {
-      if (message.tag() == 2)
-        counter.calls = static_cast<int>(number_of(message));
+      if (message.tag() == 1)
+        counter->job = number_of(message);
+      else if (message.tag() == 2)
+        counter->calls = read_count(message);
       else if (message.tag() == 3)
-        counter.last = read_time(part_of(message));
+        counter->last = read_time(part_of(message));
       else
         message.skip();
     }
   } catch (const protozero::exception&) {
-    ++counts_.unreadable;
+    counter.reset();
   }
+  counters_[std::string(name)] = counter;
 }
 
-// `name`: SPACE||TYPE||ID||NAME.
-void Import::add_job(std::string_view name, std::string_view value) {
+void Import::add_job(std::string_view key, std::string_view value) {
   const Job job = read_job(value);
-  if (job.app != app_) return;
-  std::string_view rest = name;
-  take_part(rest);
-  const auto named = split_name(rest);
-  const auto schedule = make_schedule({.period = job.schedule}, Begins::now, now_);
-  if (!named || !schedule) {
-    ++counts_.unreadable;
+  if (job.app.empty()) return add_problem(key, "the job does not say which app it belongs to");
+  if (!key.starts_with(jobs_prefix)) {
+    if (job.app == app_)
+      add_problem(
+          key,
+          "it is a job and no reminder, and ringside does not have Dapr's API for jobs; use Ringside-Alarm");
     return;
   }
+  const std::string_view name = key.substr(jobs_prefix.size());  // SPACE||TYPE||ID||NAME
+  std::string_view rest = name;
+  const auto space = take_part(rest);
+  scheduled_.emplace(rest);
+  if (job.app != app_) return;
+  spaces_.emplace(space);
+  const auto named = name_of(key, rest);
+  if (!named) return;
+  const auto left_out = [&](const std::string& why) {
+    add_problem(key, why + "; register the reminder again after the move");
+  };
+  const auto schedule = make_schedule({.period = job.schedule}, Begins::now, now_);
+  if (!schedule) return left_out(schedule.error());
+  if (job.due == WallTime{} && job.starts == WallTime{}) return left_out("it has no time for its first call");
+  const std::string data = read_data(job.payload);
+  if (!data.empty() && !nlohmann::json::accept(data)) return left_out("its data are no JSON");
+  const auto found = counters_.find(name);
+  if (found != counters_.end() && !found->second) return left_out("the count of its calls cannot be read");
+  // A reminder that was registered again finds the counter of the former one until it has called.
+  const Counter counter =
+      found != counters_.end() && found->second->job == job.id ? *found->second : Counter();
   // The scheduler's `@every 5s` is `5s` in the words of the app that has registered it.
   constexpr std::string_view every = "@every ";
   const std::string period = job.schedule.substr(job.schedule.starts_with(every) ? every.size() : 0);
-  Reminder reminder{
-      .name = named->name, .data = job.data, .times = {.period = period}, .schedule = *schedule};
+  Reminder reminder{.name = named->name, .data = data, .times = {.period = period}, .schedule = *schedule};
   Schedule& next = reminder.schedule;
   next.calls_left = next.period.is_zero() ? 1 : job.repeats;
   next.ends = job.ends;
   next.due = job.due == WallTime{} ? job.starts + next.period : job.due;
-  const auto counter = counters_.find(name);
   bool is_over = false;
-  if (counter != counters_.end() && counter->second.calls > 0) {
-    is_over = next.period.is_zero() || (job.repeats > 0 && counter->second.calls >= job.repeats);
-    if (job.repeats > 0) next.calls_left = job.repeats - counter->second.calls;
-    next.due = counter->second.last + next.period;
+  if (counter.calls > 0) {
+    is_over = next.period.is_zero() || (job.repeats > 0 && counter.calls >= job.repeats);
+    if (job.repeats > 0) next.calls_left = job.repeats - counter.calls;
+    next.due = counter.last + next.period;
   }
   is_over = is_over || (next.ends != WallTime{} && next.ends <= std::max(next.due, now_));
   if (is_over) {
-    ++counts_.expired;
+    ++expired_;
     return;
   }
-  documents_[key_of(named->actor)].set(std::move(reminder));
-  ++counts_.reminders;
+  documents_[named->key].set(std::move(reminder));
+}
+
+void Import::finish(std::int64_t value_max) {
+  for (const auto& [key, document] : documents_)
+    if (const std::size_t size = encode(document).size(); std::cmp_greater(size, value_max))
+      add_problem(key, "its state and reminders have " + std::to_string(size) +
+                           " bytes, so no save would work; raise state.value_max (" + print_size(value_max) +
+                           "), and name it with --value-max");
+  for (const std::string& name : old_reminders_)
+    if (!scheduled_.contains(name))
+      add_problem(name,
+                  "this reminder is in the state store, as before Dapr 1.15, and not in the scheduler; "
+                  "unless it is over or another "
+                  "app's, let daprd 1.15 move it there");
+  if (spaces_.size() > 1)
+    for (const std::string& space : spaces_)
+      add_problem("namespace " + space,
+                  "several namespaces have reminders of an app with this id, and the import mixes them");
+  if (documents_.empty())
+    add_problem(app_, "no actor of this app was found; check --dapr-app and the database of each source");
+}
+
+Import::Counts Import::counts() const {
+  Counts counts{.expired = expired_};
+  for (const auto& [key, document] : documents_) {
+    counts.values += document.state.size();
+    counts.reminders += document.reminders.size();
+  }
+  return counts;
 }
 
 }  // namespace ringside::dapr

@@ -4,10 +4,15 @@
 //   APP||TYPE||ID||KEY                               a value of the state
 //   dapr/jobs/actorreminder||SPACE||TYPE||ID||NAME   a reminder (go-etcd-cron, stored.Job)
 //   dapr/counters/...                                how often it has called (stored.Counter)
+//   dapr/jobs/...                                    other jobs, which ringside does not run
+//   actors||TYPE...                                  rows with lists of reminders, as Dapr kept them before 1.15
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -16,6 +21,7 @@
 
 namespace ringside::dapr {
 
+inline constexpr std::string_view all_jobs_prefix = "dapr/jobs/";
 inline constexpr std::string_view jobs_prefix = "dapr/jobs/actorreminder||";
 inline constexpr std::string_view counters_prefix = "dapr/counters/actorreminder||";
 
@@ -23,34 +29,48 @@ class Import {
  public:
   Import(std::string app, WallTime now) : app_(std::move(app)), now_(now) {}
 
+  // `expires`: the epoch means never.
   void add_row(std::string_view key, std::string value, WallTime expires);
   // A key of etcd and its value. The counters must come before the jobs.
   void add_key(std::string_view key, std::string_view value);
+  // `subject`: as a rule a key of Dapr. `text` says what is wrong with it, and has nothing of its value.
+  void add_problem(std::string_view subject, std::string_view text);
+  // Adds the problems that only the whole shows. `value_max`: state.value_max, in bytes.
+  void finish(std::int64_t value_max);
 
-  [[nodiscard]] const std::map<std::string, Document>& documents() const {
-    return documents_;
-  }  // by ringside's keys
+  // By ringside's keys.
+  [[nodiscard]] const std::map<std::string, Document>& documents() const { return documents_; }
   struct Counts {
     std::size_t values = 0, reminders = 0;
-    std::size_t expired = 0;        // values and reminders that are over
-    std::size_t of_no_actor = 0;    // rows of the app that are no actor's
-    std::size_t old_reminders = 0;  // rows with reminders as Dapr kept them before 1.15
-    std::size_t unreadable = 0;
+    std::size_t expired = 0;  // values and reminders that are over
   };
-  [[nodiscard]] const Counts& counts() const { return counts_; }
+  [[nodiscard]] Counts counts() const;
+  // What is not taken over, or will not work afterwards: one line each.
+  [[nodiscard]] const std::set<std::string>& problems() const { return problems_; }
 
  private:
-  void add_job(std::string_view name, std::string_view value);
+  struct Counter {
+    std::int64_t job = 0;  // the partition id of its job
+    int calls = 0;
+    WallTime last{};
+  };
+  struct Named {
+    std::string key, name;  // ringside's key of the actor, and the name of its value or reminder
+  };
+
+  [[nodiscard]] std::optional<Named> name_of(std::string_view subject, std::string_view text);
+  void add_old_reminders(std::string_view key, std::string_view value);
+  void add_counter(std::string_view name, std::string_view value);
+  void add_job(std::string_view key, std::string_view value);
 
   std::string app_;
   WallTime now_;
   std::map<std::string, Document> documents_;
-  struct Counter {
-    int calls = 0;
-    WallTime last{};
-  };
-  std::map<std::string, Counter, std::less<>> counters_;
-  Counts counts_;
+  std::map<std::string, std::optional<Counter>, std::less<>> counters_;  // nullopt: it cannot be read
+  std::set<std::string> scheduled_, old_reminders_;                      // TYPE||ID||NAME, of all apps
+  std::set<std::string> spaces_;                                         // namespaces of the app's reminders
+  std::size_t expired_ = 0;
+  std::set<std::string> problems_;
 };
 
 }  // namespace ringside::dapr

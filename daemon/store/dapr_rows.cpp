@@ -18,6 +18,14 @@ std::string select_rows(bool is_second) {
          std::to_string(dapr_page);
 }
 
+std::optional<std::string> value_in(const PgRows& rows, int row) {
+  if (rows.is_null(row, 1)) return std::nullopt;
+  const std::string_view text = rows.text(row, 1);
+  if (rows.number(row, 3) == 0) return std::string(text);
+  if (text.size() < 2 || text.front() != '"') return std::nullopt;
+  return decode_base64(text.substr(1, text.size() - 2));
+}
+
 }  // namespace
 
 Answer<void> read_dapr_rows(const std::string& url, const std::string& prefix,
@@ -25,6 +33,8 @@ Answer<void> read_dapr_rows(const std::string& url, const std::string& prefix,
   PgConnection connection(url);
   if (auto good = connection.check(); !good) return good;
   if (!connection.connect()) return connection.failure();
+  // With this a policy that would hide rows causes an error.
+  if (!connection.is_cockroach() && !connection.ask("SET row_security = off")) return connection.failure();
   const PgRows version = connection.ask(
       "SELECT count(*)::int8 FROM information_schema.columns WHERE table_name = 'state' AND column_name = "
       "'expires_at'");
@@ -37,11 +47,8 @@ Answer<void> read_dapr_rows(const std::string& url, const std::string& prefix,
     const PgRows rows = connection.ask(statement, parameters);
     if (!rows) return connection.failure();
     for (int row = 0; row < rows.size(); ++row) {
-      DaprRow found{std::string(rows.text(row, 0)), std::string(rows.text(row, 1)),
+      DaprRow found{std::string(rows.text(row, 0)), value_in(rows, row),
                     WallTime(Millis(rows.number(row, 2)))};
-      if (rows.number(row, 3) != 0 && found.value.size() >= 2)
-        if (auto bytes = decode_base64(found.value.substr(1, found.value.size() - 2)))
-          found.value = std::move(*bytes);
       after = found.key;
       take(std::move(found));
     }

@@ -272,7 +272,7 @@ class Hosts(ClusterTest):
             with self.subTest(version), Postgres(fsync=False) as server:
                 subprocess.run([programs() / "psql", "-q", "-v", "ON_ERROR_STOP=1", server.url, "-c", table], check=True)
                 code, _, text = run("state", "import", f"dapr-{server.url}", f"file:{self.folder}/state.db", "--dapr-app", "shop", "--write",
-                                    "--replace")
+                                    "--replace", "--no-reminders")
                 self.assertEqual(code, 0, text)
                 self.assertIn("1 actor of shop: 2 values", text)
                 self.cluster.start()

@@ -24,16 +24,23 @@ std::string time(int seconds) {
   return number(1, seconds);
 }
 // A job of the app `shop`, as its scheduler stores it.
-std::string job(const std::string& times, const std::string& schedule, int repeats = 0) {
+std::string job(const std::string& times, const std::string& schedule, int repeats = 0,
+                const std::string& data = field(1, R"({"a":1})")) {
   return number(1, 9) + times +
          field(5, (schedule.empty() ? "" : field(1, schedule)) + (repeats > 0 ? number(4, repeats) : "") +
                       field(5, field(1, "type") + field(2, field(1, "shop") + field(2, "default"))) +
-                      field(6, field(1, "type") + field(2, field(1, R"({"a":1})"))));
+                      field(6, field(1, "type") + field(2, data)));
+}
+
+std::vector<std::string> subjects(const Import& import) {
+  std::vector<std::string> all;
+  for (const auto& problem : import.problems()) all.push_back(problem.substr(0, problem.find(": ")));
+  return all;
 }
 
 }  // namespace
 
-TEST_CASE("rows of the state store become documents; others are counted") {
+TEST_CASE("rows of the state store become documents; others are problems") {
   Import import("shop", now);
   import.add_row("shop||Cart||7||items", "[1]", {});
   import.add_row("shop||Cart||7||note", "2", now + 5s);
@@ -48,8 +55,7 @@ TEST_CASE("rows of the state store become documents; others are counted") {
   CHECK(import.documents().contains("dapr/Cart/a||b"));
   CHECK(import.counts().values == 3);
   CHECK(import.counts().expired == 1);
-  CHECK(import.counts().of_no_actor == 1);
-  CHECK(import.counts().old_reminders == 1);
+  CHECK(subjects(import) == std::vector<std::string>{"shop||Cart||a||b||items", "shop||plain"});
 }
 
 TEST_CASE("reminders go on where the scheduler was") {
@@ -60,7 +66,8 @@ TEST_CASE("reminders go on where the scheduler was") {
   };
   import.add_key(std::string(counters_prefix) + name + "counted",
                  number(1, 9) + number(2, 2) + field(3, time(995)));
-  import.add_key(std::string(counters_prefix) + name + "over", number(2, 3) + field(3, time(995)));
+  import.add_key(std::string(counters_prefix) + name + "over",
+                 number(1, 9) + number(2, 3) + field(3, time(995)));
   add("once", job(field(3, time(1010)), ""));
   add("begins", job(field(2, time(999)), "@every 5s"));
   add("counted", job(field(3, time(985)), "@every 10s", 5));
@@ -82,8 +89,74 @@ TEST_CASE("reminders go on where the scheduler was") {
   CHECK(cart.find_reminder("counted")->times.period == "10s");
   CHECK(import.counts().reminders == 3);
   CHECK(import.counts().expired == 2);
-  CHECK(import.counts().unreadable == 1);
+  CHECK(subjects(import) == std::vector{std::string(jobs_prefix) + name + "broken"});
   CHECK(decode(encode(cart)) == cart);
+}
+
+TEST_CASE("the counter of a former reminder of the same name does not count") {
+  Import import("shop", now);
+  const std::string name = "default||Cart||7||again";
+  import.add_key(std::string(counters_prefix) + name, number(1, 8) + number(2, 1) + field(3, time(995)));
+  import.add_key(std::string(jobs_prefix) + name, job(field(3, time(1010)), ""));
+  CHECK(import.counts().reminders == 1);
+  CHECK(import.problems().empty());
+}
+
+TEST_CASE("each job that is not taken over is a problem") {
+  Import import("shop", now);
+  const std::string due = field(3, time(1010)), key = std::string(jobs_prefix) + "default||Cart||7||r";
+  import.add_key(std::string(counters_prefix) + "default||Other||1||r", "\xff");  // it has no job of this app
+  SECTION("a schedule of cron") {
+    import.add_key(key, job(due, "0 0 * * * *"));
+  }
+  SECTION("no time") {
+    import.add_key(key, job("", ""));
+  }
+  SECTION("a time out of range") {
+    import.add_key(key, job(field(3, "\x08\xff\xff\xff\xff\xff\xff\xff\xff\x7f"), ""));
+  }
+  SECTION("data that are no JSON") {
+    import.add_key(key, job(due, "", 0, field(1, "{")));
+  }
+  SECTION("data of another type") {
+    import.add_key(key, job(due, "", 0, field(3, "1")));
+  }
+  SECTION("no app") {
+    import.add_key(key, due);
+  }
+  SECTION("a job of the API for jobs") {
+    import.add_key("dapr/jobs/app||default||shop||nightly", job(due, ""));
+  }
+  SECTION("a counter that cannot be read") {
+    import.add_key(std::string(counters_prefix) + "default||Cart||7||r", "\xff");
+    import.add_key(key, job(due, ""));
+  }
+  CHECK(import.documents().empty());
+  CHECK(import.problems().size() == 1);
+}
+
+TEST_CASE("what will not work after the import is a problem") {
+  Import import("shop", now);
+  const std::string long_key =
+      "shop||Cart||" + std::string(900, ' ') + "||items";  // each blank is three bytes in the store
+  import.add_row(long_key, "1", {});
+  import.add_row("shop||Cart||large||items", std::string(1000, '1'), {});
+  for (const char* value : {"1", "1"}) import.add_row("shop||Cart||same||items", value, {});
+  for (const char* value : {"1", "2"}) import.add_row("shop||Cart||twice||items", value, {});
+  import.add_row("shop||dapr.internal.default.shop.workflow||w||metadata", "1", {});
+  import.add_row("actors||Cart||metadata", "{}", {});
+  import.add_row(
+      "actors||Cart",
+      R"([{"actorType":"Cart","actorID":"7","name":"moved"},{"actorType":"Cart","actorID":"7","name":"old"}])",
+      {});
+  import.add_row("actors||Till", "[{", {});
+  for (const char* space : {"one", "two"})
+    import.add_key(std::string(jobs_prefix) + space + "||Cart||7||moved", job(field(3, time(1010)), ""));
+  import.finish(1000);
+  CHECK(subjects(import) == std::vector<std::string>{"Cart||7||old", "actors||Till", "dapr/Cart/large",
+                                                     "dapr/dapr.internal.default.shop.workflow/w",
+                                                     "namespace one", "namespace two", long_key,
+                                                     "shop||Cart||twice||items"});
 }
 
 }  // namespace ringside::dapr_import_test
