@@ -5,7 +5,7 @@ import random
 
 from choices import PLAIN
 from clients import talk
-from script import plain_script, random_script
+from script import grpc_message, plain_script, random_script
 from wire import Message, perform
 
 TYPE, CANARY = "monkey", "canary"
@@ -20,6 +20,29 @@ MANNERS = ("client", "timeout", "expect", "app", "status", "size")  # the groups
 
 def save(name, value):
     return json.dumps([{"operation": "upsert", "request": {"key": name, "value": value}}]).encode()
+
+
+def protobuf(*fields):
+    """A message whose fields 1, 2 and so on are these strings or messages."""
+    def varint(number):
+        return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
+
+    values = [field.encode() if isinstance(field, str) else field for field in fields]
+    return b"".join(varint(number << 3 | 2) + varint(len(value)) + value for number, value in enumerate(values, 1))
+
+
+def over_grpc(script):
+    """The same call of Dapr's gRPC API; the script as it is if the tester has none."""
+    operation, data = script.path.partition(f"/{script.key}/")[2], script.request_body()
+    calls = {"method/run": ("InvokeActor", "run", data),
+             "state": ("ExecuteActorStateTransaction", protobuf("upsert", "value", protobuf("", f'"{script.key}"'))),
+             "state/value": ("GetActorState", "value")}
+    if operation not in calls:
+        return script
+    method, *fields = calls[operation]
+    return script.changed(path=f"/dapr.proto.runtime.v1.Dapr/{method}", method="post", expect=PLAIN, actor_data=data,
+                          content=grpc_message(protobuf(TYPE, script.key, *fields)),
+                          extra_fields=[("Content-Type", "application/grpc"), ("TE", "trailers")])
 
 
 class Actors:
@@ -48,6 +71,8 @@ class Actors:
             "timer": (f"timers/t{rng.randrange(2)}", {"method": "post", "content": schedule}),
             "actor-cancel": (rng.choice(["reminders/r0", "timers/t0"]), {"method": "delete"}),
         }.get(choices.pick(rng, "operation"), ("method/run", {"method": "post", "body": choices.pick(rng, "body")}))
+        if choices.pick(rng, "dapr_api") != PLAIN:
+            return over_grpc(self.script(rng, actor, path, protocol="http2", **fixed))
         return self.script(rng, actor, path, protocol=choices.pick(rng, "protocol"), **fixed)
 
     async def client(self, seed):
@@ -90,7 +115,8 @@ class Actors:
             self.context.check(json.loads(body)["data"] == actor, f"{target} has the data of another actor: {bytes(body)}")
             script = self.script(self.callback_rng, actor, call, polite=not self.context.playing)
         elif script:
-            self.context.check(script.key == actor and body == script.request_body(), f"{target} got another call", script)
+            data = script.request_body() if script.actor_data is None else script.actor_data
+            self.context.check(script.key == actor and body == data, f"{target} got another call", script)
         else:
             self.context.fail(f"the app got {target}, which nobody has sent: {asked}")
             return False

@@ -31,6 +31,7 @@ CONNECTION = {
 REQUEST = {
     "ingress": "plain*10 stay*4 session*2 held*2 upgrade*4 alarm-path actor-path",  # the route on listen.ingress
     "api": "plain*6 state-api*3 scatter",  # the same on listen.api
+    "erase": "plain erase*2",  # a POST to /v1/state
     "switch": "plain switch*2",  # asks for another protocol where the route allows it
     "rpc": "plain grpc-call*3",  # needs HTTP/2 and gRPC apps
     "method": "plain*3 post*3 put*3 delete patch head options",
@@ -57,11 +58,12 @@ REQUEST = {
 }
 # Drawn for each story about one rule of keyed state. stories.py has a function for each.
 STORY = {
-    "story": "failed-response unseen-value two-fields repeated-request leaving-clients",
+    "story": "failed-response unseen-value two-fields repeated-request erasure leaving-clients",
 }
 # Drawn for each request to listen.dapr (actors.py).
 ACTOR = {
     "operation": "actor-call*6 actor-save*2 actor-read reminder*2 timer*2 actor-cancel",
+    "dapr_api": "plain*2 dapr-grpc",  # for calls, saves and reads
     "actor": "plain*3 actor-saves*3 actor-calls",  # what the app does before it answers
 }
 # Behaviour that is on unless --without names it.

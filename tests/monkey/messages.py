@@ -24,7 +24,9 @@ def target(script, rng):
         return rng.choice(ACTOR_PATHS)
     if script.listener == "ingress":
         return f"/{script.route}/{script.key}"
-    return f"/v1/state/{script.key}" if script.route == "state-api" else f"/v1/route/{script.key}/x"
+    if script.route == "state-api":
+        return f"/v1/state/{script.key}{'?erase=true' if script.verb == 'POST' and script.erase != PLAIN else ''}"
+    return f"/v1/route/{script.key}/x"
 
 
 def forged_field(rng):

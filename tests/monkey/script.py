@@ -22,6 +22,7 @@ DEFAULTS = {
     "extra_fields": (),
     "path": None,  # replaces the path that the route gives
     "content": None,  # replaces the body of the request
+    "actor_data": None,  # what the actor gets, if that is not the body of the request
     "id": None,  # this and the following belong to one sending of the script
     "sent_at": None,
     "runs": 0,

@@ -152,6 +152,20 @@ async def repeated_request(story):
             story.expect(answer.fields.get("ringside-repeat") == "replayed", "a repeat was not replayed")
 
 
+async def erasure(story):
+    """Erasure removes the value, the alarm and the stored responses. A repeat still does not run."""
+    rng = story.rng
+    same = {"repeat": "idempotency", "nonce": f"{rng.getrandbits(32):08x}", "state": rng.choice([PLAIN, "state"]),
+            "alarm": rng.choice([PLAIN, "far-alarm"]), "answer_units": 3}
+    await story.succeed(**same)
+    erased = await story.send(route="state-api", path=f"/v1/state/{story.key}?erase=true", method="post")
+    story.expect(erased.is_ok, "the key was not erased")
+    await story.post(**same)
+    story.expect_error(409, "answer_not_kept", "the repeat of a request whose response is erased")
+    story.expect((await story.state_api()).error == "no_state", "an erased key has a value")
+    story.expect(not await story.alarms(), "an erased key has an alarm")
+
+
 async def leaving_clients(story):
     """Clients leave, or name a short timeout, while the app works. checks.Turns sees whether the next request waits."""
     context, rng = story.context, story.rng
@@ -165,7 +179,7 @@ async def leaving_clients(story):
 
 
 STORIES = {"failed-response": failed_response, "unseen-value": unseen_value, "two-fields": two_fields,
-           "repeated-request": repeated_request, "leaving-clients": leaving_clients}
+           "repeated-request": repeated_request, "erasure": erasure, "leaving-clients": leaving_clients}
 
 
 async def tell_stories(context, prefix, seed):
