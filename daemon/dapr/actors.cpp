@@ -9,10 +9,30 @@
 namespace ringside::dapr {
 namespace {
 
-constexpr auto outdated_pause = std::chrono::seconds(1);  // before a deactivation that failed is tried again
+// Before a deactivation is repeated: one that the app has not got, and one that it has answered with an error.
+constexpr Millis undelivered_pause = std::chrono::seconds(1), refused_pause{100};
+// SDKs also answer 500 for an actor that they do not have, so endless repeats would close the actor for ever.
+constexpr int refusals_max = 3;
+constexpr std::size_t timer_overhead = 400;  // bytes of a timer beside its texts
 
+// An Instant counts nanoseconds, so it overflows after 292 years.
 Instant steady(WallTime time, Now now) {
-  return now.steady + (time - now.wall);
+  return now.steady + std::min<Millis>(time - now.wall, std::chrono::years(200));
+}
+
+bool is_gone(int status) {
+  return status / 100 == 2 || status == 404 || status == 410;
+}
+
+// The app's server, or a proxy before it, has not passed the request to the SDK.
+bool is_unavailable(int status) {
+  return status == 408 || status == 429 || (status >= 502 && status <= 504);
+}
+
+std::size_t bytes_of(const Actors::Due::Timer& timer) {
+  const Registration& texts = timer.registration;
+  return timer_overhead + timer.name.size() + texts.data.size() + texts.callback.size() +
+         texts.times.due_time.size() + texts.times.period.size() + texts.times.ttl.size();
 }
 
 }  // namespace
@@ -36,7 +56,15 @@ Actors::Record& Actors::open(std::string_view key) {
 
 void Actors::erase(Record& record) {
   queue_.cancel(record.deadline);
-  for (const auto& timer : record.timers) queue_.cancel(timer->deadline);
+  for (const auto& timer : record.timers) {
+    queue_.cancel(timer->deadline);
+    timer_bytes_ -= bytes_of(timer->what);
+  }
+  if (record.place) by_use_.erase(*record.place);
+  if (record.active) {
+    const auto count = counts_.find(type_part(*record.key));
+    if (--count->second == 0) counts_.erase(count);
+  }
   records_.erase(records_.find(*record.key));
 }
 
@@ -44,6 +72,7 @@ void Actors::drop_timer(Record& record, std::string_view name) {
   std::erase_if(record.timers, [this, name](const auto& each) {
     if (each->what.name != name) return false;
     queue_.cancel(each->deadline);
+    timer_bytes_ -= bytes_of(each->what);
     return true;
   });
 }
@@ -51,12 +80,14 @@ void Actors::drop_timer(Record& record, std::string_view name) {
 // --- what is due
 
 std::optional<Actors::Due> Actors::next(Now now) {
-  while (under_way_ < at_once_) {
+  while (under_way_ < limits_.at_once) {
     auto* const deadline = static_cast<Deadline*>(queue_.pop_due(now.steady));
     if (deadline == nullptr) return std::nullopt;
     Record& record = *deadline->record;
     if (Timer* const timer = deadline->timer) {
-      timer->number = ++last_;
+      // It would only wait for the actor's turn, and take a place from other actors. timer_ended() queues it again.
+      if (record.timer_call != 0) continue;
+      record.timer_call = timer->number = ++last_;
       ++under_way_;
       return Due{*record.key, timer->number, timer->what};
     }
@@ -79,30 +110,55 @@ void Actors::ended(const Due& due, bool cancelled, Now now) {
   --under_way_;
   Record* const record = find(due.key);
   if (record == nullptr) return;
-  if (!due.timer) {
-    if (record->leaving == due.number) record->leaving = 0;
-    if (!record->deadline.queued() && record->active)  // its turn did not come
-      queue_.set(record->deadline, now.steady + (record->outdated ? outdated_pause : record->idle_timeout));
-    return;
+  if (due.timer) return timer_ended(*record, due, cancelled, now);
+  if (record->leaving == due.number) record->leaving = 0;
+  if (record->leaving != 0 || record->deadline.queued() || !record->active) return;
+  // No call waits for an actor that is only idle, so an app that is down is not asked every second.
+  const Millis pause =
+      record->outdated ? undelivered_pause : std::max(undelivered_pause, record->idle_timeout);
+  queue_.set(record->deadline, now.steady + (record->refusals > 0 ? refused_pause : pause));
+}
+
+void Actors::timer_ended(Record& record, const Due& due, bool cancelled, Now now) {
+  if (record.timer_call != due.number) return;  // the actor has been deactivated meanwhile
+  record.timer_call = 0;
+  const auto at = std::ranges::find(record.timers, due.number, [](const auto& each) { return each->number; });
+  if (at != record.timers.end()) {
+    (*at)->number = 0;
+    if (cancelled || !(*at)->schedule.advance(now.wall)) drop_timer(record, due.timer->name);
   }
-  const auto at =
-      std::ranges::find(record->timers, due.number, [](const auto& each) { return each->number; });
-  if (at == record->timers.end()) return;
-  Timer& timer = **at;
-  timer.number = 0;
-  if (cancelled || !timer.schedule.advance(now.wall)) return remove_timer(due.key, due.timer->name);
-  queue_.set(timer.deadline, steady(timer.schedule.due, now));
+  for (const auto& timer : record.timers)
+    if (!timer->deadline.queued()) queue_.set(timer->deadline, steady(timer->schedule.due, now));
+  if (!record.active && record.timers.empty()) erase(record);
 }
 
 Instant Actors::wake_at() const {
-  return under_way_ < at_once_ ? queue_.next() : never;
+  return under_way_ < limits_.at_once ? queue_.next() : never;
 }
 
 // --- calls
 
 void Actors::expire(Record& record, Instant now) {
   record.outdated = true;
-  queue_.set(record.deadline, now);
+  if (record.leaving == 0) queue_.set(record.deadline, now);  // else a second DELETE would follow the first
+}
+
+void Actors::note_use(Record& record, Instant now) {
+  record.used = now;
+  if (record.place)
+    by_use_.splice(by_use_.end(), by_use_, *record.place);
+  else
+    record.place = by_use_.insert(by_use_.end(), &record);
+}
+
+// A deactivation takes time, so it begins before the limit is reached. A call that comes first keeps the actor.
+void Actors::make_room(Instant now) {
+  if (records_.size() < limits_.actors - limits_.actors / 10 || by_use_.empty()) return;
+  Record& oldest = *by_use_.front();
+  by_use_.pop_front();
+  oldest.place.reset();
+  oldest.idle_timeout = {};
+  if (oldest.leaving == 0) queue_.set(oldest.deadline, now);
 }
 
 Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64_t stamp,
@@ -117,26 +173,37 @@ Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64
                                           return each->number;
                                         }) == record->timers.end()))
     return Entry::is_void;
-  if (record == nullptr) record = &open(key);
-  if (record->active && !record->outdated && stamp != record->stamp && stamp != record->stamp_before)
-    expire(*record, now);
+  if (record == nullptr) {
+    make_room(now);
+    if (records_.size() >= limits_.actors) return Entry::full;
+    record = &open(key);
+  }
+  if (record->active && !record->stale && !builds_on(key, stamp)) lose(key, now);
   if (record->outdated) return Entry::outdated;
   if (record->calls >= type.stack_depth) return Entry::too_deep;
-  if (!record->active) record->stamp = record->stamp_before = stamp;
-  record->active = true;
+  if (!std::exchange(record->active, true)) {
+    record->stamp = record->stamp_before = stamp;
+    ++counts_[std::string(type_part(key))];
+  }
   record->leaving = 0;
+  record->refusals = 0;
   record->idle_timeout = type.idle_timeout;
-  record->used = now;
+  note_use(*record, now);
   ++record->calls;
   if (!record->deadline.queued()) queue_.set(record->deadline, now + record->idle_timeout);
   return Entry::goes;
 }
 
-void Actors::leave(std::string_view key, std::uint64_t due, Instant now) {
+void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> status, Instant now) {
   Record* const record = find(key);
-  if (record == nullptr) return;  // the app is another process meanwhile
-  if (due != 0 && record->leaving == due) return erase(*record);
-  if (record->calls > 0) --record->calls;
+  if (record == nullptr || record->calls == 0) return;  // the app is another process meanwhile
+  --record->calls;
+  if (due != 0 && record->leaving == due) {
+    const bool is_answered = status && !is_unavailable(*status);
+    record->refusals = is_answered ? record->refusals + 1 : 0;
+    if (is_answered && (is_gone(*status) || record->refusals == refusals_max)) erase(*record);
+    return;  // ended() sets the deadline for a repeat
+  }
   record->used = now;
   if (!record->deadline.queued() && record->leaving == 0)
     queue_.set(record->deadline, now + record->idle_timeout);
@@ -151,29 +218,60 @@ bool Actors::is_active(std::string_view key) const {
 
 bool Actors::builds_on(std::string_view key, std::uint64_t stamp) const {
   const Record* const record = find(key);
-  return record != nullptr && !record->outdated && (stamp == record->stamp || stamp == record->stamp_before);
+  return record != nullptr && !record->stale && (stamp == record->stamp || stamp == record->stamp_before);
 }
 
-void Actors::saves(std::string_view key, std::uint64_t stamp) {
+void Actors::saves(std::string_view key, std::uint64_t from, std::uint64_t to) {
+  assert(builds_on(key, from));
+  Record& record = *find(key);
+  record.stamp_before = from;
+  record.stamp = to;
+}
+
+// The former stamp can come back: it is 0 whenever the state is empty.
+void Actors::saved(std::string_view key, std::uint64_t stamp) {
   Record* const record = find(key);
-  if (record != nullptr) record->stamp_before = std::exchange(record->stamp, stamp);
+  if (record != nullptr && record->stamp == stamp) record->stamp_before = stamp;
 }
 
 void Actors::lose(std::string_view key, Instant now) {
-  if (Record* const record = find(key)) expire(*record, now);
+  Record* const record = find(key);
+  if (record == nullptr || !record->active) return;
+  record->stale = true;
+  expire(*record, now);
 }
 
 // --- timers
 
-void Actors::set_timer(std::string_view key, Due::Timer what, const Schedule& schedule, Now now) {
+std::optional<std::string> Actors::set_timer(std::string_view key, Due::Timer what, const Schedule& schedule,
+                                             Now now) {
+  std::size_t bytes = timer_bytes_ + bytes_of(what);
+  if (const Record* const known = find(key)) {
+    const auto former = std::ranges::find(known->timers, what.name,
+                                          [](const auto& each) -> auto& { return each->what.name; });
+    if (former != known->timers.end())
+      bytes -= bytes_of((*former)->what);
+    else if (known->timers.size() >= limits_.timers_of_actor)
+      return "an actor has at most " + std::to_string(limits_.timers_of_actor) + " timers; remove some";
+  } else {
+    make_room(now.steady);
+    if (records_.size() >= limits_.actors)
+      return "a member hosts at most " + std::to_string(limits_.actors) +
+             " actors; try again, or add members";
+  }
+  if (bytes > limits_.timer_bytes)
+    return "the timers of a member have at most " + std::to_string(limits_.timer_bytes) +
+           " bytes; keep large data in the actor's state, or use reminders";
   Record& record = open(key);
   drop_timer(record, what.name);
+  timer_bytes_ = bytes;
   Timer& timer = *record.timers.emplace_back(std::make_unique<Timer>());
   timer.what = std::move(what);
   timer.schedule = schedule;
   timer.deadline.record = &record;
   timer.deadline.timer = &timer;
   queue_.set(timer.deadline, steady(schedule.due, now));
+  return std::nullopt;
 }
 
 void Actors::remove_timer(std::string_view key, std::string_view name) {
@@ -199,13 +297,6 @@ void Actors::release(const std::function<bool(std::string_view key)>& is_ours, I
       idle.push_back(&record);
   }
   for (Record* const record : idle) erase(*record);
-}
-
-std::map<std::string, std::size_t> Actors::count() const {
-  std::map<std::string, std::size_t> counts;
-  for (const auto& [key, record] : records_)
-    if (record.active) ++counts[std::string(type_part(key))];
-  return counts;
 }
 
 }  // namespace ringside::dapr

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -27,7 +28,14 @@ namespace ringside::dapr {
 
 class Actors {
  public:
-  explicit Actors(std::size_t at_once) : at_once_(at_once) {}
+  struct Limits {
+    std::size_t at_once = 0;  // timers and deactivations in flight
+    // Actors that are active or have timers. Above nine tenths of it, the least recently used are deactivated early.
+    std::size_t actors = 250'000;
+    std::size_t timers_of_actor = 1000;
+    std::size_t timer_bytes = 64 * 1024 * 1024;  // of all timers
+  };
+  explicit Actors(Limits limits) : limits_(limits) {}
   ~Actors();
   Actors(const Actors&) = delete;
   Actors& operator=(const Actors&) = delete;
@@ -54,28 +62,35 @@ class Actors {
     outdated,  // the actor has to be deactivated first
     too_deep,  // its chain has too many calls at the actor
     is_void,   // what was due is not any more
+    full,      // Limits::actors is reached, and this actor is not among them
   };
   // `due`: the Due that it carries out; 0: it is a call of others, or a reminder.
   [[nodiscard]] Entry enter(std::string_view key, std::uint64_t due, std::uint64_t stamp, const ActorType&,
                             Instant now);
-  void leave(std::string_view key, std::uint64_t due, Instant now);  // after Entry::goes
+  // After Entry::goes. `status`: of the app's response; nullopt: there was none. A deactivation ends the actor only if the
+  // status shows that the app has dropped its instance, and is repeated otherwise.
+  void leave(std::string_view key, std::uint64_t due, std::optional<int> status, Instant now);
 
   // --- the state
   [[nodiscard]] bool is_active(std::string_view key) const;
   // Whether the actor builds on the state with this stamp.
   [[nodiscard]] bool builds_on(std::string_view key, std::uint64_t stamp) const;
-  void saves(std::string_view key, std::uint64_t stamp);  // the app itself changes the state
-  void lose(std::string_view key, Instant now);           // its change was refused: the actor is outdated
+  // The app changes the state from one stamp to another. The actor builds on both until the store has confirmed it.
+  void saves(std::string_view key, std::uint64_t from, std::uint64_t to);
+  void saved(std::string_view key, std::uint64_t stamp);
+  void lose(std::string_view key, Instant now);  // its change was refused: the actor is outdated
 
   // --- timers
-  void set_timer(std::string_view key, Due::Timer, const Schedule&, Now);
+  // Replaces one of the same name. Returns which limit it would exceed, as a sentence; then nothing has changed.
+  [[nodiscard]] std::optional<std::string> set_timer(std::string_view key, Due::Timer, const Schedule&, Now);
   void remove_timer(std::string_view key, std::string_view name);
 
   // --- this node
   void forget_all();  // the app is another process
   // Actors that another member serves from now on are deactivated.
   void release(const std::function<bool(std::string_view key)>& is_ours, Instant now);
-  [[nodiscard]] std::map<std::string, std::size_t> count() const;  // active ones, by ActorType::keys
+  using Counts = std::map<std::string, std::size_t, std::less<>>;
+  [[nodiscard]] const Counts& count() const { return counts_; }  // active ones, by ActorType::keys
 
  private:
   struct Record;
@@ -94,8 +109,13 @@ class Actors {
     const std::string* key = nullptr;
     std::uint64_t stamp = 0, stamp_before = 0;  // a change that is under way may still be refused
     std::uint64_t leaving = 0;                  // Due::number of its deactivation
-    bool active = false, outdated = false;
+    std::uint64_t timer_call = 0;               // Due::number of its timer in flight; 0: none
+    bool active = false;
+    bool outdated = false;  // it is deactivated before its next call
+    bool stale = false;     // the app's instance differs from the store, so it may not save
     int calls = 0;
+    int refusals = 0;  // deactivations in a row that the app has answered with an error
+    std::optional<std::list<Record*>::iterator> place{};  // in by_use_
     Instant used{};
     Millis idle_timeout{};
     Deadline deadline{};  // for its deactivation
@@ -110,8 +130,14 @@ class Actors {
   void erase(Record&);
   void drop_timer(Record&, std::string_view name);
   void expire(Record&, Instant now);
+  void note_use(Record&, Instant now);
+  void make_room(Instant now);
+  void timer_ended(Record&, const Due&, bool cancelled, Now);
 
-  std::size_t at_once_, under_way_ = 0;
+  Limits limits_;
+  std::size_t under_way_ = 0, timer_bytes_ = 0;
+  Counts counts_;
+  std::list<Record*> by_use_;  // active actors that make_room() has not chosen, the least recently used first
   std::uint64_t last_ = 0;
   DeadlineQueue queue_;
   boost::unordered_map<std::string, Record, TextHash, std::equal_to<>> records_;

@@ -33,7 +33,9 @@ struct AppConfig {
 // nullopt: it is no such answer. A type with an entry of its own takes nothing from the top level.
 [[nodiscard]] std::optional<AppConfig> parse_app_config(std::string_view json);
 
-// The types in a label, for gossip: the hash of each in eight hex digits.
+// The types in a label, for gossip: the hash of each in eight hex digits. Members ignore a member whose label has more than
+// 256 bytes, so more than 32 types are "*" and a Bloom filter in hex digits. has_type() can then be true for another type: for
+// one in 5,000 with 50 types, and for one in 130 with 100.
 [[nodiscard]] std::string label_of(const AppConfig&);
 [[nodiscard]] std::uint32_t hash_of_type(std::string_view key) noexcept;  // of an actor's key
 [[nodiscard]] bool has_type(std::string_view label, std::uint32_t hash) noexcept;

@@ -1,11 +1,14 @@
 #include "daemon/dapr/bodies.hpp"
 
+#include <algorithm>
 #include <charconv>
+#include <initializer_list>
 #include <utility>
 
 #include "daemon/base/text.hpp"
 #include "daemon/dapr/fields.hpp"
 #include "daemon/dapr/json_parts.hpp"
+#include "proto/http/message.hpp"
 
 namespace ringside::dapr {
 namespace {
@@ -14,6 +17,21 @@ using protozero::pbf_reader;
 
 Error bad_operation(std::string why) {
   return {.status = 500, .code = save_failed, .message = std::move(why)};
+}
+
+Error etag_mismatch(std::string_view key) {
+  return bad_operation("the etag of the operation on " + quote(key) +
+                       " does not match: values of actors have none, because the actor's turn protects them; "
+                       "send the operation without it");
+}
+
+bool is_absent(std::string_view json) {
+  return json.empty() || json == "null";
+}
+
+bool has_etag(const Members& members) {
+  const auto etag = member(members, "etag");
+  return !is_absent(etag) && etag != R"("")";
 }
 
 // "30" of ttlInSeconds; -1 and 0 are no limit.
@@ -47,14 +65,12 @@ Result<Operation, Error> make_operation(std::string_view type, std::string key, 
 Result<Operation, Error> read_json_operation(const Members& members) {
   const auto request = members_of(member(members, "request"));
   if (!request) return bad_operation("an operation has no request");
-  std::string ttl;
-  if (const auto metadata = members_of(member(*request, "metadata"))) {
-    const auto text = member(*metadata, "ttlInSeconds");
-    ttl = string_of(text).value_or(std::string(text));
-  }
-  return make_operation(string_of(member(members, "operation")).value_or(""),
-                        string_of(member(*request, "key")).value_or(""),
-                        std::string(member(*request, "value")), ttl);
+  std::string key = string_of(member(*request, "key")).value_or("");
+  const auto metadata = members_of(member(*request, "metadata")).value_or(Members());
+  if (has_etag(members) || has_etag(*request) || has_etag(metadata)) return etag_mismatch(key);
+  const auto ttl = member(metadata, "ttlInSeconds");
+  return make_operation(string_of(member(members, "operation")).value_or(""), std::move(key),
+                        std::string(member(*request, "value")), string_of(ttl).value_or(std::string(ttl)));
 }
 
 // google.protobuf.Any: its type says nothing here.
@@ -71,7 +87,7 @@ std::string read_any(pbf_reader any) {
 
 // TransactionalActorStateOperation
 Result<Operation, Error> read_operation_message(pbf_reader message) {
-  std::string type, key, value, ttl;
+  std::string type, key, value, ttl, etag;
   while (message.next()) {
     switch (message.tag()) {
       case 1: type = text_of(message); break;
@@ -79,12 +95,16 @@ Result<Operation, Error> read_operation_message(pbf_reader message) {
       case 3: value = read_any(part_of(message)); break;
       case 4: {
         auto [name, text] = entry_of(message);
-        if (name == "ttlInSeconds") ttl = std::move(text);
+        if (name == "ttlInSeconds")
+          ttl = std::move(text);
+        else if (http::equals_ignore_case(name, "etag"))
+          etag = std::move(text);
         break;
       }
       default: message.skip();
     }
   }
+  if (!etag.empty()) return etag_mismatch(key);
   return make_operation(type, std::move(key), std::move(value), ttl);
 }
 
@@ -96,39 +116,173 @@ std::string json_of_bytes(std::string_view bytes) {
   return bytes.empty() ? std::string() : '"' + encode_padded_base64(bytes) + '"';
 }
 
+// --- failure policies: {"drop": {}}, or {"constant": {"interval": "1s", "maxRetries": 3}} with both parts optional
+
+constexpr FailurePolicy drop_policy{.attempts = 1}, constant_policy{.interval = std::chrono::seconds(1)};
+constexpr Millis least_interval{1};
+
+Error unknown_field(std::string_view name, std::string_view of) {
+  return not_readable("ringside does not know the field " + quote(name) + " of " + std::string(of) +
+                      "; leave it out");
+}
+
+bool is_among(std::string_view name, std::initializer_list<std::string_view> names) {
+  return std::ranges::any_of(names, [name](auto each) { return http::equals_ignore_case(name, each); });
+}
+
+// google.protobuf.Duration; nullopt: negative, or longer than 100 years.
+std::optional<Millis> read_duration(pbf_reader message) {
+  std::chrono::seconds seconds{};
+  std::chrono::nanoseconds nanos{};
+  while (message.next()) {
+    if (message.tag() == 1)
+      seconds = std::chrono::seconds(number_of(message));
+    else if (message.tag() == 2)
+      nanos = std::chrono::nanoseconds(number_of(message));
+    else
+      message.skip();
+  }
+  if (seconds.count() < 0 || nanos.count() < 0 || seconds > std::chrono::years(100) ||
+      nanos >= std::chrono::seconds(1))
+    return std::nullopt;
+  return std::chrono::ceil<Millis>(seconds + nanos);
+}
+
+// JobFailurePolicyConstant
+Result<FailurePolicy, Error> read_constant_message(pbf_reader message) {
+  FailurePolicy policy = constant_policy;
+  while (message.next()) {
+    if (message.tag() == 1) {
+      const auto interval = read_duration(part_of(message));
+      if (!interval) return not_readable("the interval of a failure policy is between 0 and 100 years");
+      policy.interval = std::max(*interval, least_interval);
+    } else if (message.tag() == 2) {
+      policy.attempts = std::int64_t{static_cast<std::uint32_t>(number_of(message))} + 1;
+    } else {
+      return unknown_field(std::to_string(message.tag()), "a constant failure policy");
+    }
+  }
+  return policy;
+}
+
+// JobFailurePolicy
+Result<FailurePolicy, Error> read_policy_message(pbf_reader message) {
+  Result<FailurePolicy, Error> policy = FailurePolicy();
+  while (policy && message.next()) {
+    if (message.tag() == 2) {
+      policy = read_constant_message(part_of(message));
+    } else if (message.tag() == 1) {
+      policy = drop_policy;
+      message.skip();
+    } else {
+      return unknown_field(std::to_string(message.tag()), "a failure policy");
+    }
+  }
+  return policy;
+}
+
+Result<FailurePolicy, Error> read_json_constant(const Members& members) {
+  FailurePolicy policy = constant_policy;
+  for (const auto& [name, value] : members) {
+    if (is_absent(value)) continue;
+    if (is_among(name, {"interval"})) {
+      const auto step = parse_step(string_of(value).value_or(""));
+      if (!step || step->months != 0)
+        return not_readable("the interval of a failurePolicy is a text such as 1.5s, not " + quote(value));
+      policy.interval = std::max(step->time, least_interval);
+    } else if (is_among(name, {"maxRetries", "max_retries"})) {
+      std::uint32_t retries = 0;
+      const auto read = std::from_chars(value.data(), value.data() + value.size(), retries);
+      if (read.ec != std::errc() || read.ptr != value.data() + value.size())
+        return not_readable("maxRetries of a failurePolicy is a number from 0 on, not " + quote(value));
+      policy.attempts = std::int64_t{retries} + 1;
+    } else {
+      return unknown_field(name, "a constant failurePolicy");
+    }
+  }
+  return policy;
+}
+
+Result<FailurePolicy, Error> read_json_policy(std::string_view json) {
+  auto kinds = members_of(json);
+  if (kinds) std::erase_if(*kinds, [](const auto& each) { return is_absent(each.second); });
+  if (kinds && kinds->empty()) return FailurePolicy();
+  const auto settings = kinds && kinds->size() == 1 ? members_of(kinds->front().second) : std::nullopt;
+  if (!settings) return not_readable("a failurePolicy has one object, either drop or constant");
+  const std::string& kind = kinds->front().first;
+  if (is_among(kind, {"constant"})) return read_json_constant(*settings);
+  if (!is_among(kind, {"drop"})) return unknown_field(kind, "a failurePolicy");
+  if (!settings->empty()) return unknown_field(settings->front().first, "the failurePolicy drop");
+  return drop_policy;
+}
+
+// --- registrations
+
 // RegisterActorTimerRequest and RegisterActorReminderRequest, which differ behind the period.
-Registration read_registration_message(pbf_reader message, Registered what) {
+Result<Registration, Error> read_registration_message(pbf_reader message, Registered what) {
   const bool timer = what == Registered::timer;
   const auto callback = timer ? 6U : 0U, data = timer ? 7U : 6U, ttl = timer ? 8U : 7U;
-  const auto overwrite = timer ? 0U : 8U;
+  const auto overwrite = timer ? 0U : 8U, failure_policy = timer ? 0U : 9U;
   Registration registration;
   while (message.next()) {
     const auto tag = message.tag();
-    if (tag == 4)
+    if (tag <= 3) {
+      message.skip();  // the type, id and name are in the path
+    } else if (tag == 4) {
       registration.times.due_time = text_of(message);
-    else if (tag == 5)
+    } else if (tag == 5) {
       registration.times.period = text_of(message);
-    else if (tag == callback)
+    } else if (tag == callback) {
       registration.callback = text_of(message);
-    else if (tag == data)
-      registration.data = json_of_bytes(text_of(message));
-    else if (tag == ttl)
+    } else if (tag == data) {
+      registration.data = json_of_bytes(view_of(message));
+    } else if (tag == ttl) {
       registration.times.ttl = text_of(message);
-    else if (tag == overwrite)
+    } else if (tag == overwrite) {
       registration.overwrites = number_of(message) != 0;
-    else
-      message.skip();
+    } else if (tag == failure_policy) {
+      const auto policy = read_policy_message(part_of(message));
+      if (!policy) return policy.error();
+      registration.policy = *policy;
+    } else {
+      return unknown_field(std::to_string(tag), timer ? "a timer" : "a reminder");
+    }
   }
   return registration;
 }
 
-// A text, or null, which is the same as nothing. False: it is something else.
-bool take_text(const Members& members, std::string_view name, std::string& out) {
-  const auto value = member(members, name);
-  if (value.empty() || value == "null") return true;
-  auto text = string_of(value);
-  if (text) out = std::move(*text);
-  return text.has_value();
+// Null: this kind has no text of that name.
+std::string* text_named(std::string_view name, Registered what, Registration& registration) {
+  if (is_among(name, {"dueTime"})) return &registration.times.due_time;
+  if (is_among(name, {"period"})) return &registration.times.period;
+  if (is_among(name, {"ttl"})) return &registration.times.ttl;
+  return what == Registered::timer && is_among(name, {"callback"}) ? &registration.callback : nullptr;
+}
+
+Result<Registration, Error> read_json_registration(const Members& members, Registered what) {
+  const bool reminder = what == Registered::reminder;
+  Registration registration{.data = std::string(member(members, "data"))};
+  for (const auto& [name, value] : members) {
+    // Some SDKs repeat parts of the path.
+    if (is_absent(value) || is_among(name, {"data", "name", "reminderName", "actorType", "actorId"}))
+      continue;
+    if (std::string* const text = text_named(name, what, registration)) {
+      auto read = string_of(value);
+      if (!read) return not_readable(name + " is a text, not " + quote(value));
+      *text = std::move(*read);
+    } else if (reminder && is_among(name, {"overwrite"})) {
+      if (value != "true" && value != "false")
+        return not_readable("overwrite is true or false, not " + quote(value));
+      registration.overwrites = value == "true";
+    } else if (reminder && is_among(name, {"failurePolicy", "failure_policy"})) {
+      const auto policy = read_json_policy(value);
+      if (!policy) return policy.error();
+      registration.policy = *policy;
+    } else if (value != R"("")") {
+      return unknown_field(name, reminder ? "a reminder" : "a timer");
+    }
+  }
+  return registration;
 }
 
 void add_member(std::string& json, std::string_view name, std::string_view value) {
@@ -165,24 +319,17 @@ Result<std::vector<Operation>, Error> read_operations(std::string_view body, Enc
   return operations;
 }
 
-std::optional<Registration> read_registration(std::string_view body, Encoding encoding, Registered what) {
-  if (encoding == Encoding::message) {
-    try {
-      return read_registration_message(pbf_reader(body.data(), body.size()), what);
-    } catch (const protozero::exception&) {
-      return std::nullopt;
-    }
+Result<Registration, Error> read_registration(std::string_view body, Encoding encoding, Registered what) {
+  if (encoding == Encoding::json) {
+    const auto members = members_of(body);
+    if (!members) return not_readable("the body is a JSON object with the texts dueTime, period and ttl");
+    return read_json_registration(*members, what);
   }
-  const auto members = members_of(body);
-  Registration registration;
-  Times& times = registration.times;
-  if (!members || !take_text(*members, "dueTime", times.due_time) ||
-      !take_text(*members, "period", times.period) || !take_text(*members, "ttl", times.ttl) ||
-      !take_text(*members, "callback", registration.callback))
-    return std::nullopt;
-  registration.data = member(*members, "data");
-  registration.overwrites = member(*members, "overwrite") != "false";
-  return registration;
+  try {
+    return read_registration_message(pbf_reader(body.data(), body.size()), what);
+  } catch (const protozero::exception& error) {
+    return not_readable(error.what());
+  }
 }
 
 std::string timer_call(const Registration& timer) {

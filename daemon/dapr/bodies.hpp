@@ -18,6 +18,8 @@ enum class Encoding : std::uint8_t { json, message };
 // The media type by which members tell each other that a body is a message.
 inline constexpr std::string_view message_type = "application/protobuf";
 
+// Errors: 400 for a body that is no list of operations, 500 for an operation that cannot be done. No read of an actor's state
+// returns an ETag, so an operation that names one never matches and is such an error.
 [[nodiscard]] Result<std::vector<Operation>, Error> read_operations(std::string_view body, Encoding);
 
 // Of a timer or reminder.
@@ -26,11 +28,12 @@ struct Registration {
   std::string data{};  // JSON; bytes of a message are a string in base64. Empty: none
   std::string callback{};
   bool overwrites = true;  // one of the same name
+  FailurePolicy policy{};
   friend bool operator==(const Registration&, const Registration&) = default;
 };
 enum class Registered : std::uint8_t { timer, reminder };
-// nullopt: malformed.
-[[nodiscard]] std::optional<Registration> read_registration(std::string_view body, Encoding, Registered);
+// The error (400) names the field that is malformed, unknown, or without effect on this kind. The times are not parsed yet.
+[[nodiscard]] Result<Registration, Error> read_registration(std::string_view body, Encoding, Registered);
 
 // What the app gets when a timer or reminder is due.
 [[nodiscard]] std::string timer_call(const Registration&);

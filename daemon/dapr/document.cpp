@@ -23,6 +23,8 @@ enum class ReminderField : protozero::pbf_tag_type {
   ends = 8,
   failures = 9,
   retry = 10,
+  retry_interval = 11,
+  attempts = 12,
 };
 
 template <class Field>
@@ -46,6 +48,22 @@ void add_number(protozero::pbf_writer& to, Field field, std::int64_t number) {
   if (number != 0) to.add_int64(tag(field), number);
 }
 
+void add_reminder(protozero::pbf_writer& actor, const Reminder& reminder) {
+  protozero::pbf_writer to(actor, tag(ActorField::reminder));
+  add_text(to, ReminderField::name, reminder.name);
+  add_text(to, ReminderField::data, reminder.data);
+  add_text(to, ReminderField::due_time, reminder.times.due_time);
+  add_text(to, ReminderField::period, reminder.times.period);
+  add_text(to, ReminderField::ttl, reminder.times.ttl);
+  add_number(to, ReminderField::due, count(reminder.schedule.due));
+  add_number(to, ReminderField::calls_left, reminder.schedule.calls_left);
+  add_number(to, ReminderField::ends, count(reminder.schedule.ends));
+  add_number(to, ReminderField::failures, reminder.failures);
+  add_number(to, ReminderField::retry, count(reminder.retry));
+  add_number(to, ReminderField::retry_interval, reminder.policy.interval.count());
+  add_number(to, ReminderField::attempts, reminder.policy.attempts);
+}
+
 // Periods are read again from the text, so that the document says each thing once.
 std::optional<Reminder> read_reminder(std::string_view bytes) {
   Reminder reminder;
@@ -62,7 +80,9 @@ std::optional<Reminder> read_reminder(std::string_view bytes) {
         reminder.schedule.calls_left = static_cast<int>(number_of(message));
         break;
       case ReminderField::ends: reminder.schedule.ends = time_of(number_of(message)); break;
-      case ReminderField::failures: reminder.failures = static_cast<int>(number_of(message)); break;
+      case ReminderField::failures: reminder.failures = number_of(message); break;
+      case ReminderField::retry_interval: reminder.policy.interval = Millis(number_of(message)); break;
+      case ReminderField::attempts: reminder.policy.attempts = number_of(message); break;
       case ReminderField::retry: reminder.retry = time_of(number_of(message)); break;
       default: message.skip();
     }
@@ -93,10 +113,11 @@ bool is_over(WallTime expires, WallTime now) {
 }
 
 // A second after each of the first failures, as Dapr does; then twice as long each time.
-Millis pause_after(int failures) {
+Millis pause_after(std::int64_t failures) {
   constexpr int patience = 4;
   constexpr Millis longest = std::chrono::minutes(5);
-  return std::min<Millis>(std::chrono::seconds(1 << std::clamp(failures - patience, 0, 10)), longest);
+  return std::min<Millis>(std::chrono::seconds(1 << std::clamp<std::int64_t>(failures - patience, 0, 10)),
+                          longest);
 }
 
 }  // namespace
@@ -142,11 +163,12 @@ const Reminder* Document::next_reminder() const {
   return at == reminders.end() ? nullptr : &*at;
 }
 
-bool Document::called(std::string_view name, WallTime due, bool succeeded, WallTime now) {
-  const auto at = std::ranges::find(reminders, name, &Reminder::name);
-  if (at == reminders.end() || at->due() != due) return false;
-  if (!succeeded) {
-    at->retry = now + pause_after(++at->failures);
+bool Document::called(const Reminder& sent, bool succeeded, WallTime now) {
+  const auto at = std::ranges::find(reminders, sent);
+  if (at == reminders.end()) return false;
+  if (!succeeded && ++at->failures != at->policy.attempts) {
+    const Millis interval = at->policy.interval;
+    at->retry = now + (interval == Millis::zero() ? pause_after(at->failures) : interval);
     const bool ends = is_over(at->schedule.ends, at->retry);
     if (ends) reminders.erase(at);
     return true;
@@ -176,20 +198,15 @@ std::string encode(const Document& document) {
     add_text(state, StateField::value, each.value);
     add_number(state, StateField::expires, count(each.expires));
   }
-  for (const Reminder& each : document.reminders) {
-    protozero::pbf_writer reminder(actor, tag(ActorField::reminder));
-    add_text(reminder, ReminderField::name, each.name);
-    add_text(reminder, ReminderField::data, each.data);
-    add_text(reminder, ReminderField::due_time, each.times.due_time);
-    add_text(reminder, ReminderField::period, each.times.period);
-    add_text(reminder, ReminderField::ttl, each.times.ttl);
-    add_number(reminder, ReminderField::due, count(each.schedule.due));
-    add_number(reminder, ReminderField::calls_left, each.schedule.calls_left);
-    add_number(reminder, ReminderField::ends, count(each.schedule.ends));
-    add_number(reminder, ReminderField::failures, each.failures);
-    add_number(reminder, ReminderField::retry, count(each.retry));
-  }
+  for (const Reminder& each : document.reminders) add_reminder(actor, each);
   return bytes;
+}
+
+std::size_t bytes_of_reminders(const Document& document) {
+  std::string bytes;
+  protozero::pbf_writer actor(bytes);
+  for (const Reminder& each : document.reminders) add_reminder(actor, each);
+  return bytes.size();
 }
 
 std::optional<Document> decode(std::string_view bytes) {

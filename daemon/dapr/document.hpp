@@ -11,7 +11,8 @@
 //     string name = 1; bytes data = 2;                       // JSON; empty: none
 //     string due_time = 3; string period = 4; string ttl = 5;  // as they were registered
 //     int64 due = 6; int32 calls_left = 7; int64 ends = 8;   // schedule.hpp
-//     int32 failures = 9; int64 retry = 10;                  // calls that failed since the last good one, and the next try
+//     int64 failures = 9; int64 retry = 10;                  // calls that failed since the last good one, and the next try
+//     int64 retry_interval = 11; int64 attempts = 12;        // FailurePolicy
 //   }
 //
 // Times are milliseconds since 1970; 0: never. The alarm of the row is the time of the next reminder.
@@ -37,12 +38,20 @@ struct StateValue {
   friend bool operator==(const StateValue&, const StateValue&) = default;
 };
 
+// What follows a failed call of a reminder. After the last attempt, the reminder goes on with its next period.
+struct FailurePolicy {
+  Millis interval{};          // between two attempts; 0: a second at first, then more, up to five minutes
+  std::int64_t attempts = 0;  // the first one included; 0: any number
+  friend bool operator==(const FailurePolicy&, const FailurePolicy&) = default;
+};
+
 struct Reminder {
   std::string name;
   std::string data{};  // JSON; empty: none
   Times times{};       // as they were registered
   Schedule schedule{};
-  int failures = 0;
+  FailurePolicy policy{};
+  std::int64_t failures = 0;
   WallTime retry{};  // after a failure
 
   [[nodiscard]] WallTime due() const { return retry == WallTime{} ? schedule.due : retry; }
@@ -69,8 +78,8 @@ struct Document {
   bool remove_reminder(std::string_view name);  // false: there is none
   [[nodiscard]] const Reminder* find_reminder(std::string_view name) const;
   [[nodiscard]] const Reminder* next_reminder() const;  // null: there is none
-  // The call for the reminder that was due then has ended. False: it has been changed or removed meanwhile.
-  bool called(std::string_view name, WallTime due, bool succeeded, WallTime now);
+  // The call for this reminder has ended. False: it has been changed or removed meanwhile.
+  bool called(const Reminder&, bool succeeded, WallTime now);
 
   [[nodiscard]] bool empty() const { return state.empty() && reminders.empty(); }
   // Until all of it has expired; 0: it stays.
@@ -79,6 +88,7 @@ struct Document {
 };
 
 [[nodiscard]] std::string encode(const Document&);
+[[nodiscard]] std::size_t bytes_of_reminders(const Document&);  // their part of encode()
 // nullopt: it is no such document. Empty bytes are an empty one.
 [[nodiscard]] std::optional<Document> decode(std::string_view);
 // Document::stamp without reading the rest; 0 if it cannot be read.

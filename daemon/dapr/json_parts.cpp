@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "proto/http/message.hpp"
+
 namespace ringside::dapr {
 namespace {
 
@@ -81,8 +83,9 @@ std::optional<std::vector<std::string_view>> elements_of(std::string_view json) 
 }
 
 std::string_view member(const Members& members, std::string_view name) {
-  const auto found =
-      std::find_if(members.rbegin(), members.rend(), [name](const auto& each) { return each.first == name; });
+  const auto found = std::find_if(members.rbegin(), members.rend(), [name](const auto& each) {
+    return http::equals_ignore_case(each.first, name);
+  });
   return found == members.rend() ? std::string_view() : found->second;
 }
 

@@ -17,7 +17,7 @@ using Members = std::vector<std::pair<std::string, std::string_view>>;
 // The same for the elements of an array.
 [[nodiscard]] std::optional<std::vector<std::string_view>> elements_of(std::string_view json);
 
-// The last member of that name, as JSON's readers take it; empty: there is none.
+// The last member of that name, in upper or lower case as daprd reads it; empty: there is none.
 [[nodiscard]] std::string_view member(const Members&, std::string_view name);
 
 // A decoded string; nullopt: the text is something else.

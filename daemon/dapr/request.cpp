@@ -13,12 +13,25 @@ namespace ringside::dapr {
 namespace {
 
 struct Part {
-  std::string_view path;  // behind /v1.0/ and the like
+  std::string_view path;  // behind /v1.0/ and the like; empty: the part has only gRPC methods
   std::string_view rpc;   // a text in the names of its gRPC methods
   std::string_view instead;
 };
 
-constexpr std::array<Part, 12> elsewhere{{
+constexpr std::string_view no_lock =
+    "an actor does one thing at a time, and so does a key: let one of them guard what is locked";
+constexpr std::string_view no_crypto = "use a library of the app's language";
+
+// The first part that fits the name of a gRPC method counts.
+constexpr std::array<Part, 19> elsewhere{{
+    {"", "ActorEvents", "let the app serve its actors over HTTP, at /dapr/config and /actors/"},
+    {"", "GetActorReminder", "use GET /v1.0/actors/TYPE/ID/reminders/NAME on the same port"},
+    {"", "ActorReminders", "keep the names of the reminders in the actor's state, and use them one by one"},
+    {"", "InvokeService", "use /v1.0/invoke/APP/method/PATH over HTTP on the same port"},
+    {"metadata", "SetMetadata", "give the member labels (`labels`)"},
+    {"configuration", "Configuration", "give the app its settings in files or variables"},
+    {"unlock", "Unlock", no_lock},
+    {"subtlecrypto", "Subtle", no_crypto},
     {"publish", "Publish",
      "ringside has no broker: use the client of yours; POST /v1/scatter on listen.api tells all instances of "
      "the app"},
@@ -28,12 +41,10 @@ constexpr std::array<Part, 12> elsewhere{{
     {"secrets", "Secret", "give the app its secrets in files or variables"},
     {"state", "State",
      "ringside keeps the state of actors, and one value for each key: PUT /v1/state/{key} on listen.api"},
-    {"configuration", "Configuration", "give the app its settings in files or variables"},
     {"workflows", "Workflow", "an actor with state and reminders keeps a process that lasts"},
-    {"lock", "Lock",
-     "an actor does one thing at a time, and so does a key: let one of them guard what is locked"},
+    {"lock", "Lock", no_lock},
     {"jobs", "Job", "use a reminder of an actor, or the alarm of a key (Ringside-Alarm)"},
-    {"crypto", "crypt", "use a library of the app's language"},
+    {"crypto", "crypt", no_crypto},
     {"conversation", "Converse", "call the model by its own client"},
     {"shutdown", "Shutdown", "end ringside by SIGTERM; `ringside run` ends it with its app"},
 }};
@@ -88,9 +99,10 @@ Target read_target(std::string_view target) {
   const auto path = rest.substr(0, rest.find('?'));
   if (path == "healthz" || path == "healthz/outbound") return {.what = What::health};
   if (path == "metadata") return {.what = What::metadata};
-  if (const auto instead = instead_of(path.substr(0, path.find('/'))); !instead.empty())
-    return {.what = What::elsewhere, .instead = instead};
-  return {};
+  const auto word = path.substr(0, path.find('/'));
+  const auto part = std::ranges::find(elsewhere, word, &Part::path);
+  if (word.empty() || part == elsewhere.end()) return {};
+  return {.what = What::elsewhere, .instead = part->instead};
 }
 
 std::string target_of(const ActorName& actor, std::string_view part, std::string_view name) {
@@ -118,10 +130,10 @@ std::string_view error_code(What what, std::string_view method) noexcept {
   return call_failed;
 }
 
-std::string_view instead_of(std::string_view part) noexcept {
-  const auto found = std::ranges::find_if(
-      elsewhere, [part](const Part& each) { return each.path == part || part.find(each.rpc) != part.npos; });
-  return found == elsewhere.end() ? std::string_view() : found->instead;
+std::string_view instead_of_rpc(std::string_view name) noexcept {
+  const auto found =
+      std::ranges::find_if(elsewhere, [name](const Part& each) { return name.find(each.rpc) != name.npos; });
+  return found == elsewhere.end() ? "it serves calls, state, timers and reminders of actors" : found->instead;
 }
 
 std::string to_json(const Error& error) {

@@ -40,8 +40,7 @@ struct Target {
 
 // Of a call that failed for this: the code that daprd reports.
 [[nodiscard]] std::string_view error_code(What, std::string_view method) noexcept;
-// What ringside has instead of a part of Dapr, by the first word of its path or the name of its gRPC method; empty: it is no
-// such part.
-[[nodiscard]] std::string_view instead_of(std::string_view part) noexcept;
+// What ringside has instead of a gRPC method that it does not serve: one sentence.
+[[nodiscard]] std::string_view instead_of_rpc(std::string_view name) noexcept;
 
 }  // namespace ringside::dapr

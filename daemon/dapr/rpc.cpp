@@ -1,15 +1,46 @@
 #include "daemon/dapr/rpc.hpp"
 
+#include <algorithm>
+#include <array>
+#include <cassert>
 #include <protozero/pbf_writer.hpp>
 
+#include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
 #include "daemon/dapr/bodies.hpp"
 #include "daemon/dapr/fields.hpp"
 #include "proto/http/message.hpp"
+#include "proto/http/syntax.hpp"
 
 namespace ringside::dapr {
 namespace {
 
-constexpr std::size_t prefix_bytes = 5;
+struct Method {
+  std::string_view name;
+  What what;
+  std::string_view verb, word;  // of the HTTP API: the method, and what follows the actor's id in the path
+  Reply reply = Reply::empty;
+};
+
+constexpr std::array<Method, 8> methods{{
+    {"GetMetadata", What::metadata, "GET", "", Reply::metadata},
+    {"InvokeActor", What::call, "PUT", "method", Reply::data},
+    {"GetActorState", What::state, "GET", "state", Reply::data},
+    {"ExecuteActorStateTransaction", What::state, "POST", "state"},
+    {"RegisterActorTimer", What::timer, "PUT", "timers"},
+    {"UnregisterActorTimer", What::timer, "DELETE", "timers"},
+    {"RegisterActorReminder", What::reminder, "PUT", "reminders"},
+    {"UnregisterActorReminder", What::reminder, "DELETE", "reminders"},
+}};
+
+const Method* find_method(std::string_view name) {
+  const auto found = std::ranges::find(methods, name, &Method::name);
+  return found == methods.end() ? nullptr : &*found;
+}
+
+Error bad_message(std::string why) {
+  return {.status = 400, .code = malformed, .message = std::move(why)};
+}
 
 // All these messages begin with the actor's type and id, and a name, key or method.
 struct Common {
@@ -32,16 +63,39 @@ Common read_common(protozero::pbf_reader message) {
   return common;
 }
 
-Rpc invoke(const Common& common, protozero::pbf_reader message) {
-  Rpc rpc{.method = "PUT", .reply = Reply::data};
-  rpc.target = {.what = What::call, .actor = common.actor};
-  rpc.target.rest = path_of(common.actor) + "/method/" + http::percent_encode(common.name);
+// The request to the app has a connection and a framing of its own.
+bool is_of_connection(std::string_view name) {
+  using http::Name;
+  constexpr std::array names{Name::connection,
+                             Name::content_length,
+                             Name::expect,
+                             Name::host,
+                             Name::http2_settings,
+                             Name::keep_alive,
+                             Name::te,
+                             Name::trailer,
+                             Name::upgrade,
+                             Name::proxy_connection,
+                             Name::transfer_encoding};
+  return std::ranges::find(names, http::name_of(name)) != names.end() || http::imitates_reserved_name(name);
+}
+
+// The metadata become fields of a request. No parser of HTTP has seen them, so they are checked here.
+Result<Rpc, Error> add_arguments(Rpc rpc, protozero::pbf_reader message) {
+  std::size_t bytes = 0;
   while (message.next()) {
     if (message.tag() == 4) {
       rpc.body = text_of(message);
     } else if (message.tag() == 5) {
       auto [name, value] = entry_of(message);
-      rpc.headers.emplace_back(std::move(name), std::move(value));
+      bytes += name.size() + value.size();
+      if (bytes > limits::head_bytes / 2 || rpc.headers.size() == limits::fields / 2)
+        return bad_message("the metadata have at most " + std::to_string(limits::fields / 2) +
+                           " entries and " + std::to_string(limits::head_bytes / 2) + " bytes");
+      if (!http::all_of(name, http::token_byte) || !(value.empty() || http::all_of(value, http::value_byte)))
+        return bad_message("the metadata " + quote(name) +
+                           " have a character that no header of HTTP can have");
+      if (!is_of_connection(name)) rpc.headers.emplace_back(std::move(name), http::trim(value));
     } else {
       message.skip();
     }
@@ -49,61 +103,64 @@ Rpc invoke(const Common& common, protozero::pbf_reader message) {
   return rpc;
 }
 
-std::optional<Rpc> translate(std::string_view name, std::string_view message) {
-  if (name == "GetMetadata")
-    return Rpc{.method = "GET", .target = {.what = What::metadata}, .reply = Reply::metadata};
+Result<Rpc, Error> translate(const Method& method, std::string_view message) {
+  Rpc rpc{.method = method.verb, .target = {.what = method.what}, .reply = method.reply};
+  if (method.what == What::metadata) return rpc;
   const protozero::pbf_reader reader(message.data(), message.size());
-  Common common = read_common(reader);
-  const ActorName actor = common.actor;
-  if (actor.type.empty() || actor.id.empty()) return std::nullopt;
-  if (name == "InvokeActor")
-    return common.name.empty() ? std::nullopt : std::optional(invoke(common, reader));
-  Rpc rpc;
-  const auto part = [&](What what, std::string_view method, std::string_view word, bool has_body) {
-    const bool named = what != What::state || method == "GET";
-    rpc.method = method;
-    rpc.path = target_of(actor, word, named ? common.name : "");
-    rpc.target = {.what = what, .actor = actor, .name = named ? common.name : ""};
-    if (!has_body) return;
+  auto [actor, name] = read_common(reader);
+  if (actor.type.empty() || actor.id.empty())
+    return bad_message("the message has no actor_type or no actor_id");
+  if (method.verb == "POST")
+    name.clear();  // a transaction has its operations there
+  else if (name.empty())
+    return bad_message("the message has no method, key or name");
+  rpc.path = target_of(actor, method.word, name);
+  if (rpc.path.size() > limits::request_line_bytes)
+    return bad_message("the type, id and name have at most " + std::to_string(limits::request_line_bytes) +
+                       " bytes as a path");
+  rpc.target.actor = std::move(actor);
+  if (method.what == What::call) {
+    rpc.target.rest = path_of(rpc.target.actor) + "/method/" + http::percent_encode(name);
+    return add_arguments(std::move(rpc), reader);
+  }
+  rpc.target.name = std::move(name);
+  if (method.verb == "POST" || method.verb == "PUT") {
     rpc.body = message;
     rpc.headers.emplace_back("Content-Type", message_type);
-  };
-  if (name == "GetActorState") {
-    part(What::state, "GET", "state", false);
-    rpc.reply = Reply::data;
-  } else if (name == "ExecuteActorStateTransaction") {
-    part(What::state, "POST", "state", true);
-    return rpc;
-  } else if (name == "RegisterActorTimer") {
-    part(What::timer, "PUT", "timers", true);
-  } else if (name == "UnregisterActorTimer") {
-    part(What::timer, "DELETE", "timers", false);
-  } else if (name == "RegisterActorReminder") {
-    part(What::reminder, "PUT", "reminders", true);
-  } else if (name == "UnregisterActorReminder") {
-    part(What::reminder, "DELETE", "reminders", false);
-  } else {
-    return std::nullopt;
   }
-  return common.name.empty() ? std::nullopt : std::optional(std::move(rpc));
+  return rpc;
 }
 
 }  // namespace
 
-std::optional<Rpc> read_rpc(std::string_view name, std::string_view message) {
+std::optional<Error> refusal_of_rpc(std::string_view name) {
+  if (find_method(name) != nullptr) return std::nullopt;
+  return Error{.status = 501,
+               .code = not_implemented,
+               .message = "ringside does not have the call " + std::string(name) + ": " +
+                          std::string(instead_of_rpc(name))};
+}
+
+Result<Rpc, Error> read_rpc(std::string_view name, std::string_view message) {
+  const Method* const method = find_method(name);
+  assert(method != nullptr);
   try {
-    return translate(name, message);
-  } catch (const protozero::exception&) {
-    return std::nullopt;
+    return translate(*method, message);
+  } catch (const protozero::exception& error) {
+    return bad_message(std::string("the message is malformed: ") + error.what());
   }
 }
 
-Unframed unframe(std::string_view bytes) noexcept {
-  if (bytes.size() < prefix_bytes || bytes.front() != '\0') return {};
+Result<std::string_view, Error> unframe(std::string_view bytes) {
+  if (bytes.size() < prefix_bytes) return bad_message("the call has no message");
+  if (bytes.front() != '\0')
+    return Error{.status = 501,
+                 .code = not_implemented,
+                 .message = "ringside does not read compressed messages: turn the client's compression off"};
   std::size_t length = 0;
   for (std::size_t i = 1; i < prefix_bytes; ++i) length = length << 8 | static_cast<unsigned char>(bytes[i]);
-  if (bytes.size() != prefix_bytes + length) return {};
-  return {.whole = true, .message = bytes.substr(prefix_bytes)};
+  if (bytes.size() != prefix_bytes + length) return bad_message("the call has not exactly one message");
+  return bytes.substr(prefix_bytes);
 }
 
 std::string frame(std::string_view message) {

@@ -2,12 +2,15 @@
 // read by field number, with Protozero.
 #pragma once
 
+#include <cstddef>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "daemon/base/result.hpp"
+#include "daemon/dapr/errors.hpp"
 #include "daemon/dapr/request.hpp"
 
 namespace ringside::dapr {
@@ -29,15 +32,15 @@ struct Rpc {
   Reply reply = Reply::empty;
 };
 
-// `name`: what follows service_path. nullopt: there is no such call here, or the message is malformed.
-[[nodiscard]] std::optional<Rpc> read_rpc(std::string_view name, std::string_view message);
+// `name`: what follows service_path. The error (501) of a call that is not served; it needs no message, so a stream gets it too.
+[[nodiscard]] std::optional<Error> refusal_of_rpc(std::string_view name);
+// Of a call that is served. The error (400) says what is malformed.
+[[nodiscard]] Result<Rpc, Error> read_rpc(std::string_view name, std::string_view message);
 
 // One message with its prefix (gRPC over HTTP/2, "Length-Prefixed-Message").
-struct Unframed {
-  bool whole = false;  // false: it is not complete, or compressed
-  std::string_view message{};
-};
-[[nodiscard]] Unframed unframe(std::string_view bytes) noexcept;
+inline constexpr std::size_t prefix_bytes = 5;
+// A view into `bytes`. Errors: 501 if it is compressed, 400 if it is not exactly one message.
+[[nodiscard]] Result<std::string_view, Error> unframe(std::string_view bytes);
 [[nodiscard]] std::string frame(std::string_view message);
 
 [[nodiscard]] std::string data_message(std::string_view data);  // a message with bytes in field 1

@@ -119,12 +119,12 @@ Result<Period, std::string> parse_period(std::string_view text) {
   return period;
 }
 
-// A time, or a duration from now.
-Result<WallTime, std::string> parse_time(std::string_view text, WallTime now) {
-  if (const auto time = parse_rfc3339(text)) return *time;
+// A time, or a duration from `start`. The result is later than the epoch, which means "never" in an alarm.
+Result<WallTime, std::string> parse_time(std::string_view text, WallTime start) {
+  if (const auto time = parse_rfc3339(text)) return std::max(*time, WallTime(Millis(1)));
   auto step = parse_step(text);
   if (!step) return std::move(step).error();
-  return now + *step;
+  return start + *step;
 }
 
 }  // namespace
@@ -174,10 +174,11 @@ Result<Schedule, std::string> make_schedule(const Times& times, Begins begins, W
     schedule.due = now + schedule.period;
   }
   if (!times.ttl.empty()) {
-    const auto ends = parse_time(times.ttl, now);
+    const auto ends = parse_time(times.ttl, times.due_time.empty() ? now : schedule.due);
     if (!ends) return "the ttl " + ends.error();
     schedule.ends = *ends;
-    if (schedule.ends <= schedule.due) return std::string("the ttl ends before the first call");
+    if (schedule.ends <= std::max(schedule.due, now))
+      return std::string("the ttl ends before the first call");
   }
   return schedule;
 }

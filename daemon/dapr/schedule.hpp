@@ -43,7 +43,7 @@ struct Schedule {
   friend bool operator==(const Schedule&, const Schedule&) = default;
 };
 
-// Without a due time a timer begins now, and a reminder after its first period. The error is one sentence.
+// A ttl that is a duration counts from the due time. Without a due time a timer begins now, and a reminder after its first period. The error is one sentence.
 enum class Begins : unsigned char { now, after_a_period };
 [[nodiscard]] Result<Schedule, std::string> make_schedule(const Times&, Begins, WallTime now);
 

@@ -40,7 +40,7 @@ DATA_PLANE = [*(f"tests/cluster/test_{name}.py" for name in (
 # The files that test keyed state. They also run with assertions, under each sanitizer.
 KEYED = [f"tests/cluster/test_{name}.py" for name in (
     "dapr", "turns", "state", "stay", "alarms", "state_faults", "repeats", "response_fields", "stored_responses", "state_grpc",
-    "public_clients")]
+    "public_clients", "dapr_faults")]
 MONKEY = "tests/monkey/test_monkey.py"
 MONKEY_SECONDS = {"release": "30", "asan": "180", "tsan": "30"}
 ON_EPOLL = {"RINGSIDE_NET_IO": "epoll"}

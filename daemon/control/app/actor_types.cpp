@@ -17,7 +17,7 @@ void ActorTypes::on_app() {
   const bool up = app_.app().state == api::AppState::up;
   if (up == std::exchange(up_, up) || !up) return;
   dapr::AppConfig next = config_ ? *config_ : dapr::AppConfig();
-  next.process = app_.process().empty() ? "start " + std::to_string(++starts_) : app_.process();
+  next.process = app_.process();
   config_ = std::make_shared<const dapr::AppConfig>(std::move(next));
   ask();
 }

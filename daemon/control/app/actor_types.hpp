@@ -32,7 +32,6 @@ class ActorTypes {
   net::Timers timers_;
   net::Timer again_;
   bool up_ = false;
-  std::uint64_t starts_ = 0;
   std::shared_ptr<const dapr::AppConfig> config_;
   std::unique_ptr<AskOnce> question_, spent_;  // a question tells its end from inside of itself
 };

@@ -1,11 +1,19 @@
 #include "daemon/worker/dapr/actor_call.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "daemon/net/clock.hpp"
 #include "daemon/worker/dapr/actor_service.hpp"
 
 namespace ringside::worker {
+namespace {
+
+std::string foreign_value(const std::string& key) {
+  return "the value of the key " + key + " is not actor state; remove it with `ringside state rm`";
+}
+
+}  // namespace
 
 using api::Code;
 using dapr::What;
@@ -40,6 +48,12 @@ void ActorCall::send_end(const http::Trailers&) {
 
 void ActorCall::cancel() {
   document_.cancel();
+  if (std::exchange(saving_, false)) lose_actor();
+}
+
+// A save has failed or may fail. The app's instance has the change, so it must not go on.
+void ActorCall::lose_actor() {
+  context_.actors->use([this](dapr::Actors& actors) { actors.lose(key_, Clock::now()); });
 }
 
 void ActorCall::run() {
@@ -87,21 +101,33 @@ void ActorCall::change(Edit edit) {
 }
 
 std::optional<state::Change> ActorCall::fail(std::string why) {
-  fault_ = std::move(why);
+  fault_ = {.code = dapr::error_code(target_.what, method_), .message = std::move(why)};
   return std::nullopt;
+}
+
+// A document may be above the limit already, after an import or a smaller state.value_max. It can still shrink.
+std::optional<state::Change> ActorCall::change_within_limit(const dapr::Document& document,
+                                                            const state::Seen& seen) {
+  auto change = change_to(document, net::wall_now());
+  const auto size = [](const state::ValuePtr& value) { return value == nullptr ? 0 : value->bytes.size(); };
+  const auto most = static_cast<std::size_t>(context_.config.state.value_max);
+  if (size(*change.value) <= std::max(most, size(seen.value))) return change;
+  return fail("the actor's state and reminders would have more than " + std::to_string(most) +
+              " bytes (state.value_max)");
 }
 
 void ActorCall::settled(ActorDocument::End end) {
   const bool done = end == ActorDocument::End::done;
-  const bool saved = target_.what == What::state && method_ != "GET" && method_ != "HEAD";
-  // The app has what it could not store: it must not go on with it.
-  if (saved && (!done || fault_))
-    context_.actors->use([this](dapr::Actors& actors) { actors.lose(key_, Clock::now()); });
+  if (std::exchange(saving_, false)) {
+    if (done && !fault_)
+      context_.actors->use([this](dapr::Actors& actors) { actors.saved(key_, stamp_); });
+    else
+      lose_actor();
+  }
   if (end == ActorDocument::End::store_away)
     return refuse({.code = Code::store_unreachable, .detail = context_.state->service().trouble()});
   if (!done) return refuse({.code = Code::state_unconfirmed, .detail = context_.state->service().trouble()});
-  if (fault_)
-    return reply_error({.code = dapr::error_code(target_.what, method_), .message = std::move(*fault_)});
+  if (fault_) return reply_error(*fault_);
   const int status = answer_.empty() ? 204 : 200;
   reply_with(status, std::move(answer_));
 }
@@ -112,7 +138,7 @@ std::optional<state::Change> ActorCall::read_value(const state::Seen& seen) {
   answer_.clear();
   if (seen.value == nullptr) return std::nullopt;
   const auto found = dapr::find_value(seen.value->bytes, target_.name, net::wall_now());
-  if (!found.readable) return fail("the state of the key " + key_ + " is none of an actor");
+  if (seen.value->type != dapr::document_type || !found.readable) return fail(foreign_value(key_));
   if (found.value) answer_ = *found.value;
   return std::nullopt;
 }
@@ -127,28 +153,27 @@ void ActorCall::save() {
                                    "; its state changes only there, while it is"});
   if (operations->empty()) return reply_with(204, {});
   operations_ = std::move(*operations);
-  stamp_ = context_.rng.next() | 1;
+  saving_ = true;
   change(&ActorCall::save_state);
 }
 
 std::optional<state::Change> ActorCall::save_state(const state::Seen& seen) {
   auto document = document_in(seen);
-  if (!document) return fail("the state of the key " + key_ + " is none of an actor");
-  const WallTime now = net::wall_now();
+  if (!document) return fail(foreign_value(key_));
   const std::uint64_t before = document->stamp;
-  document->apply(operations_, now, stamp_);
-  auto change = change_to(*document, now);
-  if (const auto& value = *change.value;
-      value != nullptr && std::cmp_greater(value->bytes.size(), context_.config.state.value_max))
-    return fail("the actor's state and reminders have more than " +
-                std::to_string(context_.config.state.value_max) + " bytes (state.value_max)");
+  document->apply(operations_, net::wall_now(), context_.rng.next() | 1);
+  stamp_ = document->stamp;
+  auto change = change_within_limit(*document, seen);
+  if (!change) return std::nullopt;
   const bool builds_on = context_.actors->use([&](dapr::Actors& actors) {
     const bool known = actors.builds_on(key_, before);
-    if (known) actors.saves(key_, document->stamp);
+    if (known) actors.saves(key_, before, stamp_);
     return known;
   });
   if (!builds_on)
-    return fail("another member has changed the actor's state, and the actor is activated anew");
+    return fail(
+        "another member has changed the actor's state, or an earlier save has failed; the actor is activated "
+        "anew");
   return change;
 }
 
@@ -158,16 +183,14 @@ void ActorCall::register_one() {
   const bool timer = target_.what == What::timer;
   auto registration =
       dapr::read_registration(body_, encoding_, timer ? dapr::Registered::timer : dapr::Registered::reminder);
-  if (!registration)
-    return reply_error({.status = 400,
-                        .code = dapr::malformed,
-                        .message = "the body is a JSON object with the texts dueTime, period and ttl"});
+  if (!registration) return reply_error(registration.error());
   if (timer) return set_timer(std::move(*registration));
   const auto schedule =
       dapr::make_schedule(registration->times, dapr::Begins::after_a_period, net::wall_now());
   if (!schedule)
     return reply_error({.code = dapr::error_code(What::reminder, method_), .message = schedule.error()});
-  reminder_ = {target_.name, std::move(registration->data), std::move(registration->times), *schedule};
+  reminder_ = {target_.name, std::move(registration->data), std::move(registration->times), *schedule,
+               registration->policy};
   overwrites_ = registration->overwrites;
   change(&ActorCall::set_reminder);
 }
@@ -177,15 +200,16 @@ void ActorCall::set_timer(dapr::Registration registration) {
   const auto schedule = dapr::make_schedule(registration.times, dapr::Begins::now, now.wall);
   if (!schedule)
     return reply_error({.code = dapr::error_code(What::timer, method_), .message = schedule.error()});
-  context_.actors->use([&](dapr::Actors& actors) {
-    actors.set_timer(key_, {target_.name, std::move(registration)}, *schedule, now);
+  const auto refusal = context_.actors->use([&](dapr::Actors& actors) {
+    return actors.set_timer(key_, {target_.name, std::move(registration)}, *schedule, now);
   });
+  if (refusal) return reply_error({.code = dapr::error_code(What::timer, method_), .message = *refusal});
   reply_with(204, {});
 }
 
 std::optional<state::Change> ActorCall::read_reminder(const state::Seen& seen) {
   const auto document = document_in(seen);
-  if (!document) return fail("the state of the key " + key_ + " is none of an actor");
+  if (!document) return fail(foreign_value(key_));
   const dapr::Reminder* const found = document->find_reminder(target_.name);
   answer_ = found == nullptr ? "{}" : dapr::reminder_page(target_.actor, *found);
   return std::nullopt;
@@ -193,16 +217,26 @@ std::optional<state::Change> ActorCall::read_reminder(const state::Seen& seen) {
 
 std::optional<state::Change> ActorCall::set_reminder(const state::Seen& seen) {
   auto document = document_in(seen);
-  if (!document) return fail("the state of the key " + key_ + " is none of an actor");
-  if (!overwrites_ && document->find_reminder(target_.name) != nullptr)
-    return fail("the actor has a reminder " + target_.name + " already, and overwrite is false");
+  if (!document) return fail(foreign_value(key_));
+  if (!overwrites_ && document->find_reminder(target_.name) != nullptr) {
+    fault_ = {.status = 409,
+              .code = dapr::reminder_exists,
+              .message = "the actor has a reminder " + target_.name + " already, and overwrite is false"};
+    return std::nullopt;
+  }
+  // Any client can register reminders. They must leave room for the actor's own saves.
+  const auto most = static_cast<std::size_t>(context_.config.state.value_max) / 2;
+  const std::size_t before = bytes_of_reminders(*document);
   document->set(reminder_);
-  return change_to(*document, net::wall_now());
+  if (bytes_of_reminders(*document) > std::max(most, before))
+    return fail("the actor's reminders would have more than " + std::to_string(most) +
+                " bytes, which is half of state.value_max; remove some, or give them less data");
+  return change_within_limit(*document, seen);
 }
 
 std::optional<state::Change> ActorCall::remove_reminder(const state::Seen& seen) {
   auto document = document_in(seen);
-  if (!document) return fail("the state of the key " + key_ + " is none of an actor");
+  if (!document) return fail(foreign_value(key_));
   if (!document->remove_reminder(target_.name)) return std::nullopt;
   return change_to(*document, net::wall_now());
 }

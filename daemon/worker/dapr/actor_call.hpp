@@ -30,6 +30,8 @@ class ActorCall final : public KeyCall {
   void change(Edit);
   void settled(ActorDocument::End);
   [[nodiscard]] std::optional<state::Change> fail(std::string why);
+  [[nodiscard]] std::optional<state::Change> change_within_limit(const dapr::Document&, const state::Seen&);
+  void lose_actor();
 
   [[nodiscard]] std::optional<state::Change> read_value(const state::Seen&);
   void save();
@@ -48,11 +50,12 @@ class ActorCall final : public KeyCall {
   dapr::Target target_;
   dapr::Encoding encoding_ = dapr::Encoding::json;
   std::vector<dapr::Operation> operations_;
-  std::uint64_t stamp_ = 0;  // for the state that is being saved
+  bool saving_ = false;      // a transaction is in flight
+  std::uint64_t stamp_ = 0;  // of the state that it makes
   dapr::Reminder reminder_;
   bool overwrites_ = true;
   std::string answer_;                // JSON; empty: 204
-  std::optional<std::string> fault_;  // why it failed
+  std::optional<dapr::Error> fault_;  // why it failed
   ActorDocument document_;
 };
 

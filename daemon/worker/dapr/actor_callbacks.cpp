@@ -44,6 +44,7 @@ class ActorCallbacks::Call final : public Downstream {
     key_ = alarm.key;
     what_ = std::move(alarm);
     reminder_.reset();
+    following_.reset();
     document_.read(
         key_,
         [this](const state::Seen& seen) {
@@ -54,7 +55,7 @@ class ActorCallbacks::Call final : public Downstream {
           return std::optional<state::Change>();
         },
         [this](ActorDocument::End end) {
-          if (reminder_) return send_reminder();
+          if (reminder_ && hosts_actor(*all_.context_.view, key_)) return send_reminder();
           document_ended(end);
         });
   }
@@ -62,7 +63,8 @@ class ActorCallbacks::Call final : public Downstream {
   void cut(Cut what) { exchange_->cut(what); }
 
   [[nodiscard]] const OwnResult& result() const { return result_; }
-  [[nodiscard]] bool store_away() const { return store_away_; }
+  [[nodiscard]] bool must_repeat() const { return must_repeat_; }
+  [[nodiscard]] std::optional<WallTime> following() const { return following_; }
   [[nodiscard]] const std::string& key() const { return key_; }
   [[nodiscard]] const std::string& target() const { return target_; }
   [[nodiscard]] const dapr::Actors::Due* due() const { return std::get_if<dapr::Actors::Due>(&what_); }
@@ -70,7 +72,7 @@ class ActorCallbacks::Call final : public Downstream {
 
   // After the app's answer to a reminder: stores when the next one is due. True: finish() is called again.
   [[nodiscard]] bool settle_reminder() {
-    if (!reminder_ || result_.end == OwnResult::End::is_void) return false;
+    if (!reminder_ || result_.end == OwnResult::End::is_void || must_repeat_) return false;
     const dapr::Reminder reminder = *std::exchange(reminder_, std::nullopt);
     const bool good = result_.end == OwnResult::End::done;
     document_.change(
@@ -78,9 +80,11 @@ class ActorCallbacks::Call final : public Downstream {
         [this, reminder, good](const state::Seen& seen) -> std::optional<state::Change> {
           auto document = document_in(seen);
           const WallTime now = net::wall_now();
-          if (!document || !document->called(reminder.name, reminder.due(), good, now)) return std::nullopt;
+          if (!document || !document->called(reminder, good, now)) return std::nullopt;
           if (good && cancelled_) document->remove_reminder(reminder.name);
-          return change_to(*document, now);
+          auto change = change_to(*document, now);
+          following_ = change.alarm == reminder.due() ? change.alarm : std::nullopt;
+          return change;
         },
         [this](ActorDocument::End end) { document_ended(end); });
     return true;
@@ -90,6 +94,9 @@ class ActorCallbacks::Call final : public Downstream {
   void send_interim(const http::ResponseHead&) override {}
   void send_reply(const http::ResponseHead& head, bool end) override {
     result_ = result_of(head);
+    // The failure policy counts only attempts that the app may have got.
+    must_repeat_ = result_.end == OwnResult::End::failed &&
+                   http::find(head.fields, http::Name::ringside_executed) == "no";
     cancelled_ = http::find(head.fields, "x-daprremindercancel") == "true";
     if (end) finish();
   }
@@ -121,7 +128,7 @@ class ActorCallbacks::Call final : public Downstream {
 
   void ask(OwnRequest request) {
     result_ = {};
-    store_away_ = false;
+    must_repeat_ = false;
     cancelled_ = false;
     body_sent_ = 0;
     chain_ = hex(all_.context_.rng.next(), 16);
@@ -134,7 +141,7 @@ class ActorCallbacks::Call final : public Downstream {
   // The reminder is over here: there was none to send, or its next time is stored.
   void document_ended(ActorDocument::End end) {
     result_.end = OwnResult::End::is_void;
-    store_away_ = end != ActorDocument::End::done;
+    must_repeat_ = end != ActorDocument::End::done;
     finish();
   }
 
@@ -149,9 +156,12 @@ class ActorCallbacks::Call final : public Downstream {
   std::string key_, target_, body_, chain_;
   std::size_t body_sent_ = 0;
   OwnResult result_;
-  bool store_away_ = false;  // the reminder's document could not be read or written
-  bool cancelled_ = false;   // by the app
+  bool must_repeat_ =
+      false;  // the reminder has not reached the app, or its document could not be read or written
+  bool cancelled_ = false;  // by the app
   std::optional<dapr::Reminder> reminder_;
+  // Another reminder of the actor is due at the same time. The alarm of the row is unchanged then, so it is not announced.
+  std::optional<WallTime> following_;
   ActorDocument document_;
   ExchangeHandle exchange_;
 };
@@ -164,7 +174,10 @@ ActorCallbacks::ActorCallbacks(Context& context, ActorService& service)
   service.on_sooner([this, &io = context.io] { boost::asio::post(io, [this] { go_on(); }); });
 }
 
-ActorCallbacks::~ActorCallbacks() = default;
+// Other workers and the control thread may use the service after this worker has ended.
+ActorCallbacks::~ActorCallbacks() {
+  service_.on_sooner(nullptr);
+}
 
 void ActorCallbacks::cut(Cut what) {
   for (const auto& call : calls_) call->cut(what);
@@ -210,7 +223,8 @@ void ActorCallbacks::end_calls() {
     } else {
       if (call->settle_reminder()) continue;
       reminders_.ended(call->key(),
-                       call->store_away() ? state::Alarms::End::failed : state::Alarms::End::over, now.wall);
+                       call->must_repeat() ? state::Alarms::End::failed : state::Alarms::End::over, now.wall);
+      if (const auto following = call->following()) reminders_.add(call->key(), *following);
     }
     idle_.push_back(call);
   }

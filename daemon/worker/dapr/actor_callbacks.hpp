@@ -20,6 +20,7 @@ class ActorCallbacks {
 
   // Alarms of actors that this node hosts. Others are dropped.
   void remind(const state::Alarm&);
+  [[nodiscard]] std::size_t reminders_known() const { return reminders_.size(); }
   void go_on();
   void cut(Cut);
 

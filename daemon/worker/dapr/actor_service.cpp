@@ -5,17 +5,26 @@
 
 namespace ringside::worker {
 
+void ActorService::on_sooner(std::function<void()> sooner) {
+  const std::lock_guard lock(mutex_);
+  sooner_ = std::move(sooner);
+}
+
 Instant ActorService::wake_at() {
   const std::lock_guard lock(mutex_);
   return armed_ = actors_.wake_at();
 }
 
 void ActorService::on_view(const api::View& view) {
-  if (view.actors && view.actors->process != process_) {
-    process_ = view.actors->process;
-    use([](dapr::Actors& actors) { actors.forget_all(); });
+  // An app that was only unhealthy still has its instances. So they are forgotten only if the process is known to be new.
+  if (view.actors && !view.actors->process.empty()) {
+    const std::string former = std::exchange(process_, view.actors->process);
+    if (!former.empty() && former != process_) use([](dapr::Actors& actors) { actors.forget_all(); });
   }
-  if (view.ring == ring_) return;
+  std::string types;
+  for (const api::MemberView& member : view.members) types.append(member.actor_types).append(",");
+  if (view.ring == ring_ && types == types_) return;
+  types_ = std::move(types);
   ring_ = view.ring;
   if (ring_->servers().empty()) return;
   use([&view](dapr::Actors& actors) {

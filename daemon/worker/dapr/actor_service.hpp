@@ -14,8 +14,8 @@ namespace ringside::worker {
 
 class ActorService {
  public:
-  // `sooner` is called on any thread when something is due before the time that wake_at() gave last. Before the workers start.
-  void on_sooner(std::function<void()> sooner) { sooner_ = std::move(sooner); }
+  // `sooner` is called on any thread when something is due before the time that wake_at() gave last. Null: nobody is told.
+  void on_sooner(std::function<void()> sooner);
 
   // Calls `use` with the actors.
   template <class Use>
@@ -42,10 +42,11 @@ class ActorService {
   };
 
   std::mutex mutex_;
-  dapr::Actors actors_{limits::alarms_at_once};
+  dapr::Actors actors_{{.at_once = limits::alarms_at_once}};
   Instant armed_ = never;
   std::function<void()> sooner_;
-  std::string process_;
+  // Of the last view. The ring and the members' types decide where actors live.
+  std::string process_, types_;
   ring::SnapshotPtr ring_;
 };
 

@@ -14,7 +14,6 @@
 #include "daemon/worker/downstream/web_guard.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/upstream/other_apps.hpp"
-#include "proto/http/syntax.hpp"
 
 namespace ringside::worker {
 namespace {
@@ -24,18 +23,46 @@ using dapr::What;
 constexpr std::string_view api_version = "1.16.0+ringside." RINGSIDE_VERSION;  // of Dapr's API
 constexpr std::size_t error_bytes = 8 * 1024;  // of an app's response, for a message
 
-GrpcStatus rpc_status(int http_status) {
-  if (http_status / 100 == 2) return GrpcStatus::ok;
-  return http_status == 501   ? GrpcStatus::unimplemented
-         : http_status == 400 ? GrpcStatus::invalid_argument
-                              : GrpcStatus::internal;
+// Clients of gRPC refuse a head of more than 8 KiB, and grpc-message may take three bytes for one.
+constexpr std::size_t rpc_error_bytes = 2 * 1024;
+
+http::ResponseHead rpc_head() {
+  http::ResponseHead head;
+  head.status = 200;
+  head.fields.push_back({"content-type", "application/grpc", http::Name::content_type});
+  return head;
+}
+
+GrpcStatus rpc_status(const dapr::Error& error) {
+  if (error.code == dapr::too_deep) return GrpcStatus::resource_exhausted;
+  switch (error.status) {
+    case 400: return GrpcStatus::invalid_argument;
+    case 403: return GrpcStatus::permission_denied;
+    case 409: return GrpcStatus::already_exists;
+    case 413: return GrpcStatus::resource_exhausted;
+    case 501: return GrpcStatus::unimplemented;
+    default: return GrpcStatus::internal;
+  }
+}
+
+dapr::Error too_large(std::string_view what) {
+  return {.status = 413,
+          .code = dapr::malformed,
+          .message = std::string(what) + " has more than " + std::to_string(limits::rpc_message_bytes) +
+                     " bytes, the limit of a gRPC message; use less data, or Dapr's HTTP API"};
+}
+
+dapr::Error missing_part(std::string_view instead) {
+  return {.status = 501,
+          .code = dapr::not_implemented,
+          .message = "ringside does not have this part of Dapr: " + std::string(instead)};
 }
 
 // Fields that belong to this hop: a token for the sidecar, and what describes a gRPC message.
 bool is_of_this_hop(const http::Field& field, bool is_rpc) {
   if (http::equals_ignore_case(field.name, "dapr-api-token")) return true;
-  return is_rpc && (field.known == http::Name::content_type || field.known == http::Name::te ||
-                    field.name.starts_with("grpc-"));
+  return is_rpc && (field.known == http::Name::content_type || field.known == http::Name::content_length ||
+                    field.known == http::Name::te || field.name.starts_with("grpc-"));
 }
 
 // The app gets reminders and timers as methods of the actor. `target`: /actors/TYPE/ID/method/NAME.
@@ -63,7 +90,7 @@ void DaprRequest::begin(const http::RequestHead& head, const Client& client, boo
   to_head_ = head.method == "HEAD";
   body_ended_ = end;
   is_rpc_ = head.http2 && is_grpc(head.fields);
-  gathers_ = of_ringside_ = false;
+  gathers_ = is_cut_ = false;
   status_ = 0;
   body_sent_ = 0;
   reply_.clear();
@@ -74,28 +101,32 @@ void DaprRequest::begin(const http::RequestHead& head, const Client& client, boo
       return fail({.status = problem->status.value_or(api::row(problem->code).status),
                    .code = dapr::malformed,
                    .message = problem->detail});
-  if (is_rpc_) {
-    if (!head.target.starts_with(dapr::service_path))
-      return fail({.status = 501, .code = dapr::malformed, .message = "there is no service of this name"});
-    rpc_name_ = head.target.substr(dapr::service_path.size());
-    message_.clear();
-    head_.assign(head);
-    phase_ = Phase::gathering;
-    return;
-  }
+  if (is_rpc_) return await_message(head);
   target_ = dapr::read_target(head.target);
   serve(head, end);
+}
+
+void DaprRequest::await_message(const http::RequestHead& head) {
+  if (!head.target.starts_with(dapr::service_path))
+    return fail(
+        {.status = 501, .code = dapr::not_implemented, .message = "there is no service of this name"});
+  rpc_name_ = head.target.substr(dapr::service_path.size());
+  if (const auto refusal = dapr::refusal_of_rpc(rpc_name_)) return fail(*refusal);
+  message_.clear();
+  head_.assign(head);
+  phase_ = Phase::gathering;
+  if (body_ended_) begin_rpc();
 }
 
 void DaprRequest::serve(const http::RequestHead& head, bool end) {
   switch (target_.what) {
     case What::health: return answer(204, {});
     case What::metadata: return answer_page();
-    case What::elsewhere:
-      return fail({.status = 501,
-                   .code = "ERR_NOT_IMPLEMENTED",
-                   .message = "ringside does not have this part of Dapr: " + std::string(target_.instead)});
+    case What::elsewhere: return fail(missing_part(target_.instead));
     case What::unknown:
+      // The caller would take a 404 for that of the app.
+      if (http::find(head.fields, "dapr-app-id"))
+        return fail(missing_part("instead of the header dapr-app-id, use /v1.0/invoke/APP/method/PATH"));
       return fail({.status = 404, .code = "ERR_NOT_FOUND", .message = "there is nothing at this path"});
     case What::invoke:
       if (find_app(head)) start(head, end);
@@ -122,10 +153,11 @@ void DaprRequest::wait_for_host() {
 
 void DaprRequest::look_for_host() {
   if (find_route(head_.get())) return start(head_.get(), body_ended_ && (!rpc_ || rpc_->body.empty()));
-  if (Clock::now() >= give_up_at_)
-    return fail({.code = dapr::error_code(target_.what, method_),
-                 .message = "no app of the cluster has actors of the type " + target_.actor.type});
-  timer_.after(limits::actor_type_pause);
+  if (Clock::now() < give_up_at_) return timer_.after(limits::actor_type_pause);
+  const bool of_reminder = target_.what == What::reminder;
+  fail({.status = of_reminder ? 403 : 500,
+        .code = of_reminder ? dapr::not_hosted : dapr::error_code(target_.what, method_),
+        .message = "no app of the cluster has actors of the type " + target_.actor.type});
 }
 
 // False: no member has actors of this type.
@@ -192,7 +224,7 @@ void DaprRequest::start(const http::RequestHead& head, bool end) {
     sent.method = rpc_->method;
     sent.framing = {http::BodyKind::length, rpc_->body.size()};
     for (const auto& [name, value] : rpc_->headers)
-      if (!http::imitates_reserved_name(std::string_view(name))) sent.fields.push_back({name, value});
+      if (!is_of_this_hop({name, value}, false)) sent.fields.push_back({name, value});
     if (calls && !http::find(sent.fields, http::Name::content_type))
       sent.fields.push_back({"Content-Type", "application/octet-stream", http::Name::content_type});
   }
@@ -226,8 +258,7 @@ void DaprRequest::body(std::string_view data) {
   if (phase_ == Phase::asked) return exchange_->body(data);
   if (phase_ != Phase::gathering) return;
   message_ += data;
-  if (message_.size() > limits::rpc_message_bytes)
-    fail({.status = 400, .code = dapr::malformed, .message = "the message is too large"});
+  if (message_.size() > dapr::prefix_bytes + limits::rpc_message_bytes) fail(too_large("the request"));
 }
 
 void DaprRequest::body_end(const http::Trailers& trailers) {
@@ -238,16 +269,11 @@ void DaprRequest::body_end(const http::Trailers& trailers) {
 
 void DaprRequest::begin_rpc() {
   phase_ = Phase::none;
-  const auto unframed = dapr::unframe(message_);
-  if (unframed.whole) rpc_ = dapr::read_rpc(rpc_name_, unframed.message);
-  if (!rpc_) {
-    const std::string_view instead = dapr::instead_of(rpc_name_);
-    return fail(
-        {.status = unframed.whole && instead.empty() ? 400 : 501,
-         .code = dapr::malformed,
-         .message = "ringside does not have the call " + rpc_name_ +
-                    (instead.empty() ? ", or its message is malformed" : ": " + std::string(instead))});
-  }
+  const auto message = dapr::unframe(message_);
+  if (!message) return fail(message.error());
+  auto rpc = dapr::read_rpc(rpc_name_, *message);
+  if (!rpc) return fail(rpc.error());
+  rpc_ = std::move(*rpc);
   target_ = rpc_->target;
   method_ = rpc_->method;
   serve(head_.get(), rpc_->body.empty());
@@ -286,7 +312,9 @@ void DaprRequest::send_interim(const http::ResponseHead& head) {
 
 // An actor's error status reaches the caller as 500, with the app's status and text in the message.
 void DaprRequest::send_reply(const http::ResponseHead& head, bool end) {
-  of_ringside_ = http::find(head.fields, http::Name::ringside_error).has_value();
+  const auto error = http::find(head.fields, http::Name::ringside_error);
+  of_ringside_ = error.has_value();
+  too_deep_ = target_.what == What::call && error == api::row(api::Code::loop).name;
   gathers_ = is_rpc_ || of_ringside_ || (target_.what == What::call && head.status / 100 != 2);
   if (!gathers_) return client_.send_reply(head, end);
   status_ = head.status;
@@ -296,7 +324,8 @@ void DaprRequest::send_reply(const http::ResponseHead& head, bool end) {
 void DaprRequest::send_reply_body(std::string_view data) {
   if (!gathers_) return client_.send_reply_body(data);
   const std::size_t most = status_ / 100 == 2 ? limits::rpc_message_bytes : error_bytes;
-  reply_ += data.substr(0, most - std::min(most, reply_.size()));
+  is_cut_ = is_cut_ || data.size() > most - reply_.size();
+  reply_ += data.substr(0, most - reply_.size());
 }
 
 void DaprRequest::send_reply_end(const http::Trailers& trailers) {
@@ -316,10 +345,12 @@ std::size_t DaprRequest::reply_backlog() const {
 }
 
 void DaprRequest::finish() {
-  if (status_ / 100 == 2) return reply_rpc(status_, reply_);
-  const bool own_error = !of_ringside_ && target_.what != What::call;  // it is JSON already
-  if (own_error) return reply_rpc(status_, trouble());
-  fail({.code = dapr::error_code(target_.what, method_), .message = trouble()});
+  if (status_ / 100 == 2 && !of_ringside_)
+    return is_cut_ ? fail(too_large("the response")) : reply_rpc(reply_);
+  const bool of_actor_call = !of_ringside_ && target_.what != What::call;  // ActorCall has chosen the status
+  fail({.status = of_actor_call ? status_ : 500,
+        .code = too_deep_ ? dapr::too_deep : dapr::error_code(target_.what, method_),
+        .message = trouble()});
 }
 
 std::string DaprRequest::trouble() const {
@@ -329,11 +360,12 @@ std::string DaprRequest::trouble() const {
         members ? dapr::string_of(dapr::member(*members, of_ringside_ ? "detail" : "message")) : std::nullopt;
     return text.value_or(reply_);
   }
-  return "error from actor service: (status: " + std::to_string(status_) + ") " + reply_;
+  return "error from actor service: (status: " + std::to_string(status_) + ") " + reply_ +
+         (is_cut_ ? " ..." : "");
 }
 
 void DaprRequest::answer_page() {
-  if (is_rpc_) return reply_rpc(200, dapr::metadata_message(api::app_id_of(*context_.view), api_version));
+  if (is_rpc_) return reply_rpc(dapr::metadata_message(api::app_id_of(*context_.view), api_version));
   std::string active;
   const auto counts = context_.actors->use([](const dapr::Actors& actors) { return actors.count(); });
   if (context_.view->actors)
@@ -354,28 +386,23 @@ void DaprRequest::answer(int status, std::string json) {
 }
 
 void DaprRequest::fail(const dapr::Error& error) {
-  if (is_rpc_) return reply_rpc(error.status, error.message);
-  answer(error.status, to_json(error));
+  if (!is_rpc_) return answer(error.status, to_json(error));
+  phase_ = Phase::none;
+  http::ResponseHead head = rpc_head();
+  const std::string status = std::to_string(static_cast<int>(rpc_status(error)));
+  const std::string text = encode_grpc_message(std::string_view(error.message).substr(0, rpc_error_bytes));
+  head.fields.push_back({"grpc-status", status});
+  head.fields.push_back({"grpc-message", text});
+  client_.send_reply(head, true);
 }
 
-// `message`: the data of a good response, or what went wrong.
-void DaprRequest::reply_rpc(int status, std::string_view message) {
+// `data`: the body of a good response, or with Reply::metadata the whole message.
+void DaprRequest::reply_rpc(std::string_view data) {
   phase_ = Phase::none;
-  http::ResponseHead head;
-  head.status = 200;
-  head.fields.push_back({"content-type", "application/grpc", http::Name::content_type});
-  const std::string code = std::to_string(static_cast<int>(rpc_status(status)));
-  if (status / 100 != 2) {
-    const std::string text = encode_grpc_message(message);
-    head.fields.push_back({"grpc-status", code});
-    head.fields.push_back({"grpc-message", text});
-    return client_.send_reply(head, true);
-  }
-  client_.send_reply(head, false);
-  const bool has_data = rpc_->reply == dapr::Reply::data;
-  const std::string data = has_data ? dapr::data_message(message) : std::string();
+  client_.send_reply(rpc_head(), false);
+  const std::string message = rpc_->reply == dapr::Reply::data ? dapr::data_message(data) : std::string();
   client_.send_reply_body(
-      dapr::frame(rpc_->reply == dapr::Reply::metadata ? message : std::string_view(data)));
+      dapr::frame(rpc_->reply == dapr::Reply::metadata ? data : std::string_view(message)));
   client_.send_reply_end({{"grpc-status", "0"}});
 }
 

@@ -56,13 +56,14 @@ class DaprRequest final : public Downstream {
   void start(const http::RequestHead&, bool end);
   [[nodiscard]] bool find_route(const http::RequestHead&);
   [[nodiscard]] bool find_app(const http::RequestHead&);
+  void await_message(const http::RequestHead&);
   void begin_rpc();
   void finish();
 
   void answer_page();
   void answer(int status, std::string json);
   void fail(const dapr::Error&);
-  void reply_rpc(int status, std::string_view message);
+  void reply_rpc(std::string_view data);
   [[nodiscard]] std::string trouble() const;  // of the response that was gathered
 
   Context& context_;
@@ -84,7 +85,9 @@ class DaprRequest final : public Downstream {
   std::size_t body_sent_ = 0;
 
   // A response that is translated.
-  bool gathers_ = false, of_ringside_ = false;
+  bool gathers_ = false;
+  bool of_ringside_ = false, too_deep_ = false;  // by its Ringside-Error
+  bool is_cut_ = false;                          // reply_ lacks its end
   int status_ = 0;
   std::string reply_;
 

@@ -20,6 +20,7 @@ enum class GrpcStatus : std::uint8_t {
   unknown = 2,
   invalid_argument = 3,
   deadline_exceeded = 4,
+  already_exists = 6,
   permission_denied = 7,
   resource_exhausted = 8,
   unimplemented = 12,

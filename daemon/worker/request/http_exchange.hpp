@@ -235,7 +235,7 @@ class HttpExchange final : public RingWaiter,
   [[nodiscard]] const dapr::ActorType& actor_type() const;
   [[nodiscard]] bool join_chain_of_actors();
   [[nodiscard]] bool enter_actor(const state::Seen&);
-  void leave_actor();
+  void leave_actor(std::optional<int> status = {});  // of the app's response
 
   // --- calls among keys (http_exchange_calls.cpp)
   void watch_call();

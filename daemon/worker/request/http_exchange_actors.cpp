@@ -51,9 +51,14 @@ bool HttpExchange::enter_actor(const state::Seen& seen) {
       answer(problem(Code::state_differs, "the reminder, timer or deactivation is not due any more"));
       return false;
     case dapr::Actors::Entry::too_deep:
-      answer(problem(Code::key_queue_full, "the chain of calls has come to the actor " +
-                                               std::to_string(actor_type().stack_depth) +
-                                               " times (reentrancy.maxStackDepth)"));
+      answer(problem(Code::loop, "the chain of calls has come to the actor " +
+                                     std::to_string(actor_type().stack_depth) +
+                                     " times (reentrancy.maxStackDepth)"));
+      return false;
+    case dapr::Actors::Entry::full:
+      answer(problem(Code::overloaded,
+                     context_.view->name + " hosts " + std::to_string(dapr::Actors::Limits().actors) +
+                         " actors, and its app does not deactivate them as fast as new ones come"));
       return false;
     case dapr::Actors::Entry::outdated: break;
   }
@@ -62,9 +67,10 @@ bool HttpExchange::enter_actor(const state::Seen& seen) {
   return false;
 }
 
-void HttpExchange::leave_actor() {
+void HttpExchange::leave_actor(std::optional<int> status) {
   if (!std::exchange(at_actor_, false)) return;
-  context_.actors->use([this](dapr::Actors& actors) { actors.leave(asked_.key, asked_.due, Clock::now()); });
+  context_.actors->use(
+      [&](dapr::Actors& actors) { actors.leave(asked_.key, asked_.due, status, Clock::now()); });
 }
 
 }  // namespace ringside::worker

@@ -26,6 +26,7 @@ bool is_failure(const http::ResponseHead& head, const http::Trailers* trailers) 
 
 void HttpExchange::settle(http::ResponseHead& head, bool end) {
   if (handle_ == nullptr && !body_.ended()) return finish();  // nothing is stored of half a request
+  leave_actor(head.status);
   if (takes_refusal_of_size(head.status)) return;
   const bool awaits_status = !end && !asked_.passport.held && is_grpc(head.fields);
   if (head.status < 500 && (asked_.repeat || awaits_status)) return gather(head, end);
@@ -88,7 +89,6 @@ std::optional<RefusedField> HttpExchange::objection_to(const state::Change& chan
 }
 
 state::Answered HttpExchange::end_turn(const std::optional<state::Change>& change) {
-  leave_actor();
   end_call_wait();
   return context_.state->answer(*this, asked_.key, change ? &*change : nullptr);
 }

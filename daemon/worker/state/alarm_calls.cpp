@@ -119,7 +119,8 @@ void AlarmCalls::ask(state::Alarm after, WallTime until) {
 }
 
 void AlarmCalls::ask_for_more() {
-  if (!more_ || alarms_.size() >= limits::alarms_known) return;
+  const std::size_t known = alarms_.size() + (actors_ == nullptr ? 0 : actors_->reminders_known());
+  if (!more_ || known >= limits::alarms_known) return;
   const auto [after, until] = *std::exchange(more_, std::nullopt);
   ask(after, until);
 }

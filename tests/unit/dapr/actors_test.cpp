@@ -14,7 +14,7 @@ namespace {
 constexpr const char* a = "dapr/T/a";
 
 struct Host {
-  Actors actors{10};
+  Actors actors{{.at_once = 10, .actors = 10, .timers_of_actor = 3, .timer_bytes = 10'000}};
   dapr::ActorType type{.name = "T", .keys = "dapr/T/", .idle_timeout = 10s, .stack_depth = 2};
   Now now{Instant(1h), WallTime(1'000'000ms)};
 
@@ -22,20 +22,31 @@ struct Host {
     now.steady += time;
     now.wall += time;
   }
-  void call(std::uint64_t stamp = 0) {
-    REQUIRE(actors.enter(a, 0, stamp, type, now.steady) == Entry::goes);
-    actors.leave(a, 0, now.steady);
+  void call(std::uint64_t stamp = 0, std::string_view key = a) {
+    REQUIRE(actors.enter(key, 0, stamp, type, now.steady) == Entry::goes);
+    actors.leave(key, 0, 200, now.steady);
   }
   // What is due is carried out.
-  Entry carry_out(const Actors::Due& due, std::uint64_t stamp = 0) {
+  Entry carry_out(const Actors::Due& due, std::uint64_t stamp = 0, std::optional<int> status = 200) {
     const Entry entry = actors.enter(due.key, due.number, stamp, type, now.steady);
-    if (entry == Entry::goes) actors.leave(due.key, due.number, now.steady);
+    if (entry == Entry::goes) actors.leave(due.key, due.number, status, now.steady);
     actors.ended(due, false, now);
     return entry;
   }
   void set_timer(dapr::Times times) {
-    actors.set_timer(a, {.name = "t", .registration = {.times = times}},
-                     *make_schedule(times, dapr::Begins::now, now.wall), now);
+    REQUIRE_FALSE(actors.set_timer(a, {.name = "t", .registration = {.times = times}},
+                                   *make_schedule(times, dapr::Begins::now, now.wall), now));
+  }
+  // One that is due now. False: it is refused.
+  bool add_timer(std::string_view key, std::string name, std::size_t bytes = 0) {
+    return !actors.set_timer(key,
+                             {.name = std::move(name), .registration = {.data = std::string(bytes, '1')}},
+                             {.due = now.wall, .calls_left = 1}, now);
+  }
+  Actors::Due deactivation() {
+    const auto due = actors.next(now);
+    REQUIRE((due && !due->timer));
+    return *due;
   }
 };
 
@@ -74,7 +85,7 @@ TEST_CASE("an actor that works is not idle") {
   REQUIRE(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::goes);
   host.pass(60s);
   CHECK_FALSE(host.actors.next(host.now));
-  host.actors.leave(a, 0, host.now.steady);
+  host.actors.leave(a, 0, 200, host.now.steady);
   CHECK(host.actors.wake_at() == host.now.steady + 10s);
 }
 
@@ -121,7 +132,7 @@ TEST_CASE("an actor whose state others have changed is deactivated before its ne
   Host host;
   host.call(1);
   CHECK(host.actors.builds_on(a, 1));
-  host.actors.saves(a, 2);
+  host.actors.saves(a, 1, 2);
   host.call(2);
   host.call(1);  // the change may not be stored yet
   CHECK(host.actors.enter(a, 0, 3, host.type, host.now.steady) == Entry::outdated);
@@ -161,20 +172,110 @@ TEST_CASE("a chain of calls has a depth") {
   CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::goes);
   CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::goes);
   CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::too_deep);
-  CHECK(host.actors.count() == std::map<std::string, std::size_t>{{"dapr/T/", 1}});
+  CHECK(host.actors.count() == Actors::Counts{{"dapr/T/", 1}});
 }
 
 TEST_CASE("no more than so many timers and deactivations are under way at the same time") {
   Host host;
-  Actors few(1);
+  Actors few({.at_once = 1});
   for (const char* key : {"dapr/T/1", "dapr/T/2"})
-    few.set_timer(key, {.name = "t"}, {.due = host.now.wall, .calls_left = 1}, host.now);
+    REQUIRE_FALSE(few.set_timer(key, {.name = "t"}, {.due = host.now.wall, .calls_left = 1}, host.now));
   const auto first = few.next(host.now);
   REQUIRE(first);
   CHECK_FALSE(few.next(host.now));
   CHECK(few.wake_at() == never);
   few.ended(*first, false, host.now);
   CHECK(few.next(host.now));
+}
+
+TEST_CASE("an actor keeps its stamp until its deactivation has reached the app") {
+  Host host;
+  host.call(1);
+  host.pass(10s);
+  for (const auto status : {std::optional<int>(), {503}, {429}, {502}, {503}}) {
+    CHECK(host.carry_out(host.deactivation(), 2, status) == Entry::goes);
+    CHECK(host.actors.enter(a, 0, 2, host.type, host.now.steady) == Entry::outdated);
+    CHECK_FALSE(host.actors.builds_on(a, 2));
+    host.pass(1s);
+  }
+  CHECK(host.carry_out(host.deactivation(), 2) == Entry::goes);
+  host.call(2);
+}
+
+TEST_CASE("a deactivation that the app answers with an error is sent three times") {
+  Host host;
+  host.call();
+  host.pass(10s);
+  for (int attempt = 0; attempt < 3; ++attempt) {
+    CHECK(host.actors.is_active(a));
+    host.carry_out(host.deactivation(), 0, 500);
+    host.pass(100ms);
+  }
+  CHECK_FALSE(host.actors.is_active(a));
+}
+
+TEST_CASE("an actor that becomes outdated during its deactivation is deactivated once") {
+  Host host;
+  host.call();
+  host.pass(10s);
+  const auto due = host.deactivation();
+  host.actors.lose(a, host.now.steady);
+  CHECK_FALSE(host.actors.next(host.now));
+  CHECK(host.carry_out(due) == Entry::goes);
+  CHECK(host.actors.wake_at() == never);
+}
+
+TEST_CASE("a save can be repeated on the former stamp until it is confirmed") {
+  Host host;
+  host.call(0);
+  host.actors.saves(a, 0, 5);
+  host.actors.saves(a, 0, 7);
+  CHECK(host.actors.builds_on(a, 0));
+  host.actors.saved(a, 7);
+  CHECK(host.actors.builds_on(a, 7));
+  CHECK_FALSE(host.actors.builds_on(a, 0));
+}
+
+TEST_CASE(
+    "near the limit the least recently used actor is deactivated, and at the limit a new one is refused") {
+  Host host;
+  const auto key = [](int number) { return "dapr/T/" + std::to_string(number); };
+  for (const int number : {0, 1, 2, 3, 4, 5, 6, 7, 8, 0}) host.call(0, key(number));
+  CHECK_FALSE(host.actors.next(host.now));
+  host.call(0, key(9));
+  const auto due = host.deactivation();
+  CHECK(due.key == key(1));
+  CHECK(host.actors.enter(key(10), 0, 0, host.type, host.now.steady) == Entry::full);
+  CHECK_FALSE(host.add_timer(key(10), "t"));
+  host.call(0, key(9));
+  host.carry_out(due);
+  host.call(0, key(10));
+  CHECK(host.actors.count() == Actors::Counts{{"dapr/T/", 10}});
+}
+
+TEST_CASE("timers are limited in number and bytes, and one that is refused changes nothing") {
+  Host host;
+  for (const char* name : {"1", "2", "3"}) CHECK(host.add_timer(a, name));
+  CHECK_FALSE(host.add_timer(a, "4"));
+  CHECK(host.add_timer(a, "3", 6000));
+  CHECK(host.add_timer(a, "3", 6000));
+  CHECK_FALSE(host.add_timer(a, "2", 6000));
+  CHECK_FALSE(host.add_timer("dapr/T/b", "1", 6000));
+  int calls = 0;
+  for (; const auto due = host.actors.next(host.now); ++calls) {
+    CHECK_FALSE(host.actors.next(host.now));  // one timer of an actor at a time
+    host.carry_out(*due);
+  }
+  CHECK(calls == 3);
+  CHECK(host.add_timer("dapr/T/b", "1", 9000));
+  host.actors.forget_all();
+  CHECK(host.add_timer(a, "1", 9000));
+}
+
+TEST_CASE("a timer in the far future is not due") {
+  Host host;
+  host.set_timer({.due_time = "9999-12-31T23:59:59Z"});
+  CHECK(host.actors.wake_at() > host.now.steady + std::chrono::years(100));
 }
 
 }  // namespace ringside::dapr_actors_test

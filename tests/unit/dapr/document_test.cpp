@@ -33,6 +33,12 @@ Reminder reminder(std::string name, Times times) {
           .schedule = *make_schedule(times, Begins::after_a_period, now)};
 }
 
+// The next reminder is called at its time.
+bool call_next(Document& document, bool succeeded) {
+  const Reminder next = *document.next_reminder();
+  return document.called(next, succeeded, next.due());
+}
+
 }  // namespace
 
 TEST_CASE("operations run in their order, and values keep their bytes") {
@@ -75,11 +81,14 @@ TEST_CASE("the next reminder is the earliest, and each keeps its own rhythm") {
   document.set(reminder("often", {.period = "R2/PT2S"}));
   document.set(reminder("once", {.due_time = "3s"}));
   REQUIRE(document.next_reminder()->name == "often");
-  CHECK(document.called("often", now + 2s, true, now + 2s));
+  CHECK(document.next_reminder()->due() == now + 2s);
+  CHECK(call_next(document, true));
   REQUIRE(document.next_reminder()->name == "once");
-  CHECK(document.called("once", now + 3s, true, now + 3s));
+  CHECK(document.next_reminder()->due() == now + 3s);
+  CHECK(call_next(document, true));
   CHECK(document.find_reminder("once") == nullptr);
-  CHECK(document.called("often", now + 4s, true, now + 4s));
+  CHECK(document.next_reminder()->due() == now + 4s);
+  CHECK(call_next(document, true));
   CHECK(document.reminders.empty());
 }
 
@@ -88,20 +97,36 @@ TEST_CASE("a failed reminder comes again after a second, later less often, and t
   document.set(reminder("r", {.due_time = "0s", .period = "1h"}));
   WallTime at = now;
   for (const auto pause : {1s, 1s, 1s, 1s, 2s, 4s, 8s}) {
-    REQUIRE(document.called("r", at, false, at));
+    REQUIRE(call_next(document, false));
     CHECK(document.next_reminder()->due() == at + pause);
     at += pause;
   }
-  REQUIRE(document.called("r", at, true, at));
+  REQUIRE(call_next(document, true));
   CHECK(document.next_reminder()->due() == now + 1h);
+}
+
+TEST_CASE("a failure policy sets the pause and the number of attempts of each period") {
+  Document document;
+  Reminder limited = reminder("r", {.due_time = "0s", .period = "R2/PT1H"});
+  limited.policy = {.interval = 5s, .attempts = 2};
+  document.set(limited);
+  for (const auto next : {now + 5s, now + 1h, now + 1h + 5s}) {
+    REQUIRE(call_next(document, false));
+    CHECK(document.next_reminder()->due() == next);
+  }
+  REQUIRE(call_next(document, false));
+  CHECK(document.reminders.empty());
 }
 
 TEST_CASE("the end of a call does not touch a reminder that was changed meanwhile") {
   Document document;
   document.set(reminder("r", {.due_time = "1s"}));
   document.set(reminder("r", {.due_time = "2s"}));
-  CHECK_FALSE(document.called("r", now + 1s, true, now + 1s));
-  CHECK_FALSE(document.called("none", now + 1s, true, now + 1s));
+  CHECK_FALSE(document.called(reminder("r", {.due_time = "1s"}), true, now + 1s));
+  CHECK_FALSE(document.called(reminder("none", {.due_time = "1s"}), true, now + 1s));
+  Reminder with_other_data = *document.next_reminder();
+  with_other_data.data = "1";
+  CHECK_FALSE(document.called(with_other_data, true, now + 2s));
   CHECK(document.next_reminder()->due() == now + 2s);
 }
 
@@ -111,6 +136,7 @@ TEST_CASE("a document is read as it was written, and damaged bytes are refused w
   Reminder failed = reminder("r", {.due_time = "1s", .period = "R5/P1M", .ttl = "9000h"});
   failed.data = "[1]";
   failed.failures = 3;
+  failed.policy = {.interval = 5s, .attempts = 9};
   failed.retry = now + 5s;
   document.set(std::move(failed));
   const std::string bytes = encode(document);

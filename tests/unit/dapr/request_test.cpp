@@ -102,9 +102,20 @@ TEST_CASE("settings of timers and reminders, in JSON") {
   const auto read = [](std::string_view body) {
     return read_registration(body, Encoding::json, Registered::reminder);
   };
-  CHECK(read(R"({"dueTime":"1s","period":null,"data":{"b":[1,null]},"overwrite":false})") ==
+  CHECK(*read(R"({"dueTime":"1s","period":null,"data":{"b":[1,null]},"overwrite":false})") ==
         Registration{.times = {.due_time = "1s"}, .data = R"({"b":[1,null]})", .overwrites = false});
-  for (const char* body : {"", "[]", R"({"dueTime":1})"}) CHECK(read(body) == std::nullopt);
+  for (const char* body : {"", "[]", R"({"dueTime":1})"}) CHECK(read(body).error().status == 400);
+  const auto policy = [&](const std::string& json) { return read(R"({"failurePolicy":)" + json + "}"); };
+  CHECK(policy("{}")->policy == FailurePolicy());
+  CHECK(policy(R"({"drop":{},"constant":null})")->policy == FailurePolicy{.attempts = 1});
+  CHECK(policy(R"({"constant":{}})")->policy == FailurePolicy{.interval = 1s});
+  CHECK(policy(R"({"constant":{"interval":"0s","max_retries":0}})")->policy == FailurePolicy{1ms, 1});
+  for (const char* json :
+       {"1", R"({"drop":{},"constant":{}})", R"({"drop":{"after":1}})", R"({"constant":{"factor":2}})",
+        R"({"constant":{"interval":5}})", R"({"constant":{"maxRetries":-1}})"}) {
+    CAPTURE(json);
+    CHECK(policy(json).error().status == 400);
+  }
   CHECK(timer_call({.times = {.period = "R2/PT1S"}, .callback = "tick"}) ==
         R"({"callback":"tick","dueTime":"","period":"R2/PT1S"})");
   CHECK(reminder_call({.name = "r"}) == R"({"data":null,"dueTime":"","period":""})");
@@ -131,12 +142,12 @@ TEST_CASE("a gRPC call becomes a request of the HTTP API") {
   const auto remind = read_rpc("RegisterActorReminder",
                                actor + field(3, "r") + field(4, "1s") + field(5, "2s") + field(6, "ab"));
   REQUIRE(remind);
-  CHECK(read_registration(remind->body, Encoding::message, Registered::reminder) ==
+  CHECK(*read_registration(remind->body, Encoding::message, Registered::reminder) ==
         Registration{.times = {.due_time = "1s", .period = "2s"}, .data = R"("YWI=")"});
   const auto timer = read_rpc("RegisterActorTimer",
                               actor + field(3, "t") + field(6, "OnTick") + field(7, "a") + field(8, "9s"));
   REQUIRE(timer);
-  CHECK(read_registration(timer->body, Encoding::message, Registered::timer) ==
+  CHECK(*read_registration(timer->body, Encoding::message, Registered::timer) ==
         Registration{.times = {.ttl = "9s"}, .data = R"("YQ==")", .callback = "OnTick"});
 }
 
@@ -144,17 +155,18 @@ TEST_CASE("messages that are malformed or of other services are refused") {
   const std::string actor = field(1, "T") + field(2, "i");
   CHECK_FALSE(read_rpc("InvokeActor", field(1, "T") + field(3, "m")));
   CHECK_FALSE(read_rpc("InvokeActor", actor));
-  CHECK_FALSE(read_rpc("PublishEvent", actor + field(3, "m")));
+  CHECK(refusal_of_rpc("PublishEvent")->status == 501);
+  CHECK_FALSE(refusal_of_rpc("InvokeActor"));
   CHECK_FALSE(read_rpc("InvokeActor", actor + bytes({3 << 3 | 2, 9, 'm'})));  // longer than the message
   CHECK_FALSE(
       read_rpc("InvokeActor", bytes({1 << 3 | 0, 5}) + field(2, "i")));  // a number where a text belongs
   CHECK(read_operations(bytes({3 << 3 | 2, 2, 1 << 3, 1}), Encoding::message).error().status == 400);
   const std::string message = frame("abc");
   CHECK(message == bytes({0, 0, 0, 0, 3}) + "abc");
-  CHECK(unframe(message).message == "abc");
-  CHECK_FALSE(unframe(message.substr(0, 7)).whole);
-  CHECK_FALSE(unframe(bytes({1, 0, 0, 0, 0})).whole);  // compressed
-  CHECK_FALSE(unframe("").whole);
+  CHECK(*unframe(message) == "abc");
+  CHECK(unframe(message.substr(0, 7)).error().status == 400);
+  CHECK(unframe(bytes({1, 0, 0, 0, 0})).error().status == 501);  // compressed
+  CHECK(unframe("").error().status == 400);
 }
 
 TEST_CASE("parts of JSON are those of its text") {
@@ -193,6 +205,18 @@ TEST_CASE("an app says which actors it has; an entry of its own takes nothing fr
   const std::string label = label_of(*config);
   CHECK(has_type(label, hash_of_type("dapr/own/7")));
   CHECK_FALSE(has_type(label, hash_of_type("dapr/other/7")));
+}
+
+TEST_CASE("the label of the types fits gossip, however many there are") {
+  const auto keys = [](int number) { return "dapr/T" + std::to_string(number) + "/"; };
+  AppConfig config;
+  for (int count = 1; count <= 50; ++count) {
+    config.types.push_back({.name = "T", .keys = keys(count)});
+    const std::string label = label_of(config);
+    CHECK(label.size() <= 256);
+    for (int number = 1; number <= 100; ++number)
+      CHECK(has_type(label, hash_of_type(keys(number))) == (number <= count));
+  }
 }
 
 }  // namespace ringside::dapr_request_test

@@ -76,6 +76,7 @@ TEST_CASE("the first call and those that follow") {
       {{.due_time = "0s", .period = "0s"}, Begins::now, {0s}},
       {{.period = "@every 1s"}, Begins::now, {0s, 1s, 2s, 3s}},
       {{.due_time = "0s", .period = "1s", .ttl = "2500ms"}, Begins::now, {0s, 1s, 2s}},
+      {{.due_time = "10s", .period = "3s", .ttl = "5s"}, Begins::now, {10s, 13s}},
       {{.due_time = "2025-01-02T03:04:15Z", .period = "1h", .ttl = "2025-01-02T04:00:00Z"},
        Begins::now,
        {10s}},
@@ -96,7 +97,8 @@ TEST_CASE("what makes no sense is refused with a reason") {
       {{.period = "R3"}, "R3/PT1S"},
       {{.period = "R3/PT0S"}, "cannot be repeated"},
       {{.due_time = "0s", .ttl = "x"}, "ttl"},
-      {{.due_time = "5s", .ttl = "1s"}, "before the first call"},
+      {{.due_time = "5s", .ttl = "2025-01-02T03:04:06Z"}, "before the first call"},
+      {{.due_time = "2020-01-01T00:00:00Z", .ttl = "1h"}, "before the first call"},
       {{}, "needs a due time or a period"},
   };
   for (const auto& [times, why] : rows) {

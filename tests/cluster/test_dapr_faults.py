@@ -1,0 +1,373 @@
+"""listen.dapr with requests that it must refuse, with its limits, and with an app that fails."""
+import base64
+import collections
+import http.server
+import json
+import socket
+import socketserver
+import subprocess
+import threading
+import unittest
+
+from keyed import PATIENCE, state
+from support import ROOT, AppServer, ClusterTest, fetch, free_port, wait_until
+
+MESSAGE_MAX = 4 * 1024 * 1024
+INVALID_ARGUMENT, ALREADY_EXISTS, PERMISSION_DENIED, RESOURCE_EXHAUSTED, UNIMPLEMENTED, INTERNAL = 3, 6, 7, 8, 12, 13
+Request = collections.namedtuple("Request", "verb path headers body")
+Reply = collections.namedtuple("Reply", "status text data")
+
+
+def varint(number):
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
+
+
+def field(tag, value):
+    """One field of a message of Protocol Buffers."""
+    if isinstance(value, int):
+        return varint(tag << 3) + varint(value)
+    value = value.encode() if isinstance(value, str) else value
+    return varint(tag << 3 | 2) + varint(len(value)) + value
+
+
+def message(*values):
+    """A message whose fields are numbered from 1."""
+    return b"".join(field(tag, value) for tag, value in enumerate(values, 1))
+
+
+def upsert(key, value, **more):
+    return {"operation": "upsert", "request": {"key": key, "value": value, **more}}
+
+
+class UnixServer(AppServer):
+    address_family = socket.AF_UNIX
+    server_bind = socketserver.TCPServer.server_bind
+
+
+class App:
+    """Has the actor type T. `answer(request)` returns a status and a body; with the status None the connection is closed."""
+
+    def __init__(self, test, socket_path=None):
+        self.config = {"entities": ["T"], "reentrancy": {"enabled": True, "maxStackDepth": 2}}
+        self.requests, self.healthy = [], True
+        self.answer = lambda request: (200, b"")
+        app = self
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+
+            def do_GET(self):
+                status, body = app.respond(Request(self.command, self.path, self.headers,
+                                                   self.rfile.read(int(self.headers.get("Content-Length", 0)))))
+                self.close_connection = status is None
+                if status:
+                    self.wfile.write(b"HTTP/1.1 %d -\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body))
+
+            do_PUT = do_DELETE = do_GET
+
+        server = UnixServer(str(socket_path), Handler) if socket_path else AppServer(("127.0.0.1", 0), Handler)
+        test.addCleanup(server.server_close)
+        test.addCleanup(server.shutdown)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.address = f"unix:{socket_path}" if socket_path else f"127.0.0.1:{server.server_port}"
+
+    def respond(self, request):
+        if not request.path.startswith("/actors/"):
+            return 200 if self.healthy else 503, json.dumps(self.config).encode()
+        self.requests.append(request)
+        return self.answer(request)
+
+    def got(self, part):
+        return [request for request in list(self.requests) if part in f"{request.verb} {request.path}"]
+
+
+class Sidecar(ClusterTest):
+    def add(self, name, app, *flags):
+        port = free_port()
+        host = self.cluster.add(name, flags=[
+            "--listen-dapr", f"127.0.0.1:{port}", "--state-store", f"file:{self.folder}/state.db", "--workers", "1",
+            "--app-address", app.address, "--app-health-required", "false", "--forward-timeout", f"{PATIENCE}s", *flags])
+        host.dapr_port = port
+        return host
+
+    def start(self, *flags, socket_path=None):
+        self.app = App(self, socket_path)
+        self.host = self.add("a", self.app, *flags)
+        self.cluster.start()
+        self.wait(lambda: b'"type":"T"' in self.ask("GET", "/v1.0/metadata").body, "the app's types are known")
+
+    def wait(self, condition, what):
+        wait_until(condition, PATIENCE, what, [self.host.daemon])
+
+    def ask(self, verb, path, body=None, headers=None):
+        """A path without a slash in front is below the type T."""
+        return fetch(self.host.dapr_port, path if path.startswith("/") else f"/v1.0/actors/T/{path}", verb, headers,
+                     None if body is None else json.dumps(body).encode(), 2 * PATIENCE)
+
+    def rpc(self, name, sent=b"", how="unary"):
+        command = ["node", ROOT / "tests" / "apps" / "grpc_call.js", str(self.host.dapr_port), f"/dapr.proto.runtime.v1.Dapr/{name}", how]
+        result = json.loads(subprocess.run(command, input=sent, stdout=subprocess.PIPE, timeout=2 * PATIENCE, check=True).stdout)
+        return Reply(result["status"], result["text"], base64.b64decode(result["data"]))
+
+    def call(self, actor="x"):
+        answer = self.ask("PUT", f"{actor}/method/m")
+        self.assertEqual(answer.status, 200, answer.body)
+
+    def save(self, *operations):
+        return self.ask("POST", "x/state", operations)
+
+    def assert_error(self, answer, status, code, text):
+        self.assertEqual(answer.status, status, answer.body[:200])
+        self.assertEqual(answer.json()["errorCode"], code)
+        self.assertIn(text, answer.json()["message"])
+
+    def assert_rpc_error(self, reply, status, text):
+        self.assertEqual(reply.status, status, reply.text)
+        self.assertIn(text, reply.text)
+
+
+class Refusals(Sidecar):
+    def test_a_call_that_is_not_served_says_so_without_waiting_for_its_end(self):
+        self.start()
+        for name, text in {"SubscribeActorEventsAlpha1": "/dapr/config", "GetActorReminder": "GET /v1.0/actors", "InvokeService": "/v1.0/invoke",
+                           "ListActorReminders": "names", "UnregisterActorRemindersByType": "names", "SetMetadata": "labels",
+                           "SubscribeConfiguration": "settings", "UnlockAlpha1": "locked", "OfNextYear": "OfNextYear"}.items():
+            with self.subTest(name):
+                self.assert_rpc_error(self.rpc(name, message("T", "x", "r"), "unary"), UNIMPLEMENTED, text)
+                self.assert_rpc_error(self.rpc(name, message("T", "x", "r"), "stream"), UNIMPLEMENTED, text)
+        for path in "/v1.0/metadata/key", "/v1.0-alpha1/unlock/store", "/v1.0-alpha1/subtlecrypto/c/sign":
+            self.assert_error(self.ask("PUT", path, {}), 501, "ERR_NOT_IMPLEMENTED", "does not have")
+        self.assert_error(self.ask("GET", "/orders", headers={"dapr-app-id": "shop"}), 501, "ERR_NOT_IMPLEMENTED", "/v1.0/invoke")
+
+    def test_a_grpc_call_without_a_message_is_answered(self):
+        self.start()
+        self.assert_rpc_error(self.rpc("InvokeActor", how="empty"), INVALID_ARGUMENT, "no message")
+
+    def test_a_grpc_message_is_whole_or_an_error(self):
+        self.start()
+        self.app.answer = lambda request: (200, b"x" * int(request.body))
+        self.assertTrue(self.rpc("InvokeActor", message("T", "x", "m", str(MESSAGE_MAX))) == (0, "", message(b"x" * MESSAGE_MAX)))
+        self.assert_rpc_error(self.rpc("InvokeActor", message("T", "x", "m", str(MESSAGE_MAX + 1))), RESOURCE_EXHAUSTED, "the response")
+        self.assert_rpc_error(self.rpc("InvokeActor", message("T", "x", "m", b"1" * MESSAGE_MAX)), RESOURCE_EXHAUSTED, "the request")
+
+    def test_metadata_of_a_grpc_call_cannot_change_the_framing_of_the_request(self):
+        self.start()
+        for name, value in ("X-A", "1\r\nX-B: 2"), ("X-A: 1\r\nX-B", "2"):
+            self.assert_rpc_error(self.rpc("InvokeActor", message("T", "x", "m", "body", message(name, value))), INVALID_ARGUMENT, "X-A")
+        self.assertEqual(self.app.requests, [])
+        metadata = {"Content-Length": "1", "Transfer-Encoding": "chunked", "Host": "other", "dapr-api-token": "t", "X-Own": "1"}
+        sent = message("T", "x", "m", "body") + b"".join(field(5, message(*entry)) for entry in metadata.items())
+        self.assertEqual(self.rpc("InvokeActor", sent).status, 0)
+        request, = self.app.requests
+        self.assertEqual(request.body, b"body")
+        self.assertEqual([name for name, value in metadata.items() if value in request.headers.get_all(name, [])], ["X-Own"])
+
+    def test_a_transaction_with_an_etag_changes_nothing(self):
+        self.start()
+        self.call()
+        self.assertEqual(self.save(upsert("k", 1, etag=None), upsert("other", 1, etag="")).status, 204)
+        for wrong in upsert("k", 2, etag="7"), upsert("k", 2, ETag="7"), {"operation": "delete", "request": {"key": "k", "etag": "7"}}:
+            self.assert_error(self.save(upsert("other", 2), wrong), 500, "ERR_ACTOR_STATE_TRANSACTION_SAVE", "etag")
+        operations = field(3, message("upsert", "other", field(2, "2"))) + field(3, message("upsert", "k", field(2, "2"), message("etag", "7")))
+        self.assert_rpc_error(self.rpc("ExecuteActorStateTransaction", message("T", "x") + operations), INTERNAL, "etag")
+        self.assertEqual([self.ask("GET", f"x/state/{key}").body for key in ("k", "other")], [b"1", b"1"])
+
+    def test_a_chain_that_is_too_deep_has_its_own_error(self):
+        self.start()
+        refused = []
+
+        def again(request):
+            chain = request.headers["Dapr-Reentrancy-Id"]
+            answer = self.ask("PUT", "x/method/m", headers={"Dapr-Reentrancy-Id": chain})
+            if answer.status != 200:
+                refused.extend([answer, self.rpc("InvokeActor", message("T", "x", "m", "", message("Dapr-Reentrancy-Id", chain)))])
+            return 200, b""
+        self.app.answer = again
+        self.call()
+        self.assert_error(refused[0], 500, "ERR_ACTOR_STACK_DEPTH", "maxStackDepth")
+        self.assert_rpc_error(refused[1], RESOURCE_EXHAUSTED, "maxStackDepth")
+
+    def test_a_reminder_needs_a_host_of_its_type(self):
+        self.start()
+        self.assert_error(self.ask("PUT", "/v1.0/actors/U/x/reminders/r", {"dueTime": "1h"}), 403, "ERR_ACTOR_REMINDER_NON_HOSTED", "type U")
+        self.assert_rpc_error(self.rpc("UnregisterActorReminder", message("U", "x", "r")), PERMISSION_DENIED, "type U")
+
+    def test_a_field_of_a_registration_has_its_effect_or_is_refused_by_name(self):
+        self.start()
+        for kind, name, value in (("reminders", "jitter", "1s"), ("reminders", "callback", "f"), ("reminders", "overwrite", "false"),
+                                  ("reminders", "failurePolicy", {"exponential": {}}), ("timers", "failurePolicy", {"drop": {}}),
+                                  ("timers", "overwrite", False)):
+            self.assert_error(self.ask("PUT", f"x/{kind}/r", {"dueTime": "1h", name: value}), 400, "ERR_MALFORMED_REQUEST", name)
+        self.assert_rpc_error(self.rpc("RegisterActorReminder", message("T", "x", "r", "1h") + field(15, 1)), INVALID_ARGUMENT, "'15'")
+        self.assertEqual(self.ask("PUT", "x/reminders/r", {"DueTime": "1h", "reminderName": "r", "failurePolicy": None}).status, 204)
+        self.assert_error(self.ask("PUT", "x/reminders/r", {"dueTime": "2h", "overwrite": False}), 409, "ERR_ACTOR_REMINDER_ALREADY_EXISTS", "r")
+        self.assert_rpc_error(self.rpc("RegisterActorReminder", message("T", "x", "r", "2h") + field(8, 0)), ALREADY_EXISTS, "overwrite")
+        self.assertEqual(self.ask("GET", "x/reminders/r").json()["dueTime"], "1h")
+
+
+class Limits(Sidecar):
+    def test_reminders_leave_room_for_the_state(self):
+        self.start("--state-value-max", "4KiB")
+        self.call()
+        answers = [self.ask("PUT", f"x/reminders/r{number}", {"dueTime": "1h", "data": "x" * 500}) for number in range(10)]
+        self.assertEqual(answers[0].status, 204)
+        self.assert_error(answers[-1], 500, "ERR_ACTOR_REMINDER_CREATE", "state.value_max")
+        self.assertEqual(self.save(upsert("k", "x" * 2000)).status, 204)
+
+    def test_a_reminder_does_not_take_the_document_over_the_limit(self):
+        self.start("--state-value-max", "4KiB")
+        self.call()
+        self.assertEqual(self.save(upsert("k", "x" * 3900)).status, 204)
+        self.assert_error(self.ask("PUT", "x/reminders/r", {"dueTime": "1h", "data": "x" * 500}), 500, "ERR_ACTOR_REMINDER_CREATE", "state.value_max")
+        self.assertEqual(self.save(upsert("k", "y" * 3900)).status, 204)
+
+    def test_an_app_can_have_many_types(self):
+        self.start()
+        app = App(self)
+        app.config = {"entities": [f"U{number}" for number in range(50)]}
+        self.cluster.start([self.add("b", app)])
+        self.wait(lambda: self.ask("PUT", "/v1.0/actors/U49/x/method/m").status == 200, "the other member's types are known")
+        self.assertEqual(len(app.requests), 1)
+
+    def test_an_actor_has_a_limited_number_of_timers(self):
+        self.start()
+        self.assertEqual({self.ask("PUT", f"x/timers/t{number}", {"dueTime": "1h"}).status for number in range(1000)}, {204})
+        self.assert_error(self.ask("PUT", "x/timers/more", {"dueTime": "1h"}), 500, "ERR_ACTOR_TIMER_CREATE", "1000 timers")
+
+    def test_timers_of_a_busy_actor_leave_room_for_others(self):
+        self.start()
+        release = threading.Event()
+        self.addCleanup(release.set)
+        self.app.answer = lambda request: (200, b"") if "/other/" in request.path or release.wait() else None
+        for number in range(100):
+            self.assertEqual(self.ask("PUT", f"x/timers/t{number}", {"dueTime": "0s"}).status, 204)
+        self.ask("PUT", "other/timers/t", {"dueTime": "0s"})
+        self.wait(lambda: self.app.got("/other/"), "the other actor's timer comes")
+        release.set()
+        self.wait(lambda: len(self.app.got("/x/")) == 100, "all timers of the busy actor come")
+
+
+class Reminders(Sidecar):
+    def wait_until_over(self, actor):
+        self.wait(lambda: self.ask("GET", f"{actor}/reminders/r").body == b"{}", f"the reminder of {actor} is over")
+        return len(self.app.got(f"/{actor}/method/remind/r"))
+
+    def test_a_reminder_obeys_its_failure_policy(self):
+        self.start()
+        self.app.answer = lambda request: (500, b"")
+        constant = {"constant": {"interval": "0h0m0s20ms0\u03bcs", "maxRetries": 10}}
+        for actor, settings in {"drop": {"failurePolicy": {"drop": {}}}, "constant": {"failurePolicy": constant},
+                                "periodic": {"failure_policy": {"drop": {}}, "period": "R3/PT0.05S"}}.items():
+            self.assertEqual(self.ask("PUT", f"{actor}/reminders/r", {"dueTime": "0s", **settings}).status, 204)
+        for actor, policy in {"rpc-drop": field(1, b""), "rpc-constant": field(2, message(field(2, 20_000_000), 2))}.items():
+            self.assertEqual(self.rpc("RegisterActorReminder", message("T", actor, "r", "0s") + field(9, policy)).status, 0)
+        attempts = {"drop": 1, "constant": 11, "periodic": 3, "rpc-drop": 1, "rpc-constant": 3}
+        self.assertEqual({actor: self.wait_until_over(actor) for actor in attempts}, attempts)
+
+    def test_an_attempt_that_does_not_reach_the_app_does_not_count(self):
+        self.start("--forward-queue-per-key", "1")
+        release = threading.Event()
+        self.addCleanup(release.set)
+        self.app.answer = lambda request: (200, b"") if release.wait() else None
+        callers = [threading.Thread(target=self.ask, args=["PUT", "x/method/m"]) for _ in range(4)]
+        for caller in callers:
+            caller.start()
+        self.wait(lambda: not all(caller.is_alive() for caller in callers), "the actor's queue is full")
+        self.assertEqual(self.ask("PUT", "x/reminders/r", {"dueTime": "0s", "failurePolicy": {"drop": {}}}).status, 204)
+        self.assert_logs(self.host.daemon, "actor_callback_failed")
+        release.set()
+        self.assertEqual(self.wait_until_over("x"), 1)
+
+    def test_reminders_that_were_due_long_ago_come(self):
+        self.start()
+        for actor, due in {"unix": "1970-01-01T00:00:00Z", "go": "0001-01-01T00:00:00Z"}.items():
+            self.assertEqual(self.ask("PUT", f"{actor}/reminders/r", {"dueTime": due}).status, 204)
+            self.assertEqual(self.wait_until_over(actor), 1)
+
+    def test_many_reminders_of_an_actor_can_be_due_at_the_same_time(self):
+        self.start()
+        release = threading.Event()
+        self.addCleanup(release.set)
+        self.app.answer = lambda request: (200, b"") if release.wait() else None
+        for number in range(3 * PATIENCE):
+            self.assertEqual(self.ask("PUT", f"x/reminders/r{number}", {"dueTime": "2020-01-01T00:00:00Z"}).status, 204)
+        release.set()
+        self.wait(lambda: len({request.path for request in self.app.got("remind")}) == 3 * PATIENCE, "all reminders come")
+
+
+class StaleInstances(Sidecar):
+    def activate_with_state(self, saves=2):
+        self.call()
+        for value in range(saves):
+            self.assertEqual(self.save(upsert("k", value)).status, 204)
+
+    def change_state_elsewhere(self):
+        self.assertEqual(state(self.host, "dapr/T/x", "DELETE").status, 204)
+        self.app.requests.clear()
+
+    def verbs_of_next_call(self):
+        self.wait(lambda: self.ask("PUT", "x/method/m").status == 200, "the actor answers")
+        return [request.verb for request in self.app.requests]
+
+    def test_a_failed_deactivation_is_repeated_before_the_next_call(self):
+        self.start()
+        statuses = []
+        self.app.answer = lambda request: (statuses.pop(0) if request.verb == "DELETE" else 200, b"")
+        for row in [503, 200], [None, 200], [500, 200], [404], [500, 500, 500]:
+            with self.subTest(row):
+                self.activate_with_state()
+                statuses[:] = row
+                self.change_state_elsewhere()
+                self.assertEqual(self.verbs_of_next_call(), ["DELETE"] * len(row) + ["PUT"])
+
+    def test_state_that_is_empty_again_is_a_change(self):
+        self.start()
+        self.activate_with_state(saves=1)
+        self.change_state_elsewhere()
+        self.assert_error(self.save(upsert("k", 2)), 500, "ERR_ACTOR_STATE_TRANSACTION_SAVE", "activated anew")
+
+    def test_an_app_that_was_only_unhealthy_still_has_its_instances(self):
+        """Behind a Unix socket, ringside cannot tell one process of the app from the next."""
+        self.start("--app-health-path", "/healthz", "--app-health-interval", "50ms",
+                   "--app-health-timeout", f"{PATIENCE}s", "--app-health-fail", "1", "--app-grace", "0s", socket_path=self.folder / "app.sock")
+        self.activate_with_state()
+        self.change_state_elsewhere()
+        self.app.healthy = False
+        self.assert_logs(self.host.daemon, "app_down")
+        self.app.healthy = True
+        self.wait(lambda: self.host.daemon.log().count("app_up") == 2, "the app is up again")
+        self.assertEqual(self.verbs_of_next_call(), ["DELETE", "PUT"])
+
+    def start_second(self, app):
+        self.cluster.start([self.add("b", app)])
+        self.wait(lambda: len(self.host.ring()["servers"]) == 2, "the other member is in the ring")
+        return next(name for name in map(str, range(100)) if self.host.owner(f"dapr/T/{name}") == "b")
+
+    def test_an_actor_that_moves_can_save_until_it_is_deactivated(self):
+        self.start()
+        saves = {}
+
+        def save_on_deactivation(request):
+            if request.verb == "DELETE":
+                name = request.path.rpartition("/")[2]
+                saves[name] = self.ask("POST", f"{name}/state", [upsert("k", 1)]).status
+            return 200, b""
+        self.app.answer = save_on_deactivation
+        for name in range(30):
+            self.call(name)
+        moved = self.start_second(App(self))
+        self.wait(lambda: moved in saves, "the actor is deactivated")
+        self.assertEqual(saves[moved], 204)
+
+    def test_an_actor_moves_when_the_owner_of_its_key_gets_its_type(self):
+        self.start()
+        app = App(self)
+        app.config = "no JSON object, so ringside asks again"
+        moved = self.start_second(app)
+        self.call(moved)
+        app.config = self.app.config
+        self.wait(lambda: self.app.got("DELETE"), "the former host deactivates the actor")
+
+
+if __name__ == "__main__":
+    unittest.main()
