@@ -1,6 +1,7 @@
 #include "daemon/dapr/document.hpp"
 
 #include <algorithm>
+#include <map>
 #include <protozero/pbf_message.hpp>
 #include <protozero/pbf_writer.hpp>
 #include <utility>
@@ -123,21 +124,15 @@ Millis pause_after(std::int64_t failures) {
 }  // namespace
 
 void Document::apply(std::span<const Operation> operations, WallTime now, std::uint64_t new_stamp) {
-  std::erase_if(state, [now](const StateValue& each) { return is_over(each.expires, now); });
-  for (const Operation& operation : operations) {
-    const auto at = std::ranges::lower_bound(state, operation.key, {}, &StateValue::key);
-    const bool found = at != state.end() && at->key == operation.key;
-    if (operation.removes) {
-      if (found) state.erase(at);
-      continue;
-    }
-    StateValue value{operation.key, operation.value,
-                     operation.ttl == Millis::zero() ? WallTime{} : now + operation.ttl};
-    if (found)
-      *at = std::move(value);
-    else
-      state.insert(at, std::move(value));
-  }
+  // Sorted once, because one insertion for each operation takes quadratic time.
+  std::map<std::string_view, const Operation*> last;
+  for (const Operation& operation : operations) last[operation.key] = &operation;
+  std::erase_if(
+      state, [&](const StateValue& each) { return is_over(each.expires, now) || last.contains(each.key); });
+  for (const auto& [key, each] : last)
+    if (!each->removes)
+      state.push_back({each->key, each->value, each->ttl == Millis::zero() ? WallTime{} : now + each->ttl});
+  std::ranges::sort(state, {}, &StateValue::key);
   stamp = state.empty() ? 0 : new_stamp;
 }
 

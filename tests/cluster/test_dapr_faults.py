@@ -276,6 +276,8 @@ class Reminders(Sidecar):
         self.assertEqual(self.ask("PUT", "x/reminders/r", {"dueTime": "0s", "failurePolicy": {"drop": {}}}).status, 204)
         self.assert_logs(self.host.daemon, "actor_callback_failed")
         release.set()
+        for caller in callers:
+            caller.join()
         self.assertEqual(self.wait_until_over("x"), 1)
 
     def test_reminders_that_were_due_long_ago_come(self):
@@ -340,8 +342,8 @@ class StaleInstances(Sidecar):
 
     def start_second(self, app):
         self.cluster.start([self.add("b", app)])
-        self.wait(lambda: len(self.host.ring()["servers"]) == 2, "the other member is in the ring")
-        return next(name for name in map(str, range(100)) if self.host.owner(f"dapr/T/{name}") == "b")
+        self.wait(lambda: any(member["name"] == "b" and member["in_ring"] for member in self.host.members()), "b is in the ring")
+        return next(name for name in map(str, range(30)) if self.host.owner(f"dapr/T/{name}") == "b")
 
     def test_an_actor_that_moves_can_save_until_it_is_deactivated(self):
         self.start()
@@ -364,6 +366,7 @@ class StaleInstances(Sidecar):
         app = App(self)
         app.config = "no JSON object, so ringside asks again"
         moved = self.start_second(app)
+        self.assert_logs(self.cluster.hosts[1].daemon, "actor_types_unknown")
         self.call(moved)
         app.config = self.app.config
         self.wait(lambda: self.app.got("DELETE"), "the former host deactivates the actor")

@@ -19,6 +19,7 @@ void ActorTypes::on_app() {
   dapr::AppConfig next = config_ ? *config_ : dapr::AppConfig();
   next.process = app_.process();
   config_ = std::make_shared<const dapr::AppConfig>(std::move(next));
+  warned_ = false;
   ask();
 }
 
@@ -44,6 +45,13 @@ void ActorTypes::take(const AskOnce::Answer& answer) {
   auto config = answer.status == 200 ? dapr::parse_app_config(answer.start) : std::nullopt;
   const bool has_none = answer.status == 404;
   if (!config && !has_none) {
+    if (answer.status != 0 && !std::exchange(warned_, true))
+      obs::log(obs::Level::warn, "actor_types_unknown",
+               {{"app", app_.settings().address},
+                {"cause",
+                 "GET /dapr/config has returned " +
+                     (answer.status == 200 ? "no JSON object" : "status " + std::to_string(answer.status))},
+                {"remedy", "let the app return its actor types there, or 404 if it has none"}});
     again_.after(limits::actor_config_pause);
     return;
   }

@@ -32,6 +32,7 @@ class ActorTypes {
   net::Timers timers_;
   net::Timer again_;
   bool up_ = false;
+  bool warned_ = false;  // of an unusable response, since the app came up
   std::shared_ptr<const dapr::AppConfig> config_;
   std::unique_ptr<AskOnce> question_, spent_;  // a question tells its end from inside of itself
 };

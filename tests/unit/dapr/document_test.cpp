@@ -1,6 +1,7 @@
 // What the store has of an actor: operations on its state, its reminders, and the bytes.
 #include "daemon/dapr/document.hpp"
 
+#include <algorithm>
 #include <catch2/catch.hpp>
 
 #include "daemon/base/rng.hpp"
@@ -65,6 +66,19 @@ TEST_CASE("a value expires at its time; saved again without one it stays") {
   CHECK(document.state.size() == 1);
   CHECK(document.lifetime(now + 3s) == 0s);
   CHECK(value(document, "long", now + 99h) == "2");
+}
+
+TEST_CASE("a large transaction leaves the keys sorted, and the last operation on a key counts") {
+  Document document = with({{.key = "5", .value = "old"}, {.key = "x", .value = "old"}});
+  std::vector<Operation> operations;
+  for (int number = 20'000; number > 0; --number)
+    operations.push_back({.key = std::to_string(number), .value = "1"});
+  operations.push_back({.removes = true, .key = "7"});
+  document.apply(operations, now, 8);
+  CHECK(document.state.size() == 20'000);
+  CHECK(std::ranges::is_sorted(document.state, {}, &StateValue::key));
+  CHECK(value(document, "5") == "1");
+  CHECK(value(document, "7") == std::nullopt);
 }
 
 TEST_CASE("without state there is no stamp, and without reminders nothing is left") {

@@ -125,41 +125,42 @@ TEST_CASE("a gRPC call becomes a request of the HTTP API") {
   const std::string actor = field(1, "T") + field(2, "a/b");
   const auto invoke = read_rpc("InvokeActor", actor + field(3, "Get") + field(4, "\xff") +
                                                   field(5, field(1, "Content-Type") + field(2, "x/y")));
-  REQUIRE(invoke);
+  REQUIRE(invoke.has_value());
   CHECK(invoke->target.rest == "/actors/T/a%2Fb/method/Get");
   CHECK(invoke->body == "\xff");
   CHECK(invoke->headers == std::vector<std::pair<std::string, std::string>>{{"Content-Type", "x/y"}});
   const auto get = read_rpc("GetActorState", actor + field(3, "k"));
-  REQUIRE(get);
+  REQUIRE(get.has_value());
   CHECK(get->method == "GET");
   CHECK(get->path == "/v1.0/actors/T/a%2Fb/state/k");
   const auto save = read_rpc("ExecuteActorStateTransaction",
                              actor + field(3, field(1, "upsert") + field(2, "k") + field(3, field(2, "[1]")) +
                                                   field(4, field(1, "ttlInSeconds") + field(2, "5"))));
-  REQUIRE(save);
+  REQUIRE(save.has_value());
   CHECK(*read_operations(save->body, Encoding::message) ==
         std::vector<Operation>{{.key = "k", .value = "[1]", .ttl = 5s}});
   const auto remind = read_rpc("RegisterActorReminder",
                                actor + field(3, "r") + field(4, "1s") + field(5, "2s") + field(6, "ab"));
-  REQUIRE(remind);
+  REQUIRE(remind.has_value());
   CHECK(*read_registration(remind->body, Encoding::message, Registered::reminder) ==
         Registration{.times = {.due_time = "1s", .period = "2s"}, .data = R"("YWI=")"});
   const auto timer = read_rpc("RegisterActorTimer",
                               actor + field(3, "t") + field(6, "OnTick") + field(7, "a") + field(8, "9s"));
-  REQUIRE(timer);
+  REQUIRE(timer.has_value());
   CHECK(*read_registration(timer->body, Encoding::message, Registered::timer) ==
         Registration{.times = {.ttl = "9s"}, .data = R"("YQ==")", .callback = "OnTick"});
 }
 
 TEST_CASE("messages that are malformed or of other services are refused") {
   const std::string actor = field(1, "T") + field(2, "i");
-  CHECK_FALSE(read_rpc("InvokeActor", field(1, "T") + field(3, "m")));
-  CHECK_FALSE(read_rpc("InvokeActor", actor));
+  CHECK_FALSE(read_rpc("InvokeActor", field(1, "T") + field(3, "m")).has_value());
+  CHECK_FALSE(read_rpc("InvokeActor", actor).has_value());
   CHECK(refusal_of_rpc("PublishEvent")->status == 501);
   CHECK_FALSE(refusal_of_rpc("InvokeActor"));
-  CHECK_FALSE(read_rpc("InvokeActor", actor + bytes({3 << 3 | 2, 9, 'm'})));  // longer than the message
   CHECK_FALSE(
-      read_rpc("InvokeActor", bytes({1 << 3 | 0, 5}) + field(2, "i")));  // a number where a text belongs
+      read_rpc("InvokeActor", actor + bytes({3 << 3 | 2, 9, 'm'})).has_value());  // longer than the message
+  CHECK_FALSE(read_rpc("InvokeActor", bytes({1 << 3 | 0, 5}) + field(2, "i"))
+                  .has_value());  // a number where a text belongs
   CHECK(read_operations(bytes({3 << 3 | 2, 2, 1 << 3, 1}), Encoding::message).error().status == 400);
   const std::string message = frame("abc");
   CHECK(message == bytes({0, 0, 0, 0, 3}) + "abc");
