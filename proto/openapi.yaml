@@ -1841,6 +1841,7 @@ components:
         - idempotency_mismatch
         - store_unreachable
         - state_unconfirmed
+        - state_not_stored
         - circuit_open
         - not_joined
         - no_owner

@@ -84,6 +84,11 @@ constexpr std::array table{
             "request if the "
             "app may run it twice.",
             maybe, 1},
+    CodeRow{Code::state_not_stored, "state_not_stored", 503,
+            "The row of this key is locked, or the database rejects it",
+            "Remove the cause that the detail names; nothing was stored, so repeat the request if the app "
+            "may run it twice.",
+            maybe, 1},
     CodeRow{Code::circuit_open, "circuit_open", 503, "Repeated failures",
             "Wait for the seconds in Retry-After and send it again; if it lasts, look after the member or "
             "app that the detail names.",

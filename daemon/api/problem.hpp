@@ -32,6 +32,7 @@ enum class Code : std::uint8_t {
   idempotency_mismatch,
   store_unreachable,
   state_unconfirmed,
+  state_not_stored,
   circuit_open,
   not_joined,
   no_owner,

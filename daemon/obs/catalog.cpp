@@ -81,9 +81,9 @@ constexpr std::string_view webhooks_help =
     "Events sent to webhooks, by result: delivered, to be retried (retried), or refused for good (refused).";
 constexpr std::string_view state_writes = "ringside_state_writes_total";
 constexpr std::string_view state_writes_help =
-    "Changes of the state of keys that were sent to the store, by result: stored, or refused because another "
-    "member "
-    "had changed the key. Changes of one key that gather while the store is busy count once.";
+    "Changes of the state of keys that were sent to the store, by result: stored, refused because another "
+    "member had changed the key, locked by another transaction (each try), or rejected by the database. "
+    "Changes of one key that gather while the store is busy count once.";
 constexpr std::string_view members = "ringside_members";
 constexpr std::string_view members_file = "ringside_members_file_writes_total";
 constexpr std::string_view members_file_help =
@@ -149,6 +149,8 @@ constexpr Row metric_catalog[] = {
     {"ringside_state_reads_total", "Keys whose state was read from the store.", &S::reads},
     {state_writes, state_writes_help, &S::writes, "result", "stored"},
     {state_writes, state_writes_help, &S::writes_refused, "result", "refused"},
+    {state_writes, state_writes_help, &S::writes_locked, "result", "locked"},
+    {state_writes, state_writes_help, &S::writes_rejected, "result", "rejected"},
     {"ringside_state_store_failures_total", "Requests to the store that failed.", &S::store_failures},
     {"ringside_state_write_duration_seconds", "Time that the store took for a transaction.",
      &S::write_seconds},

@@ -106,7 +106,7 @@ struct StateMetrics {
   Gauge keys, bytes;  // in memory
   Gauge unstored;     // keys whose last change the store has not confirmed yet
   Counter reads;      // rows read from the store
-  Counter writes, writes_refused;
+  Counter writes, writes_refused, writes_locked, writes_rejected;
   Counter store_failures;
   Histogram write_seconds;  // of a transaction with all changes that had gathered
 };

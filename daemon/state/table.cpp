@@ -73,7 +73,9 @@ struct Table::Traffic {
   std::optional<Row> replaced_by;  // was read instead of the change that is under way; counts after that
   // Of the last write, and before it of those that ended without an answer: any of them may be in the store.
   std::vector<Version> tried;
-  bool in_doubt = false;  // there were such
+  bool in_doubt = false;         // there were such
+  Instant locked_since = never;  // all writes since then have found the row locked
+  std::string lock_cause;
   std::int64_t tenure_wanted = 0, tenure_reading = 0;
 
   [[nodiscard]] bool runs_caller(std::string_view callers) const {
@@ -153,7 +155,9 @@ Begun Table::begin(std::string_view key, const Access& access, Now now, Seen& se
       (wish.unchecked && !(access.reads_only && entry.known)) || (needs_lookup && cannot_read(now.steady));
   // A read of a change that is not stored yet would have to wait for the store, too.
   const bool needs_write = !access.reads_only || entry.has_unstored();
-  if (helpless || (needs_write && cannot_write(now.steady))) {
+  // A change in doubt cannot be dropped, so others would pile up on it for as long as the lock lasts.
+  const bool is_stuck = traffic.in_doubt && is_late(traffic.locked_since, now.steady);
+  if (helpless || is_stuck || (needs_write && cannot_write(now.steady))) {
     rest(entry);
     return Begun::store_away;
   }
@@ -373,10 +377,27 @@ void Table::read_failed(Now now) {
   }
 }
 
+// Those that have waited longest come first.
+void Table::fill_batch(std::vector<Entry*>& from) {
+  std::size_t bytes = 0;
+  auto end = from.begin();
+  for (; end != from.end(); ++end) {
+    bytes += (*end)->bytes;
+    for (const auto& each : (*end)->traffic->kept)
+      if (each.lookups == 0) bytes += (*end)->key->size() + each.answer->response.size();
+    if (bytes > settings_.batch_bytes && end != from.begin()) break;
+  }
+  writing_.assign(from.begin(), end);
+  from.erase(from.begin(), end);
+}
+
 std::vector<Write> Table::take_writes(Instant now) {
   assert(writing_.empty());
   std::vector<Write> writes;
-  writing_.swap(to_write_);
+  // Rows that were locked probably still are. In a batch with others they would make that batch fail each time.
+  const bool retries = retry_at() <= now;
+  fill_batch(retries ? locked_ : to_write_);
+  if (retries) retry_at_ = never;  // until they have been answered
   // In one order at all members: otherwise two transactions could wait for each other.
   std::ranges::sort(writing_, {}, [](const Entry* entry) { return std::string_view(*entry->key); });
   for (Entry* entry : writing_) {
@@ -402,10 +423,20 @@ void Table::written(std::span<const Written> results, Now now) {
     entry.traffic->writing = false;
     entry.traffic->written_since = true;
     const Version has = results[i].stored ? entry.traffic->tried.back() : results[i].now.version;
+    const bool in_doubt = entry.traffic->in_doubt;
+    if (results[i].obstacle == Obstacle::locked &&
+        (in_doubt || !is_late(entry.traffic->locked_since, now.steady))) {
+      wait_for_lock(entry, results[i].cause, now.steady);
+      continue;
+    }
+    entry.traffic->locked_since = never;
+    entry.traffic->lock_cause.clear();
     if (entry.traffic->has_tried(has))
       stored(entry, has);
-    else
+    else if (results[i].obstacle == Obstacle::none)
       refused(entry, results[i].now);
+    else
+      drop_changes(entry, results[i].now, in_doubt ? Fate::late : Fate::dropped, results[i].cause);
     if (entry.has_unstored())
       want_write(entry);
     else if (entry.traffic->replaced_by && !entry.traffic->reading)
@@ -413,6 +444,22 @@ void Table::written(std::span<const Written> results, Now now) {
     give_turns(entry, now);
     rest(entry);
   }
+  if (!locked_.empty()) retry_at_ = std::min(retry_at_, now.steady + settings_.lock_pause);
+}
+
+// After a lost reply the lock may be that of this member's own write, so its change stays until the store decides.
+void Table::wait_for_lock(Entry& entry, const std::string& cause, Instant now) {
+  Traffic& traffic = *entry.traffic;
+  traffic.locked_since = std::min(traffic.locked_since, now);
+  traffic.lock_cause = cause;
+  if (is_late(traffic.locked_since, now)) settle_held(traffic, Fate::late, cause);
+  traffic.write_wanted = true;
+  locked_.push_back(&entry);
+}
+
+void Table::settle_held(Traffic& traffic, Fate fate, const std::string& cause) {
+  for (const auto& answer : std::exchange(traffic.held, {}))
+    events_.emplace_back(Settled{answer.id, fate, answer.saw, cause});
 }
 
 void Table::stored(Entry& entry, Version version) {
@@ -432,14 +479,18 @@ void Table::stored(Entry& entry, Version version) {
 
 // Another member has changed the key: all that was built on the former value is void.
 void Table::refused(Entry& entry, const Row& row) {
+  drop_changes(entry, row, entry.traffic->in_doubt ? Fate::unsure : Fate::refused, {});
+}
+
+// The key goes on from `row`, which the store has.
+void Table::drop_changes(Entry& entry, const Row& row, Fate fate, const std::string& cause) {
   Traffic& traffic = *entry.traffic;
-  const Fate fate = std::exchange(traffic.in_doubt, false) ? Fate::unsure : Fate::refused;
   traffic.tried.clear();
-  for (const auto& answer : std::exchange(traffic.held, {}))
-    events_.emplace_back(Settled{answer.id, fate, answer.saw});
+  traffic.in_doubt = false;
+  settle_held(traffic, fate, cause);
   for (auto& run : traffic.running) run.void_ = run.void_ || run.saw.count() > entry.stored.count();
   std::erase_if(traffic.kept, [](const Traffic::Kept& each) { return each.lookups == 0; });
-  take(entry, row, 0);  // somebody else serves the key, too
+  take(entry, row, 0);  // somebody else may serve the key, too
 }
 
 // The row that was read during the write, unless the write's answer had a later one.
@@ -531,16 +582,16 @@ void Table::lookups_failed(Now now) {
 void Table::write_failed(Now now) {
   writes_fail_since_ = std::min({writes_fail_since_, writing_since_, now.steady});
   writing_since_ = never;
-  const bool gives_up = is_late(writes_fail_since_, now.steady);
   for (Entry* entry : std::exchange(writing_, {})) {
     Traffic& traffic = *entry->traffic;
     traffic.writing = false;
     traffic.in_doubt = true;
-    if (gives_up)
-      for (const auto& answer : std::exchange(traffic.held, {}))
-        events_.emplace_back(Settled{answer.id, Fate::late, answer.saw});
     want_write(*entry);
   }
+  if (!locked_.empty()) retry_at_ = std::min(retry_at_, now.steady + settings_.lock_pause);
+  // Also those that did not fit into the batch.
+  if (is_late(writes_fail_since_, now.steady))
+    for (Entry* entry : to_write_) settle_held(*entry->traffic, Fate::late, {});
 }
 
 // --- memory
@@ -621,8 +672,13 @@ std::uint64_t Table::holder(std::string_view key) const {
              : first->ticket;
 }
 
+std::string Table::lock_cause(std::string_view key) const {
+  const auto found = entries_.find(key);
+  return found != entries_.end() && found->second.traffic ? found->second.traffic->lock_cause : std::string();
+}
+
 std::size_t Table::unstored() const {
-  return to_write_.size() + writing_.size();
+  return to_write_.size() + writing_.size() + locked_.size();
 }
 
 std::vector<std::string> Table::in_use(const std::function<bool(std::string_view)>& wanted) const {

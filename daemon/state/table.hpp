@@ -15,6 +15,9 @@
 // answer. So the store is asked for the answer before such a request runs, and asked again if another member turns out
 // to have changed the key since. If two members run the same request at the same time, the store takes the change of one
 // of them, and the other one finds its answer.
+//
+// A row that the store cannot write harms its own key only (decisions/0079). A locked row is tried again for a while, apart
+// from the others. After that time, or at once if the store rejects the row, the key's unstored changes are dropped.
 #pragma once
 
 #include <algorithm>
@@ -97,6 +100,7 @@ enum class Fate : std::uint8_t {
   refused,  // another member has changed the key: nothing was stored
   unsure,   // the same, and the store had lost an earlier reply: it may have been stored before
   late,  // the store has failed for Settings::patience. The change is still tried, and counts if it gets there
+  dropped,  // the key's row stayed locked, or the store has rejected it: nothing was stored
 };
 
 struct Runs {
@@ -109,14 +113,24 @@ struct Refused {  // the store is away
 struct Settled {  // the access is over
   AccessId id;
   Fate fate;
-  Version version{};  // that it has made, or seen
+  Version version{};    // that it has made, or seen
+  std::string cause{};  // of `dropped` and `late`: Written::cause; empty: the whole store has failed
 };
 using Event = std::variant<Runs, Refused, Settled>;
+
+// Why a store that works has not written one row.
+enum class Obstacle : std::uint8_t {
+  none,
+  locked,    // another transaction holds the row, or the row of one of its answers
+  rejected,  // by a constraint, a trigger or a limit of the database
+};
 
 // The store's answer to one Write.
 struct Written {
   bool stored = false;
   Row now{};  // if not: what the store has instead
+  Obstacle obstacle = Obstacle::none;
+  std::string cause{};  // of the obstacle: a sentence that names the remedy
 };
 
 class Table {
@@ -127,6 +141,8 @@ class Table {
     std::size_t queue = 64;                       // of one key: requests that wait for their turn
     std::size_t memory = 64 << 20;                // bytes of values that are not in use
     Duration patience = std::chrono::seconds(1);  // a store that answers later counts as away
+    Duration lock_pause = std::chrono::milliseconds(100);  // before a locked row is tried again
+    std::size_t batch_bytes = 8 << 20;  // of the writes in one batch; a larger write is a batch of its own
   };
   Table(const Settings&, std::uint64_t seed);
   ~Table();
@@ -148,6 +164,8 @@ class Table {
   // and pointers are valid until the batch has been answered.
   [[nodiscard]] bool has_reads() const { return !to_read_.empty(); }
   [[nodiscard]] bool has_writes() const { return !to_write_.empty(); }
+  // From this time on take_writes() gives the rows that were locked, also without has_writes(); never: there are none.
+  [[nodiscard]] Instant retry_at() const { return locked_.empty() ? never : retry_at_; }
   [[nodiscard]] std::vector<std::string_view> take_reads(Instant now);
   [[nodiscard]] std::vector<Write> take_writes(Instant now);  // in ascending order of their keys
   void read(std::span<const Row>, Now);                       // in the order of the keys
@@ -179,6 +197,8 @@ class Table {
   [[nodiscard]] bool cannot_write(Instant now) const {
     return writes_fail_since_ != never || is_late(writing_since_, now);
   }
+  // Written::cause while the key's row is locked; otherwise empty.
+  [[nodiscard]] std::string lock_cause(std::string_view key) const;
   [[nodiscard]] std::size_t size() const { return entries_.size(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
   [[nodiscard]] std::size_t unstored() const;  // keys with changes that the store does not have yet
@@ -205,6 +225,10 @@ class Table {
   void change(Entry&, const Change&, Now);
   void stored(Entry&, Version);
   void refused(Entry&, const Row& now);
+  void fill_batch(std::vector<Entry*>& from);
+  void wait_for_lock(Entry&, const std::string& cause, Instant now);
+  void drop_changes(Entry&, const Row& now, Fate, const std::string& cause);
+  void settle_held(Traffic&, Fate, const std::string& cause);
   void take_replacement(Entry&);
   void take(Entry&, const Row&, std::int64_t tenure);
   [[nodiscard]] bool is_late(Instant since, Instant now) const;
@@ -228,6 +252,8 @@ class Table {
   };
   std::vector<Entry*> to_read_, to_write_, to_look_up_, reading_, writing_;
   std::vector<LookingUp> looking_up_;
+  std::vector<Entry*> locked_;  // to be written again at retry_at_
+  Instant retry_at_ = never;
   Instant reading_since_ = never, writing_since_ = never;
   bool read_failed_ = false;
   Instant writes_fail_since_ = never;  // until one has worked

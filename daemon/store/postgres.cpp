@@ -1,10 +1,13 @@
 // The state of keys in PostgreSQL, CockroachDB or YugabyteDB, for the ringsides of several machines.
 //
 // A batch of rows is one statement, and it is its own transaction: one round trip. Rows that are in the way of each
-// other are written in the order of their keys by everybody, so two batches seldom lock each other out.
+// other are written in the order of their keys by everybody, so two batches seldom lock each other out. A row that
+// is locked or rejected makes the statement fail, and is then set apart from the others (decisions/0079).
 #include <algorithm>
 #include <deque>
 #include <map>
+#include <optional>
+#include <set>
 #include <unordered_map>
 #include <utility>
 
@@ -14,6 +17,7 @@
 namespace ringside::store {
 namespace {
 
+using state::Obstacle;
 using state::Row;
 using state::Written;
 
@@ -35,10 +39,12 @@ std::string keep_text(std::size_t first) {
 }
 
 // `with_answers`: behind the parameters of the rows there are four for the answers, as arrays. Those of refused rows are
-// not stored.
-std::string insert_text(std::size_t rows, bool with_answers) {
+// not stored. `condition` is true, and is evaluated before the first row.
+std::string insert_text(std::size_t rows, bool with_answers, std::string_view condition) {
   std::string sql = with_answers ? "WITH stored AS (" : "";
-  sql += "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm) VALUES ";
+  sql +=
+      "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm) SELECT * FROM "
+      "(VALUES ";
   for (std::size_t place = 1; place <= rows * columns; ++place) {
     const bool first = place % columns == 1, last = place % columns == 0;
     sql += (first ? "($" : "$") + std::to_string(place) +
@@ -46,6 +52,8 @@ std::string insert_text(std::size_t rows, bool with_answers) {
             : place == rows * columns ? ")"
                                       : "), ");
   }
+  sql += ") AS batch WHERE ";
+  sql += condition;
   sql +=
       R"( ON CONFLICT (key) DO UPDATE
          SET version = excluded.version, was = excluded.was, value = excluded.value,
@@ -80,7 +88,11 @@ class AnswerArrays {
 
 class Postgres final : public Store {
  public:
-  Postgres(const std::string& url, const Options& options) : connection_(url), app_(options.app) {}
+  Postgres(const std::string& url, const Options& options)
+      : connection_(url),
+        app_(options.app),
+        limit_lock_wait_("(SELECT set_config('lock_timeout', '" + std::to_string(options.lock_wait.count()) +
+                         "', true)) IS NOT NULL") {}
 
   Answer<void> open() {
     if (auto checked = connection_.check(); !checked) return checked;
@@ -147,22 +159,8 @@ class Postgres final : public Store {
 
   Answer<std::vector<Written>> write(std::span<const state::Write> writes, WallTime now) override {
     if (auto there = connect(); !there) return std::move(there).error();
-    std::vector<std::string> keys;
-    for (const auto& each : writes) keys.push_back(key_text(each.key));
-    std::vector<Written> results;
-    for (int tries = 1; !write_all(writes, keys, now, results); ++tries)
-      if (!connection_.may_repeat() || tries == most_tries) return connection_.failure();
-
-    std::vector<std::string> refused;
-    for (std::size_t i = 0; i < results.size(); ++i)
-      if (!results[i].stored) refused.push_back(std::move(keys[i]));
-    if (refused.empty()) return results;
-    auto rows = read_rows(refused);
-    if (!rows) return std::move(rows).error();
-    auto row = rows->begin();
-    for (auto& each : results)
-      if (!each.stored) each.now = std::move(*row++);
-    return results;
+    return write_batch(*this, writes,
+                       [&](std::span<const state::Write> some) { return write_unlocked(some, now); });
   }
 
   Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
@@ -215,19 +213,22 @@ class Postgres final : public Store {
     const PgRows removed = connection_.ask(
         R"(DELETE FROM ringside_state
            WHERE expires > 0 AND expires < $1 AND alarm = 0 AND key IN (SELECT key FROM ringside_state
-             WHERE expires > 0 AND expires < $1 AND alarm = 0 LIMIT $2) RETURNING version)",
+             WHERE expires > 0 AND expires < $1 AND alarm = 0 LIMIT $2 FOR UPDATE SKIP LOCKED) RETURNING version)",
         parameters);
-    if (!removed && !connection_.may_repeat()) return connection_.failure();
+    std::optional<Failure> failure;
+    if (!removed && !connection_.may_repeat()) failure = failure_with_rows();
+    if (failure && failure->obstacle == Obstacle::none) return *failure;
     PgParameters expired(2);
     expired.add_number(millis(now));
     expired.add_number(swept_at_once);
     const PgRows answers = connection_.ask(
         R"(DELETE FROM ringside_answers
            WHERE expires < $1 AND id IN (SELECT id FROM ringside_answers
-             WHERE expires < $1 LIMIT $2) RETURNING expires)",
+             WHERE expires < $1 LIMIT $2 FOR UPDATE SKIP LOCKED) RETURNING expires)",
         expired);
-    if (!answers && !connection_.may_repeat()) return connection_.failure();
-    const auto is_more = [](const PgRows& rows) { return !rows || rows.size() == swept_at_once; };
+    if (!answers && !connection_.may_repeat()) return failure_with_rows();
+    if (failure) return *failure;
+    const auto is_more = [](const PgRows& rows) { return !rows || rows.size() >= swept_at_once; };
     return is_more(removed) || is_more(answers) ? Millis(100) : Millis(sweep_every);
   }
 
@@ -277,6 +278,67 @@ class Postgres final : public Store {
     return found;
   }
 
+  static std::vector<std::string> encoded(std::span<const state::Write> writes) {
+    std::vector<std::string> texts;
+    for (const auto& each : writes) texts.push_back(key_text(each.key));
+    return texts;
+  }
+
+  // After a statement that changes rows has failed. A missing table or privilege can have the same SQLSTATE as a trigger
+  // or a policy for one row. A row is the cause if a write without rows works.
+  Failure failure_with_rows() {
+    Failure failure = connection_.failure();
+    const std::string message = connection_.message();
+    const bool is_locked = connection_.met_lock();
+    if (!connection_.may_be_of_row()) return failure;
+    if (!connection_.ask(R"(INSERT INTO ringside_state SELECT * FROM ringside_state WHERE false
+                            ON CONFLICT (key) DO UPDATE SET version = excluded.version)"))
+      return connection_.failure();
+    if (is_locked)
+      return {"PostgreSQL: another transaction has locked the row; end that transaction (see pg_locks)",
+              false, Obstacle::locked};
+    return {"PostgreSQL: " + message + "; " + std::string(rejection_remedy), false, Obstacle::rejected};
+  }
+
+  // One UPDATE of an operator can lock thousands of rows. One query finds them all, while halving would wait for each.
+  // Halving is left with rows that another transaction is inserting, and with locked answers.
+  Answer<std::vector<Written>> write_unlocked(std::span<const state::Write> writes, WallTime now) {
+    auto all = write_together(writes, now);
+    if (all || all.error().obstacle != Obstacle::locked || writes.size() == 1) return all;
+    const auto keys = encoded(writes);
+    const std::string array = pg_array(keys);
+    PgParameters parameters(1);
+    parameters.add_texts(array);
+    const PgRows rows = connection_.ask(
+        R"(SELECT key FROM ringside_state WHERE key = ANY($1) AND key NOT IN
+             (SELECT key FROM ringside_state WHERE key = ANY($1) FOR NO KEY UPDATE SKIP LOCKED))",
+        parameters);
+    if (!rows && !connection_.is_open()) return connection_.failure();
+    if (!rows || rows.size() == 0) return all;
+    std::set<std::string_view> locked;
+    for (int i = 0; i < rows.size(); ++i) locked.insert(rows.text(i, 0));
+    std::vector<state::Write> others;
+    for (std::size_t i = 0; i < writes.size(); ++i)
+      if (!locked.contains(keys[i])) others.push_back(writes[i]);
+    auto written = write_together(others, now);
+    if (!written) return written;
+    std::vector<Written> results;
+    auto next = written->begin();
+    for (const auto& key : keys)
+      results.push_back(locked.contains(key)
+                            ? Written{.obstacle = Obstacle::locked, .cause = all.error().text}
+                            : std::move(*next++));
+    return results;
+  }
+
+  Answer<std::vector<Written>> write_together(std::span<const state::Write> writes, WallTime now) {
+    const auto keys = encoded(writes);
+    std::vector<Written> results;
+    for (int tries = 1; !write_all(writes, keys, now, results); ++tries)
+      if (!connection_.may_repeat() || tries == most_tries) return failure_with_rows();
+    return results;
+  }
+
   // One transaction. False: nothing is stored, or the connection is lost.
   bool write_all(std::span<const state::Write> writes, std::span<const std::string> keys, WallTime now,
                  std::vector<Written>& results) {
@@ -318,7 +380,11 @@ class Postgres final : public Store {
     if (with_answers) arrays.add_to(parameters);
     std::string name;
     if (writes.size() <= rows_kept) name = (with_answers ? "keep" : "write") + std::to_string(writes.size());
-    const PgRows rows = connection_.ask(insert_text(writes.size(), with_answers), parameters, name);
+    // CockroachDB does not change a setting in the middle of a statement.
+    const std::string_view condition =
+        connection_.is_cockroach() ? std::string_view("true") : limit_lock_wait_;
+    const PgRows rows =
+        connection_.ask(insert_text(writes.size(), with_answers, condition), parameters, name);
     if (!rows) return false;
     std::vector<std::string_view> stored;
     for (int i = 0; i < rows.size(); ++i) stored.push_back(rows.text(i, 0));
@@ -330,9 +396,19 @@ class Postgres final : public Store {
 
   // Does nothing if the connection is there.
   Answer<void> connect() {
-    if (connection_.is_open()) return {};
-    if (!connection_.connect()) return connection_.failure();
+    if (!connection_.is_open()) {
+      is_prepared_ = false;
+      if (!connection_.connect()) return connection_.failure();
+    }
+    if (is_prepared_) return {};
+    if (!connection_.await_abandoned()) return connection_.failure();
+    // A store that fails to open is destroyed, and nobody would await a statement that waits for a locked table.
+    if (!connection_.ask("SET lock_timeout = '2500ms'") && !connection_.is_open())
+      return connection_.failure();
     auto checked = prepare_tables();
+    if (checked && !connection_.ask("RESET lock_timeout") && !connection_.is_open())
+      return connection_.failure();
+    is_prepared_ = checked.has_value();
     if (!checked) connection_.close();  // so that the next call checks again
     return checked;
   }
@@ -346,7 +422,7 @@ class Postgres final : public Store {
                                         about.text(0, 2), app_);
             !checked || is_complete())
           return checked;
-        if (!complete_tables() && !is_race()) break;
+        if (connection_.met_lock() || (!complete_tables() && !is_race())) break;
         continue;
       }
       const bool is_missing = about || connection_.sqlstate() == "42P01";
@@ -416,6 +492,9 @@ class Postgres final : public Store {
 
   PgConnection connection_;
   std::string app_;
+  // A condition that sets lock_timeout for the transaction of its statement, without a round trip of its own.
+  std::string limit_lock_wait_;
+  bool is_prepared_ = false;  // the tables have been checked over this connection
   std::string id_;
 };
 

@@ -3,12 +3,21 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <chrono>
+#include <thread>
 #include <utility>
 
 namespace ringside::store {
 namespace {
 
 constexpr int silence_ms = 3000;
+constexpr int abandoned_looks = 20;
+constexpr auto abandoned_pause = std::chrono::milliseconds(100);
+
+// SQLSTATEs, or their classes, that say nothing about a row: connection, outdated plan, transaction state, prepared
+// statements, rollback, resources, operator intervention, system and internal errors. A trigger may raise any other one.
+constexpr std::string_view of_the_server[] = {"08",    "0A", "25", "26", "40",
+                                              "42P05", "53", "57", "58", "XX000"};
 
 // What fails, and what helps. Errors of a statement are known by their SQLSTATE. libpq does not give that of a refused
 // connection, so there the words of the message count; a server that speaks another language has its own, and then the
@@ -32,6 +41,7 @@ constexpr Cause causes[] = {
     {"3D000", "database \"", "create this database, or correct it in state.store", true},
     {"3F000", "", "create the schema that the search_path names", true},
     {"25006", "read-only", "name the primary server in state.store, or all servers of the cluster", false},
+    {"55P03", "", "end the transaction that holds the lock (see pg_locks)", false},
     {"53100", "", "make room on the server's disk", false},
     {"", "Connection refused", "start the server, or correct its address in state.store", false},
     {"", "No such file", "start the server, or correct its address in state.store", false},
@@ -148,6 +158,40 @@ bool PgConnection::is_open() {
   return true;
 }
 
+// The statement is not cancelled: that would make a commit visible that a synchronous standby does not have yet. Its age
+// tells it from that of another process with the same number. One that waits for its client never ends by itself.
+bool PgConnection::await_abandoned() {
+  for (int looks = 1; abandoned_ != 0; ++looks) {
+    PgParameters process(1);
+    process.add_number(abandoned_);
+    const PgRows rows = ask(
+        R"(SELECT coalesce(wait_event_type || ' ' || wait_event, 'nothing') FROM pg_stat_activity
+           WHERE pid = $1 AND usename = session_user AND state = 'active'
+             AND wait_event_type IS DISTINCT FROM 'Client' AND query_start < now() - interval '2 seconds')",
+        process);
+    if (!connection_) return false;
+    if (!rows || rows.size() == 0) break;  // not every server has these columns
+    if (looks == abandoned_looks) {
+      const std::string waits = std::string(rows.text(0, 0));
+      fail("", "an earlier statement still runs in the process " + std::to_string(abandoned_) +
+                   " and waits for " + waits +
+                   (waits.ends_with("SyncRep")
+                        ? "; start the synchronous standby, or correct synchronous_standby_names"
+                        : "; see pg_stat_activity and pg_locks"));
+      return false;
+    }
+    std::this_thread::sleep_for(abandoned_pause);
+  }
+  abandoned_ = 0;
+  return true;
+}
+
+bool PgConnection::may_be_of_row() const {
+  return connection_ && !sqlstate_.empty() &&
+         std::ranges::none_of(of_the_server,
+                              [this](std::string_view each) { return sqlstate_.starts_with(each); });
+}
+
 PgRows PgConnection::ask(const std::string& sql, const PgParameters& parameters, const std::string& name) {
   if (!connection_) return {};  // lost since the first statement of a transaction
   PGconn* const to = connection_.get();
@@ -207,6 +251,7 @@ bool PgConnection::wait() {
     const int ready = ::poll(&socket, 1, silence_ms);
     if (ready == 0) {
       fail("", "the server has not answered for 3 s");
+      if (abandoned_ == 0) abandoned_ = libpq()->PQbackendPID(connection_.get());
       connection_.reset();
       return false;
     }
@@ -219,7 +264,8 @@ bool PgConnection::wait() {
 
 void PgConnection::fail(std::string_view sqlstate, std::string_view message) {
   sqlstate_ = sqlstate;
-  failure_ = {"PostgreSQL: " + one_sentence(message)};
+  message_ = one_sentence(message);
+  failure_ = {"PostgreSQL: " + message_};
   const auto* const cause = std::ranges::find_if(causes, [&](const Cause& each) {
     return sqlstate.empty() ? !each.words.empty() && message.find(each.words) != message.npos
                             : each.sqlstate == sqlstate;

@@ -93,6 +93,9 @@ class PgConnection {
   // Whether it is there, as far as one can know without asking the server.
   [[nodiscard]] bool is_open();
   void close() { connection_.reset(); }
+  // A server process that waits does not notice that its connection was closed. This waits up to 2 s for the end of a
+  // statement that was given up, so that such processes do not pile up. False: failure() says why; send nothing else.
+  [[nodiscard]] bool await_abandoned();
   // Null: failure() says why. The server keeps a statement with a `name` as long as the connection lasts, and parses it
   // once.
   [[nodiscard]] PgRows ask(const std::string& sql, const PgParameters& = PgParameters(0),
@@ -100,9 +103,13 @@ class PgConnection {
 
   // Of the last call that failed.
   [[nodiscard]] const Failure& failure() const { return failure_; }
+  [[nodiscard]] const std::string& message() const { return message_; }  // without a remedy
   [[nodiscard]] std::string_view sqlstate() const { return sqlstate_; }
   // It has changed nothing, and the same may work now.
   [[nodiscard]] bool may_repeat() const { return sqlstate_ == "40001" || sqlstate_ == "40P01"; }
+  [[nodiscard]] bool met_lock() const { return sqlstate_ == "55P03"; }
+  // It has changed nothing, and the cause is neither the connection nor the condition of the server.
+  [[nodiscard]] bool may_be_of_row() const;
 
   [[nodiscard]] std::string database() const;  // for messages
   [[nodiscard]] bool is_cockroach() const {
@@ -122,7 +129,8 @@ class PgConnection {
   std::unique_ptr<PGconn, Finish> connection_;
   std::set<std::string> kept_;  // names of statements
   Failure failure_;
-  std::string sqlstate_;
+  std::string message_, sqlstate_;
+  int abandoned_ = 0;  // the server process whose statement was given up; 0: none
 };
 
 }  // namespace ringside::store

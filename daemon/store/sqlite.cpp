@@ -175,21 +175,8 @@ class File final : public Store {
   }
 
   Answer<std::vector<Written>> write(std::span<const state::Write> writes, WallTime now) override {
-    std::vector<Written> results;
-    const auto hold = lock_->take();
-    if (!begin_writing()) return trouble();
-    for (const auto& each : writes) {
-      auto result = write_one(each, now);
-      if (!result) {
-        run("ROLLBACK");
-        return std::move(result).error();
-      }
-      results.push_back(std::move(*result));
-    }
-    if (commit()) return results;
-    auto why = trouble();
-    run("ROLLBACK");
-    return why;
+    return write_batch(*this, writes,
+                       [&](std::span<const state::Write> some) { return write_together(some, now); });
   }
 
   Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
@@ -288,6 +275,18 @@ class File final : public Store {
     }
   }
 
+  // After a statement that changes rows. SQLITE_ERROR comes from an expression in a trigger, or from a missing table.
+  [[nodiscard]] Failure trouble_with_rows() const {
+    const int code = sqlite()->sqlite3_errcode(db_.get()) & 0xff;
+    Failure why = trouble();
+    if (code == SQLITE_CONSTRAINT || code == SQLITE_TOOBIG || code == SQLITE_MISMATCH ||
+        (code == SQLITE_ERROR && run("SELECT 1 FROM ringside_state LIMIT 0"))) {
+      why.text += "; " + std::string(rejection_remedy);
+      why.obstacle = state::Obstacle::rejected;
+    }
+    return why;
+  }
+
   bool run(const char* sql) const {
     return sqlite()->sqlite3_exec(db_.get(), sql, nullptr, nullptr, nullptr) == SQLITE_OK;
   }
@@ -347,6 +346,24 @@ class File final : public Store {
     return row;
   }
 
+  Answer<std::vector<Written>> write_together(std::span<const state::Write> writes, WallTime now) {
+    std::vector<Written> results;
+    const auto hold = lock_->take();
+    if (!begin_writing()) return trouble();
+    for (const auto& each : writes) {
+      auto result = write_one(each, now);
+      if (!result) {
+        run("ROLLBACK");
+        return std::move(result).error();
+      }
+      results.push_back(std::move(*result));
+    }
+    if (commit()) return results;
+    auto why = trouble();
+    run("ROLLBACK");
+    return why;
+  }
+
   Answer<Written> write_one(const state::Write& write, WallTime now) {
     constexpr const char* sql =
         R"(INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm)
@@ -375,16 +392,14 @@ class File final : public Store {
     sqlite()->sqlite3_bind_int64(change, 8, millis(write.row.alarm));
     const int step = sqlite()->sqlite3_step(change);
     sqlite()->sqlite3_reset(change);
-    if (step != SQLITE_DONE) return trouble();
+    if (step != SQLITE_DONE) return trouble_with_rows();
     // RETURNING, as PostgreSQL needs it, makes a temporary table for each row here.
     if (sqlite()->sqlite3_changes(db_.get()) > 0) {
       for (const auto& answer : write.answers)
-        if (!keep(encoded, *answer)) return trouble();
+        if (!keep(encoded, *answer)) return trouble_with_rows();
       return Written{.stored = true};
     }
-    auto now_there = read_one(write.key);
-    if (!now_there) return std::move(now_there).error();
-    return Written{false, std::move(*now_there)};
+    return Written{};
   }
 
   // key, id, answer, expires
@@ -416,12 +431,13 @@ class File final : public Store {
            WHERE rowid IN (SELECT rowid FROM ringside_state
              WHERE expires > 0 AND expires < ?1 AND alarm = 0 LIMIT 1000))",
         now - tombstone_time);
-    if (!swept) return swept;
-    return remove_all(
+    if (!swept && swept.error().obstacle == state::Obstacle::none) return swept;
+    auto answers = remove_all(
         R"(DELETE FROM ringside_answers
            WHERE rowid IN (SELECT rowid FROM ringside_answers
              WHERE expires < ?1 LIMIT 1000))",
         now);
+    return answers ? swept : answers;
   }
 
   // Some at a time, so that nobody waits long for the lock.
@@ -432,7 +448,7 @@ class File final : public Store {
     sqlite()->sqlite3_bind_int64(remove, 1, millis(before));
     do {
       const auto hold = lock_->take();
-      if (sqlite()->sqlite3_step(remove) != SQLITE_DONE) return trouble();
+      if (sqlite()->sqlite3_step(remove) != SQLITE_DONE) return trouble_with_rows();
       sqlite()->sqlite3_reset(remove);
     } while (sqlite()->sqlite3_changes(db_.get()) > 0);
     return {};

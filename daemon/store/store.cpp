@@ -1,12 +1,60 @@
 #include "daemon/store/store.hpp"
 
+#include <algorithm>
+#include <iterator>
 #include <random>
+#include <utility>
 
 #include "daemon/base/hex.hpp"
 #include "daemon/store/engines.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::store {
+namespace {
+
+using state::Obstacle;
+using state::Written;
+
+Answer<std::vector<Written>> write_apart(std::span<const state::Write> writes,
+                                         const WriteTogether& together) {
+  auto all = together(writes);
+  if (all || all.error().obstacle == Obstacle::none) return all;
+  if (writes.size() == 1)
+    return std::vector<Written>{{.obstacle = all.error().obstacle, .cause = all.error().text}};
+  auto first = write_apart(writes.first(writes.size() / 2), together);
+  if (!first) return first;
+  auto second = write_apart(writes.subspan(writes.size() / 2), together);
+  if (!second) return second;
+  std::ranges::move(*second, std::back_inserter(*first));
+  return first;
+}
+
+}  // namespace
+
+Answer<std::vector<Written>> write_batch(Store& store, std::span<const state::Write> writes,
+                                         const WriteTogether& together) {
+  auto results = write_apart(writes, together);
+  if (!results) return results;
+  std::vector<std::string_view> unwritten;
+  for (std::size_t i = 0; i < writes.size(); ++i)
+    if (!(*results)[i].stored) unwritten.push_back(writes[i].key);
+  if (unwritten.empty()) return results;
+  auto rows = store.read(unwritten);
+  if (!rows) return std::move(rows).error();
+  auto row = rows->begin();
+  for (std::size_t i = 0; i < writes.size(); ++i) {
+    Written& result = (*results)[i];
+    if (result.stored) continue;
+    result.now = std::move(*row++);
+    // Taken for the change of another member, it would be read and written again without end.
+    if (result.obstacle == Obstacle::none && result.now.version == writes[i].was) {
+      result.obstacle = Obstacle::rejected;
+      result.cause =
+          "the database has skipped the row without an error; check the triggers of ringside_state";
+    }
+  }
+  return results;
+}
 
 std::string key_text(std::string_view key) {
   std::string text;

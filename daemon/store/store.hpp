@@ -35,6 +35,8 @@ inline constexpr int format = 1;  // of the table; a later one is refused
 struct Failure {
   std::string text;
   bool is_lasting = false;  // it will not end by itself: a wrong password, a later format
+  state::Obstacle obstacle =
+      state::Obstacle::none;  // otherwise the store works, and only a row was in the way
 };
 template <class T>
 using Answer = Result<T, Failure>;
@@ -60,7 +62,8 @@ class Store {
   virtual Answer<std::vector<state::KeptAnswerPtr>> answers(std::span<const state::RepeatId>,
                                                             WallTime now) = 0;
   // In one transaction, each row with its answers for itself. The keys are in ascending order, and none is there twice. After a
-  // failure nobody knows whether anything was stored.
+  // failure nobody knows whether anything was stored. A row that is locked or rejected is no failure: its result names the
+  // obstacle, and the other rows are written without it, in several transactions.
   virtual Answer<std::vector<state::Written>> write(std::span<const state::Write>, WallTime now) = 0;
   // Up to `most` keys with a value or an alarm, in ascending order of their encoded text, behind `after`.
   virtual Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
@@ -72,16 +75,18 @@ class Store {
   // Adds answers, whatever the rows of their keys are. Each replaces an earlier one to the same request.
   virtual Answer<void> add_answers(std::span<const KeptFor>) = 0;
   // What has to be done now and then: makes what was written safe from a power cut, and forgets expired answers and rows
-  // that have had no value for a day. Returns when to call it again.
+  // that have had no value for a day. Returns when to call it again. Locked rows stay for the next time. A row that the
+  // database does not let go is a Failure with an obstacle.
   virtual Answer<Millis> maintain(WallTime now) = 0;
   // The random name that the store got when it was made.
   [[nodiscard]] virtual const std::string& id() const = 0;
 };
 
 struct Options {
-  std::string where{};  // file:/path or postgres://...
-  std::string app{};    // whose state it is; a store of another app is refused. Empty: not checked
-  Millis fsync{1000};   // files: how much a power cut may cost; 0: nothing. PostgreSQL has its own settings
+  std::string where{};   // file:/path or postgres://...
+  std::string app{};     // whose state it is; a store of another app is refused. Empty: not checked
+  Millis fsync{1000};    // files: how much a power cut may cost; 0: nothing. PostgreSQL has its own settings
+  Millis lock_wait{10};  // PostgreSQL: how long a write waits for a locked row; all other writes wait as long
 };
 
 // Creates the table if it does not exist.

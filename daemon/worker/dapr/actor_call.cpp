@@ -98,8 +98,8 @@ void ActorCall::settled(ActorDocument::End end) {
   if (saved && (!done || fault_))
     context_.actors->use([this](dapr::Actors& actors) { actors.lose(key_, Clock::now()); });
   if (end == ActorDocument::End::store_away)
-    return refuse({.code = Code::store_unreachable, .detail = context_.state->service().trouble()});
-  if (!done) return refuse({.code = Code::state_unconfirmed, .detail = context_.state->service().trouble()});
+    return refuse({.code = Code::store_unreachable, .detail = context_.state->service().trouble(key_)});
+  if (!done) return refuse(document_.problem());
   if (fault_)
     return reply_error({.code = dapr::error_code(target_.what, method_), .message = std::move(*fault_)});
   const int status = answer_.empty() ? 204 : 200;

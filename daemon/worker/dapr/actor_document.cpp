@@ -41,10 +41,12 @@ void ActorDocument::state_is_here(state::Seen&& seen) {
   }
 }
 
-void ActorDocument::answer_settled(state::Fate fate, state::Version) {
+void ActorDocument::answer_settled(const state::Settled& settled) {
+  const state::Fate fate = settled.fate;
   if (fate == state::Fate::stored) return end(End::done);
   if (fate == state::Fate::refused || !changes_) return run(true);
-  end(End::unconfirmed);
+  problem_ = context_.state->problem_of(settled);
+  end(fate == state::Fate::dropped ? End::dropped : End::unconfirmed);
 }
 
 void ActorDocument::end(End how) {

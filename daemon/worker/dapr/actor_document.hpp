@@ -18,6 +18,7 @@ class ActorDocument final : public StateClient::User {
     done,
     store_away,   // nothing was changed
     unconfirmed,  // the change may have been stored or not
+    dropped,      // the key's row is locked or was rejected: nothing was changed
   };
   // Looks at the state, and says what to change; nullopt: nothing. It is called again when others have changed the key
   // meanwhile, or when nothing is to be changed and the state was not read for this call. The last call counts.
@@ -36,10 +37,11 @@ class ActorDocument final : public StateClient::User {
     start(std::move(key), true, std::move(edit), std::move(on_end));
   }
   void cancel();
+  [[nodiscard]] const api::Problem& problem() const { return problem_; }  // after `unconfirmed` and `dropped`
 
   void state_is_here(state::Seen&&) override;
   void store_is_away() override { end(End::store_away); }
-  void answer_settled(state::Fate, state::Version) override;
+  void answer_settled(const state::Settled&) override;
   void ring_moved_while_waiting() override {}
 
  private:
@@ -48,6 +50,7 @@ class ActorDocument final : public StateClient::User {
   void end(End);
 
   Context& context_;
+  api::Problem problem_{};
   std::string key_;
   Edit edit_;
   OnEnd on_end_;

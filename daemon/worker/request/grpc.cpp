@@ -35,6 +35,7 @@ GrpcStatus status_of(api::Code code) {
     case api::Code::answer_not_kept:
     case api::Code::store_unreachable:
     case api::Code::state_unconfirmed:
+    case api::Code::state_not_stored:
     case api::Code::circuit_open:
     case api::Code::not_found:
     case api::Code::method_not_allowed:

@@ -132,7 +132,7 @@ class HttpExchange final : public RingWaiter,
   // --- from the StateClient, while it waits for its key or for the store
   void state_is_here(state::Seen&&) override;
   void store_is_away() override;
-  void answer_settled(state::Fate, state::Version) override;
+  void answer_settled(const state::Settled&) override;
   void ring_moved_while_waiting() override;
 
   // What an Upstream sends: the head of the current attempt. `fields` are complete but for the framing. The

@@ -197,15 +197,18 @@ state::KeptAnswerPtr HttpExchange::keep_answer(Kept kept) {
 void HttpExchange::commit_waiting_reply(const std::optional<state::Change>& change) {
   switch (end_turn(change)) {
     case state::Answered::stored: request_.response_settled(); return release_reply();
-    case state::Answered::changed: return answer_settled(state::Fate::refused, {});
+    case state::Answered::changed: return answer_settled({.id = {}, .fate = state::Fate::refused});
     case state::Answered::waits: return;
   }
 }
 
-void HttpExchange::answer_settled(state::Fate fate, state::Version) {
+void HttpExchange::answer_settled(const state::Settled& settled) {
+  const state::Fate fate = settled.fate;
   request_.response_settled();
-  if (fate == state::Fate::late)
-    return answer(problem(Code::state_unconfirmed, context_.state->service().trouble()));
+  if (fate == state::Fate::late || fate == state::Fate::dropped) {
+    auto why = context_.state->problem_of(settled);
+    return answer(problem(why.code, std::move(why.detail)));
+  }
   if (fate != state::Fate::stored) return state_has_changed(fate);
   release_reply();
   attempt_.more_reply();  // only here: elsewhere the Upstream may be in the middle of passing a piece on

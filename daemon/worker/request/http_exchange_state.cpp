@@ -210,7 +210,7 @@ void HttpExchange::state_is_here(state::Seen&& seen) {
 }
 
 void HttpExchange::store_is_away() {
-  answer(problem(Code::store_unreachable, context_.state->service().trouble()));
+  answer(problem(Code::store_unreachable, context_.state->service().trouble(asked_.key)));
 }
 
 void HttpExchange::ring_moved_while_waiting() {

@@ -100,7 +100,7 @@ void StateCall::run(bool anew) {
 }
 
 void StateCall::store_is_away() {
-  refuse({.code = Code::store_unreachable, .detail = context_.state->service().trouble()});
+  refuse({.code = Code::store_unreachable, .detail = context_.state->service().trouble(key_)});
 }
 
 bool StateCall::allowed(const state::Seen& seen) const {
@@ -129,10 +129,11 @@ void StateCall::state_is_here(state::Seen&& seen) {
   }
 }
 
-void StateCall::answer_settled(state::Fate fate, Version version) {
-  if (fate == state::Fate::stored) return reply_settled(version);
-  if (fate == state::Fate::late)
-    return refuse({.code = Code::state_unconfirmed, .detail = context_.state->service().trouble()});
+void StateCall::answer_settled(const state::Settled& settled) {
+  const state::Fate fate = settled.fate;
+  if (fate == state::Fate::stored) return reply_settled(settled.version);
+  if (fate == state::Fate::late || fate == state::Fate::dropped)
+    return refuse(context_.state->problem_of(settled));
   if (fate == state::Fate::refused || !changes_) return run(true);
   refuse({.code = Code::state_changed,
           .detail = "the store lost a reply, and another member has changed the key's state"});

@@ -28,7 +28,7 @@ class StateCall final : public KeyCall, public StateClient::User {
 
   void state_is_here(state::Seen&&) override;
   void store_is_away() override;
-  void answer_settled(state::Fate, state::Version) override;
+  void answer_settled(const state::Settled&) override;
   void ring_moved_while_waiting() override {}
 
  private:

@@ -52,6 +52,13 @@ void StateClient::end(User& user, std::string_view key) {
   service_.end(key, id);
 }
 
+api::Problem StateClient::problem_of(const state::Settled& settled) const {
+  assert(settled.fate != state::Fate::stored && settled.fate != state::Fate::refused);
+  return {.code = settled.fate == state::Fate::dropped ? api::Code::state_not_stored
+                                                       : api::Code::state_unconfirmed,
+          .detail = settled.cause.empty() ? service_.trouble() : settled.cause};
+}
+
 // An event may be on its way while its request ends, so it is looked for.
 void StateClient::take(std::vector<state::Event> events) {
   for (auto& event : events) {
@@ -66,7 +73,7 @@ void StateClient::take(std::vector<state::Event> events) {
     }
     user.access_ = {};
     if (const auto* settled = std::get_if<state::Settled>(&event))
-      user.answer_settled(settled->fate, settled->version);
+      user.answer_settled(*settled);
     else
       user.store_is_away();
   }

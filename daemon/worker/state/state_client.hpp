@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "daemon/api/problem.hpp"
 #include "daemon/worker/context.hpp"
 #include "daemon/worker/state/state_service.hpp"
 
@@ -18,11 +19,10 @@ class StateClient {
   // A request for a key. Each has at most one access at a time.
   class User {
    public:
-    virtual void state_is_here(state::Seen&&) = 0;  // after Begun::waits
-    virtual void store_is_away() = 0;               // the same; the access is over
-    virtual void answer_settled(state::Fate,
-                                state::Version) = 0;  // after Answered::waits; the access is over
-    virtual void ring_moved_while_waiting() = 0;      // after Begun::waits
+    virtual void state_is_here(state::Seen&&) = 0;           // after Begun::waits
+    virtual void store_is_away() = 0;                        // the same; the access is over
+    virtual void answer_settled(const state::Settled&) = 0;  // after Answered::waits; the access is over
+    virtual void ring_moved_while_waiting() = 0;             // after Begun::waits
     [[nodiscard]] bool uses_state() const { return access_.value != 0; }
 
    protected:
@@ -50,6 +50,8 @@ class StateClient {
   [[nodiscard]] bool was_shown(const User& user, std::string_view key) const {
     return service_.was_shown(key, user.access_);
   }
+  // The error for an answer whose fate is `unsure`, `late` or `dropped`.
+  [[nodiscard]] api::Problem problem_of(const state::Settled&) const;
   void ring_changed();
   [[nodiscard]] StateService& service() const { return service_; }
 

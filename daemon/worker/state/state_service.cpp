@@ -160,6 +160,13 @@ std::string StateService::trouble() const {
   return trouble_.empty() ? "it has not answered for " + print_duration(limits::store_patience) : trouble_;
 }
 
+std::string StateService::trouble(std::string_view key) const {
+  Lock lock(mutex_);
+  std::string cause = table_.lock_cause(key);
+  lock.unlock();
+  return cause.empty() ? trouble() : cause;
+}
+
 // --- the threads of the store
 
 store::Answer<store::Store*> StateService::Connection::get() {
@@ -243,20 +250,25 @@ void StateService::write_rows() {
   Connection connection(settings_.store);
   Lock lock(mutex_);
   for (;;) {
-    writes_.wait(lock, [this] { return stopping_ || table_.has_writes(); });
-    if (!table_.has_writes()) return;  // what has been answered is stored before the end
+    const auto has_work = [this] { return stopping_ || table_.has_writes(); };
+    if (table_.retry_at() == never)
+      writes_.wait(lock, has_work);
+    else
+      writes_.wait_until(lock, table_.retry_at(), has_work);
+    // What has been answered is stored before the end, unless its row is locked.
+    if (stopping_ && !table_.has_writes()) return;
     const auto writes = table_.take_writes(Clock::now());
     lock.unlock();
-    auto soon = alarms_soon(writes);
     const Instant begun = Clock::now();
     const auto store = connection.get();
     const auto results = store ? (*store)->write(writes, net::wall_now())
                                : store::Answer<std::vector<state::Written>>(store.error());
+    auto alarms = results ? alarms_soon(writes, *results) : std::vector<state::Alarm>();
     lock.lock();
     if (results) {
       metrics_.write_seconds.observe_us(static_cast<std::uint64_t>(
           std::chrono::duration_cast<std::chrono::microseconds>(Clock::now() - begun).count()));
-      for (const auto& result : *results) (result.stored ? metrics_.writes : metrics_.writes_refused).add();
+      for (std::size_t i = 0; i < writes.size(); ++i) report(writes[i], (*results)[i]);
       table_.written(*results, net::now());
       works(**store);
     } else {
@@ -264,7 +276,6 @@ void StateService::write_rows() {
       table_.write_failed(net::now());
     }
     const bool failing = !results;
-    auto alarms = failing ? std::vector<state::Alarm>() : std::move(soon);
     deliver(lock);
     if (!alarms.empty()) alarms_set_(std::move(alarms));
     lock.lock();
@@ -273,12 +284,14 @@ void StateService::write_rows() {
 }
 
 // The next look into the store could come too late for these.
-std::vector<state::Alarm> StateService::alarms_soon(std::span<const state::Write> writes) const {
+std::vector<state::Alarm> StateService::alarms_soon(std::span<const state::Write> writes,
+                                                    std::span<const state::Written> results) const {
   std::vector<state::Alarm> found;
   if (!alarms_set_) return found;
   const WallTime until = net::wall_now() + limits::alarm_ahead;
-  for (const auto& each : writes)
-    if (each.row.alarm != WallTime{} && each.row.alarm < until)
+  for (std::size_t i = 0; i < writes.size(); ++i)
+    if (const auto& each = writes[i]; results[i].obstacle == state::Obstacle::none &&
+                                      each.row.alarm != WallTime{} && each.row.alarm < until)
       found.push_back({std::string(each.key), each.row.alarm});
   return found;
 }
@@ -288,6 +301,7 @@ void StateService::maintain() {
   Connection connection(settings_.store);
   Lock lock(mutex_);
   bool failing = true;  // until the store has answered here: without requests nobody else finds out
+  obs::LogPace sweep_failures;
   for (Instant due = Clock::now();;) {
     while (!stopping_ && questions_.empty() && Clock::now() < due) {
       end_.wait_until(lock, std::min(due, Clock::now() + limits::state_pause / 3));
@@ -299,9 +313,14 @@ void StateService::maintain() {
     const auto store = connection.get();
     for (const auto& each : questions) each(store);
     const bool is_due = Clock::now() >= due;
-    const auto next = !store   ? store::Answer<Millis>(store.error())
-                      : is_due ? (*store)->maintain(net::wall_now())
-                               : store::Answer<Millis>(Millis());
+    auto next = !store   ? store::Answer<Millis>(store.error())
+                : is_due ? (*store)->maintain(net::wall_now())
+                         : store::Answer<Millis>(Millis());
+    if (!next && next.error().obstacle != state::Obstacle::none) {  // the store itself works
+      if (sweep_failures.due(Clock::now()))
+        obs::log(obs::Level::warn, "state_sweep_failed", {{"cause", next.error().text}});
+      next = store::Answer<Millis>(Millis(limits::store_patience));
+    }
     lock.lock();
     if (!next)
       failed(next.error());
@@ -323,6 +342,14 @@ void StateService::stay_awake() {
 }
 
 // --- what is told of it
+
+void StateService::report(const state::Write& write, const state::Written& result) {
+  if (result.obstacle == state::Obstacle::none)
+    return (result.stored ? metrics_.writes : metrics_.writes_refused).add();
+  (result.obstacle == state::Obstacle::locked ? metrics_.writes_locked : metrics_.writes_rejected).add();
+  if (row_failures_.due(Clock::now()))
+    obs::log(obs::Level::warn, "state_row_failed", {{"key", write.key}, {"cause", result.cause}});
+}
 
 void StateService::failed(const store::Failure& failure) {
   metrics_.store_failures.add();

@@ -15,6 +15,7 @@
 
 #include "daemon/base/result.hpp"
 #include "daemon/obs/catalog.hpp"
+#include "daemon/obs/log_pace.hpp"
 #include "daemon/state/call_waits.hpp"
 #include "daemon/state/table.hpp"
 #include "daemon/store/store.hpp"
@@ -76,6 +77,7 @@ class StateService {
 
   [[nodiscard]] bool has_store() const { return !settings_.store.where.empty(); }
   [[nodiscard]] std::string trouble() const;  // why the store cannot be used, after it could not be
+  [[nodiscard]] std::string trouble(std::string_view key) const;  // the same, or why this key's row cannot
 
  private:
   // A store that is opened when it is needed, and again after it could not be.
@@ -98,7 +100,9 @@ class StateService {
   static auto ask(Connection&, Lock&, Ask);  // unlocked
   void write_rows();
   void maintain();
-  [[nodiscard]] std::vector<state::Alarm> alarms_soon(std::span<const state::Write>) const;
+  [[nodiscard]] std::vector<state::Alarm> alarms_soon(std::span<const state::Write>,
+                                                      std::span<const state::Written>) const;
+  void report(const state::Write&, const state::Written&);
   void deliver(Lock&);  // unlocks
   void failed(const store::Failure&);
   void works(const store::Store&);
@@ -120,6 +124,7 @@ class StateService {
   std::string trouble_;
   Told told_;
   bool works_ = false;
+  obs::LogPace row_failures_;
   // The process may have been stopped, and others may serve its keys by now. Until it has heard of that, values in memory do
   // not count.
   Instant awake_ = Clock::now(), doubts_until_ = Clock::now();

@@ -60,6 +60,7 @@ ErrorCode error_code(api::Code code) {
     case api::Code::state_too_large:
     case api::Code::store_unreachable:
     case api::Code::state_unconfirmed:
+    case api::Code::state_not_stored:
     case api::Code::key_moved:
     case api::Code::circuit_open:
     case api::Code::wrong_host:

@@ -62,6 +62,7 @@ class World {
     std::unique_ptr<Table> table;  // null: it is dead
     int life = 0;
     Instant asleep_until{}, cut_off_until{};
+    Instant retry_at = never;  // for which a look at its locked rows is planned
     bool reading = false, writing = false;
     std::vector<OfKey> keys;
   };
@@ -137,10 +138,11 @@ class World {
   Instant now_ = start;
   sim::EventQueue queue_;
   std::vector<Key> keys_ = draw_keys(rng_);
-  std::vector<Row> store_;                              // by key
-  std::map<RepeatId, KeptAnswerPtr> answers_;           // likewise in the store
-  std::vector<std::size_t> owners_;                     // by key, in a calm run
-  std::vector<std::pair<Version, std::string>> known_;  // by key: what a client was told last
+  std::vector<Row> store_;                                         // by key
+  std::map<RepeatId, KeptAnswerPtr> answers_;                      // likewise in the store
+  std::map<std::size_t, std::pair<Obstacle, Instant>> obstacles_;  // by key, and until when
+  std::vector<std::size_t> owners_;                                // by key, in a calm run
+  std::vector<std::pair<Version, std::string>> known_;             // by key: what a client was told last
   std::int64_t tenures_ = 0;
   std::vector<Node> nodes_;
   std::deque<Request> requests_;

@@ -43,11 +43,27 @@ struct Node {
     std::vector<Written> results;
     for (const auto& each : writes) {
       Row& row = store[std::string(each.key)];
+      if (const auto found = obstacles.find(std::string(each.key)); found != obstacles.end()) {
+        results.push_back({false, row, found->second, "why"});
+        continue;
+      }
       const bool takes = row.version == each.was;
       if (takes) row = each.row;
       results.push_back({takes, takes ? Row{} : row});
     }
     return results;
+  }
+  // A request reads the key from the store, and changes it.
+  void put(std::uint64_t id, const std::string& key, const std::string& value) {
+    REQUIRE(begin(id, key) == Begun::waits);
+    read();
+    REQUIRE(events() == std::to_string(id) + " runs");
+    REQUIRE(change(id, value, key) == Answered::waits);
+  }
+  void retry() {
+    REQUIRE(table.retry_at() != never);
+    now.steady = table.retry_at();
+    write(take());
   }
   void others_write(const std::string& value, const std::string& key = "k") {
     Row& row = store[key];
@@ -66,8 +82,9 @@ struct Node {
         text += std::to_string(refused->id.value) + " refused";
       } else {
         const auto& settled = std::get<Settled>(event);
-        constexpr std::array fates{" stored", " void", " unsure", " late"};
+        constexpr std::array fates{" stored", " void", " unsure", " late", " dropped"};
         text += std::to_string(settled.id.value) + fates[static_cast<std::size_t>(settled.fate)];
+        if (!settled.cause.empty()) text += " (" + settled.cause + ")";
       }
     }
     return text;
@@ -76,6 +93,7 @@ struct Node {
 
   Table table;
   std::map<std::string, Row> store;
+  std::map<std::string, Obstacle> obstacles;
   Now now{Instant(1h), WallTime(1'000'000ms)};
   std::int64_t tenure = 7;
   Rng rng{9};
@@ -473,6 +491,125 @@ TEST_CASE("while answers cannot be looked up, requests that need them are refuse
   }
   CHECK(node.begin(2, "k", {.repeat = {1, 2}}) == Begun::store_away);
   CHECK(node.begin(3, "k", {.reads_only = true}) == Begun::runs);
+}
+
+TEST_CASE(
+    "a rejected change is dropped with what was built on it, and its key goes on from the stored value") {
+  Node node;
+  node.others_write("good");
+  node.put(1, "k", "bad");
+  node.put(2, "other", "a");
+  REQUIRE(node.begin(3) == Begun::runs);
+  REQUIRE(node.unchanged(3) == Answered::waits);
+  REQUIRE(node.begin(4) == Begun::runs);
+  node.obstacles["k"] = Obstacle::rejected;
+  node.write(node.take());
+  CHECK(node.events() == "1 dropped (why), 3 dropped (why), 2 stored");
+  CHECK(node.change(4, "built on bad") == Answered::changed);
+  CHECK(node.table.unstored() == 0);
+  CHECK_FALSE(node.table.cannot_write(node.now.steady));
+  node.obstacles.clear();
+  node.put(5, "k", "better");
+  CHECK(node.value() == "good");
+  node.write(node.take());
+  CHECK(node.events() == "5 stored");
+}
+
+TEST_CASE("a locked row is tried again apart from the others, and is stored when the lock ends") {
+  Node node;
+  node.obstacles["k"] = Obstacle::locked;
+  node.put(1, "k", "a");
+  node.write(node.take());
+  CHECK(node.events().empty());
+  CHECK_FALSE(node.table.has_writes());
+  CHECK(node.table.unstored() == 1);
+  node.put(2, "other", "a");
+  node.retry();
+  CHECK(node.events().empty());
+  const auto others = node.take();
+  CHECK(others.size() == 1);
+  node.write(others);
+  CHECK(node.events() == "2 stored");
+  node.obstacles.clear();
+  node.retry();
+  CHECK(node.events() == "1 stored");
+  CHECK(node.table.retry_at() == never);
+}
+
+TEST_CASE("a change of a row that stays locked is dropped") {
+  Node node;
+  node.obstacles["k"] = Obstacle::locked;
+  node.put(1, "k", "a");
+  node.write(node.take());
+  for (int i = 0; i < 10; ++i) node.retry();
+  CHECK(node.events().empty());
+  node.retry();
+  CHECK(node.events() == "1 dropped (why)");
+  CHECK(node.table.unstored() == 0);
+  node.put(2, "k", "b");
+  CHECK(node.value() == "-");
+  node.write(node.take());
+  CHECK(node.events().empty());  // it has its own time
+}
+
+TEST_CASE("a change whose reply was lost outlasts a lock, and only its key is refused meanwhile") {
+  Node node;
+  node.put(1, "k", "a");
+  CHECK(node.take().size() == 1);
+  node.table.write_failed(node.now);
+  node.obstacles["k"] = Obstacle::locked;
+  node.write(node.take());
+  for (int i = 0; i < 20; ++i) node.retry();
+  CHECK(node.events() == "1 late (why)");
+  CHECK(node.begin(2) == Begun::store_away);
+  CHECK(node.table.lock_cause("k") == "why");
+  node.put(3, "other", "a");
+  node.write(node.take());
+  CHECK(node.events() == "3 stored");
+  node.obstacles.clear();
+  node.retry();
+  CHECK(node.store["k"].value->bytes == "a");
+  CHECK(node.table.lock_cause("k").empty());
+  CHECK(node.begin(4) == Begun::runs);
+}
+
+TEST_CASE("a rejection after a lost reply does not say that nothing was stored") {
+  const bool has_arrived = GENERATE(false, true);
+  Node node;
+  node.put(1, "k", "a");
+  const auto lost = node.take();
+  if (has_arrived) node.reach_store(lost);
+  node.table.write_failed(node.now);
+  node.obstacles["k"] = Obstacle::rejected;
+  node.write(node.take());
+  CHECK(node.events() == (has_arrived ? "1 stored" : "1 late (why)"));
+  CHECK(node.table.unstored() == 0);
+}
+
+TEST_CASE("a batch is limited in bytes, answers included, and takes the oldest changes") {
+  Node node({.batch_bytes = 10'000});
+  node.put(1, "d", std::string(20'000, 'x'));
+  node.put(2, "c", std::string(4000, 'x'));
+  node.put(3, "b", std::string(4000, 'x'));
+  node.put(4, "a", "x");
+  REQUIRE(node.begin(5, "a") == Begun::runs);
+  const Change answer{.answer =
+                          std::make_shared<const KeptAnswer>(KeptAnswer{{1, 1}, std::string(4000, 'x')})};
+  REQUIRE(node.table.answer("a", {5}, &answer, node.now) == Answered::waits);
+  for (const std::string stored : {"1 stored", "3 stored, 2 stored", "4 stored, 5 stored"}) {
+    node.write(node.take());
+    CHECK(node.events() == stored);
+  }
+}
+
+TEST_CASE("a response that waits behind a full batch does not wait for a store that has failed for a while") {
+  Node node({.batch_bytes = 1});
+  node.put(1, "a", "x");
+  node.put(2, "b", "x");
+  CHECK(node.take().size() == 1);
+  node.now.steady += 3s;
+  node.table.write_failed(node.now);
+  CHECK(node.events() == "2 late, 1 late");
 }
 
 }  // namespace ringside::table_test

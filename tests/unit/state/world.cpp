@@ -27,6 +27,7 @@ World::World(std::uint64_t seed, bool is_traced) : rng_(seed), is_traced_(is_tra
   if (rng_.chance(1, 4)) settings_.concurrency = static_cast<int>(rng_.below(4));
   if (rng_.chance(1, 4)) settings_.queue = 1 + rng_.below(4);
   if (rng_.chance(1, 3)) settings_.memory = rng_.below(2) * 600;
+  if (rng_.chance(1, 3)) settings_.batch_bytes = rng_.below(2) * 600;
   if (rng_.chance(1, 2)) lost_replies_ = rng_.below(20);
   nodes_.resize(1 + rng_.below(4));
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
@@ -121,6 +122,7 @@ void World::plan_trouble() {
       queue_.plan(start + up_to(troubled_time), [this] { move_key(rng_.below(keys_.size())); });
   queue_.plan(start + troubled_time, [this] {
     is_troubled_ = false;
+    obstacles_.clear();
     for (Node& node : nodes_) node.asleep_until = node.cut_off_until = {};
   });
 }
@@ -128,7 +130,7 @@ void World::plan_trouble() {
 void World::make_trouble() {
   const std::size_t node = rng_.below(nodes_.size()), key = rng_.below(keys_.size());
   const Instant until = now_ + up_to(3s);
-  switch (rng_.below(6)) {
+  switch (rng_.below(8)) {
     case 0: return kill_node(node);
     case 1:
       say(node, "stands still");
@@ -140,6 +142,14 @@ void World::make_trouble() {
       return;
     case 3:
       for (Node& each : nodes_) each.cut_off_until = until;
+      return;
+    case 4:
+      say(nodes_.size(), "has a lock on ", keys_[key].name);
+      obstacles_[key] = {Obstacle::locked, until};
+      return;
+    case 5:
+      say(nodes_.size(), "rejects ", keys_[key].name);
+      obstacles_[key] = {Obstacle::rejected, until};
       return;
     default: break;
   }
@@ -193,8 +203,12 @@ void World::pump(std::size_t node) {
     if (judge_.violations().empty()) on_event(event);
   if (!local.reading && local.table->has_reads()) start_read(node);
   if (!local.reading && local.table->has_lookups()) start_lookup(node);
-  if (!local.writing && local.table->has_writes()) start_write(node);
+  if (!local.writing && (local.table->has_writes() || local.table->retry_at() <= now_)) start_write(node);
   if (local.reading || local.writing) return;
+  if (const Instant retry_at = local.table->retry_at(); retry_at != never) {
+    if (std::exchange(local.retry_at, retry_at) != retry_at) at(node, retry_at, [] {});
+    return;
+  }
   for (const OfKey& key : local.keys)
     if (!key.queue.empty() && !key.is_elsewhere &&
         (settings_.concurrency == 0 || key.running < settings_.concurrency) && !runs_same(key.queue.front()))
@@ -309,6 +323,10 @@ std::vector<Written> World::write(const std::vector<std::pair<std::size_t, Write
   std::vector<Written> results;
   for (const auto& [key, write] : writes) {
     Row& row = store_[key];
+    if (const auto found = obstacles_.find(key); found != obstacles_.end() && found->second.second > now_) {
+      results.push_back({false, row, found->second.first, "an obstacle"});
+      continue;
+    }
     const bool takes =
         row.version == write.was || row.version == Version{};  // the latter as the real stores do
     results.push_back({takes, takes ? Row{} : row});

@@ -1,7 +1,8 @@
 // A cluster in virtual time that plays state::Table: members with a table each, the store that they share, their
 // apps, and clients. The seed draws the settings, who owns a key and when, what clients ask, and the faults. One
 // run in three is calm: one member at a time owns a key, and the store always answers. Then every answer has to show
-// the latest value. In the others two members may own a key, members stand still or die, and the store fails.
+// the latest value. In the others two members may own a key, members stand still or die, the store fails, and rows are locked
+// or rejected.
 #pragma once
 
 #include <array>
@@ -19,6 +20,7 @@ enum class Ending : std::uint8_t {
   changed,
   refused,
   unsure,
+  dropped,
   queue_full,
   store_away,
   store_away_later,
@@ -27,7 +29,7 @@ enum class Ending : std::uint8_t {
   count_
 };
 inline constexpr std::array<std::string_view, static_cast<std::size_t>(Ending::count_)> ending_names{
-    "stored at once", "stored later", "changed",          "refused", "unsure",
+    "stored at once", "stored later", "changed",          "refused", "unsure",     "dropped",
     "queue full",     "store away",   "store away later", "gave up", "member died"};
 
 struct Played {

@@ -196,7 +196,8 @@ void World::on_event(const Event& event) {
     if (settled->fate == Fate::stored) return end(request, Ending::stored_later);
     if (is_calm_ && (!moves_keys_ || settled->fate == Fate::unsure))
       judge_.violated("a change is not stored, and no other member has changed the key");
-    if (settled->fate == Fate::refused) request.told = Told::not_changed;
+    if (settled->fate == Fate::refused || settled->fate == Fate::dropped) request.told = Told::not_changed;
+    if (settled->fate == Fate::dropped) return end(request, Ending::dropped);
     return end(request, settled->fate == Fate::refused ? Ending::refused : Ending::unsure);
   }
   if (request.phase != Phase::waiting) return judge_.violated("a request is told twice that it runs");

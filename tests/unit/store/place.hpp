@@ -70,6 +70,20 @@ class StorePlace {
     // Hundreds of small writes would otherwise wait for the disk, one after the other.
     return schema_ ? schema_->url(" -csynchronous_commit=off") : "file:" + folder_.path("deep/er/state.db");
   }
+  // As an operator does it, over another connection.
+  void run(const std::string& sql) const {
+    if (schema_) {
+      schema_->ask(sql);
+      return;
+    }
+    sqlite3* db = nullptr;
+    store::sqlite()->sqlite3_open_v2(folder_.path("deep/er/state.db").c_str(), &db, SQLITE_OPEN_READWRITE,
+                                     nullptr);
+    const int done = store::sqlite()->sqlite3_exec(db, sql.c_str(), nullptr, nullptr, nullptr);
+    store::sqlite()->sqlite3_close_v2(db);
+    INFO(sql);
+    REQUIRE(done == SQLITE_OK);
+  }
 
  private:
   TempDir folder_;
@@ -87,6 +101,20 @@ inline std::unique_ptr<store::Store> open_store(const std::string& where, const 
   INFO((opened ? std::string() : opened.error().text));
   REQUIRE(opened.has_value());
   return std::move(*opened);
+}
+
+// A letter for each row: stored, refused because of its version (v), locked, rejected.
+inline std::string outcomes(const store::Answer<std::vector<state::Written>>& written) {
+  if (!written) return written.error().text;
+  std::string text;
+  for (const auto& each : *written)
+    text += each.stored ? 's' : "vlr"[static_cast<std::size_t>(each.obstacle)];
+  return text;
+}
+
+inline state::KeptAnswerPtr store_answer(std::uint64_t id, std::string response) {
+  return std::make_shared<const state::KeptAnswer>(
+      state::KeptAnswer{{id, id}, std::move(response), store_now + std::chrono::hours(1)});
 }
 
 inline state::Row store_row(std::int64_t count, std::string bytes) {

@@ -106,7 +106,10 @@ TEST_CASE("a store whose connection the server has ended connects again for the 
 TEST_CASE("a write that a serialization error ends is repeated") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
-  const auto store = open(schema.url(" -cdefault_transaction_isolation=serializable"), "");
+  const auto opened = store::open({.where = schema.url(" -cdefault_transaction_isolation=serializable"),
+                                   .lock_wait = std::chrono::hours(1)});
+  REQUIRE(opened.has_value());
+  const auto& store = *opened;
   const auto first = row(1, "a");
   REQUIRE((*store->write(std::vector<Write>{{"k", first, {}}}, now))[0].stored);
   schema.ask("BEGIN");
@@ -142,6 +145,68 @@ TEST_CASE("a server that does not answer makes a write fail, and the next one co
   REQUIRE(again.has_value());  // the first one may have been stored meanwhile
   CHECK((again->front().stored || again->front().now.version == writes.front().row.version));
   CHECK(store->read(k)->front().version == writes.front().row.version);
+}
+
+TEST_CASE("locked rows are named, and the others of their batch are stored") {
+  if (test::is_without_postgres()) return;
+  PostgresSchema schema;
+  const auto store = open(schema.url(), "");
+  const auto first = row(1, "a"), second = row(2, "b");
+  const std::vector<Write> before{
+      {"a", first, {}}, {"b", first, {}}, {"c", first, {}}, {"e", first, {}, {test::store_answer(1, "a")}}};
+  REQUIRE(test::outcomes(store->write(before, now)) == "ssss");
+  schema.ask("BEGIN");
+  schema.ask("SELECT FROM ringside_state WHERE key = 'a' FOR SHARE");
+  schema.ask("DELETE FROM ringside_state WHERE key = 'c'");
+  schema.ask("INSERT INTO ringside_state VALUES ('d', 1, 0, NULL, '', 0, 0, 0)");
+  schema.ask("SELECT FROM ringside_answers FOR UPDATE");
+  const std::vector<Write> writes{{"a", second, first.version},
+                                  {"b", second, first.version},
+                                  {"c", second, first.version},
+                                  {"d", first, {}},
+                                  {"e", second, first.version, {test::store_answer(1, "b")}},
+                                  {"f", first, {}}};
+  const auto written = store->write(writes, now);
+  REQUIRE(test::outcomes(written) == "lsllls");
+  CHECK(written->front().now.version == first.version);
+  CHECK_THAT(written->front().cause, Catch::Contains("locked the row"));
+  CHECK(test::outcomes(store->write(std::vector<Write>{writes[0], writes[2]}, now)) == "ll");
+  CHECK(store->maintain(now + std::chrono::hours(2)).has_value());  // the locked answer has expired
+  schema.ask("ROLLBACK");
+  CHECK(test::outcomes(store->write(writes, now)) == "svsssv");
+}
+
+TEST_CASE("what the server cannot index or decode is rejected, also in a batch of several statements") {
+  if (test::is_without_postgres()) return;
+  PostgresSchema schema;
+  const auto store = open(schema.url(), "");
+  std::vector<std::string> keys;
+  for (int i = 1000; i < 2200; ++i) keys.push_back(std::to_string(i));
+  while (keys.back().size() < 4000) keys.back() += store::new_id();  // random, so that it is not compressed
+  std::vector<Write> writes;
+  for (const auto& key : keys) writes.push_back({key, row(1, "a"), {}});
+  writes.front().row.value = std::make_shared<const state::Value>(state::Value{"a", "text/\xff"});
+  const auto written = store->write(writes, now);
+  REQUIRE(test::outcomes(written) == "r" + std::string(1198, 's') + "r");
+  CHECK_THAT(written->front().cause, Catch::Contains("encoding"));
+  CHECK_THAT(written->back().cause, Catch::Contains("index row"));
+}
+
+TEST_CASE("no statement is sent while one that was given up still waits in the server") {
+  if (test::is_without_postgres()) return;
+  PostgresSchema schema;
+  const auto store = open(schema.url(), "");
+  schema.ask("BEGIN");
+  schema.ask("LOCK TABLE ringside_state IN SHARE MODE");
+  const std::vector<Write> writes{{"k", row(1, "a"), {}}};
+  const auto waiting = [&] {
+    return schema.ask("SELECT FROM pg_locks WHERE NOT granted AND relation = 'ringside_state'::regclass")
+        .size();
+  };
+  while (waiting() == 0) REQUIRE_FALSE(store->write(writes, now).has_value());
+  CHECK_FALSE(store->write(writes, now).has_value());
+  CHECK(waiting() == 1);
+  schema.ask("COMMIT");
 }
 
 }  // namespace ringside::postgres_test

@@ -194,4 +194,79 @@ TEST_CASE("four connections create one store at the same time, and lose no write
   CHECK(reader->read(std::vector<std::string_view>{"k"})->front().version.count() == 800);
 }
 
+TEST_CASE("rows that the database rejects are named, and the others of their batch are stored") {
+  const std::string engine = GENERATE(from_range(engines()));
+  const StorePlace place(engine);
+  const auto store = open(place.where(), "");
+  const auto first = row(1, "good");
+  REQUIRE(test::outcomes(store->write(std::vector<Write>{{"b", first, {}}, {"g", first, {}}}, now)) == "ss");
+  if (engine == "postgres") {
+    place.run("ALTER TABLE ringside_state ADD CONSTRAINT no_bad CHECK (value <> 'bad')");
+    place.run("ALTER TABLE ringside_state ADD CONSTRAINT no_alarm CHECK (alarm = 0)");
+    place.run("ALTER TABLE ringside_answers ADD CONSTRAINT no_answer CHECK (answer <> 'bad')");
+    place.run("CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'");
+    place.run(
+        "CREATE TRIGGER skip BEFORE INSERT ON ringside_state FOR EACH ROW WHEN (new.key = 'f') EXECUTE "
+        "FUNCTION skip()");
+  } else {
+    place.run(R"(
+      CREATE TRIGGER a BEFORE INSERT ON ringside_state WHEN new.value = CAST('bad' AS BLOB)
+        BEGIN SELECT RAISE(ROLLBACK, 'no_bad'); END;
+      CREATE TRIGGER b AFTER INSERT ON ringside_state WHEN new.alarm > 0 BEGIN SELECT RAISE(FAIL, 'no_alarm'); END;
+      CREATE TRIGGER c BEFORE INSERT ON ringside_answers WHEN new.answer = CAST('bad' AS BLOB)
+        BEGIN SELECT RAISE(ABORT, 'no_answer'); END;
+      CREATE TRIGGER d BEFORE INSERT ON ringside_state WHEN new.key = 'f' BEGIN SELECT RAISE(IGNORE); END)");
+  }
+  Row with_alarm = first;
+  with_alarm.alarm = now;
+  const auto written =
+      store->write(std::vector<Write>{{"a", first, {}, {test::store_answer(1, "good")}},
+                                      {"b", row(2, "bad"), first.version, {test::store_answer(2, "good")}},
+                                      {"c", with_alarm, {}},
+                                      {"d", first, {}},
+                                      {"e", first, {}, {test::store_answer(3, "bad")}},
+                                      {"f", first, {}},
+                                      {"g", row(2, "stale"), {}}},
+                   now);
+  REQUIRE(test::outcomes(written) == "srrsrrv");
+  CHECK(written->at(1).now.value->bytes == "good");
+  CHECK_THAT(written->at(1).cause, Catch::Contains("no_bad"));
+  CHECK_THAT(written->at(2).cause, Catch::Contains("no_alarm"));
+  CHECK_THAT(written->at(4).cause, Catch::Contains("no_answer"));
+  CHECK_THAT(written->at(5).cause, Catch::Contains("triggers"));
+  std::string keys;
+  const auto listed = store->list("", "", 10, now);
+  for (const auto& each : *listed) keys += each.key;
+  CHECK(keys == "abdg");
+  const auto answers = store->list_answers({}, 10, now);
+  REQUIRE(answers->size() == 1);
+  CHECK(answers->front().key == "a");
+}
+
+TEST_CASE("a missing table is a failure of the store, not of a row") {
+  const StorePlace place(GENERATE(from_range(engines())));
+  const auto store = open(place.where(), "");
+  REQUIRE(test::outcomes(store->write(std::vector<Write>{{"a", row(1, "a"), {}}}, now)) == "s");
+  place.run("ALTER TABLE ringside_state RENAME TO away");
+  const auto written = store->write(std::vector<Write>{{"b", row(1, "a"), {}}}, now);
+  REQUIRE_FALSE(written.has_value());
+  CHECK(written.error().obstacle == state::Obstacle::none);
+}
+
+TEST_CASE("a row that cannot be deleted is no failure of the store, and expired answers go all the same") {
+  const std::string engine = GENERATE(from_range(engines()));
+  const StorePlace place(engine);
+  const auto store = open(place.where(), "");
+  const Write deleted{"a", {row(1, "").version, nullptr, now}, {}, {test::store_answer(1, "a")}};
+  REQUIRE(test::outcomes(store->write(std::span(&deleted, 1), now)) == "s");
+  place.run(engine == "postgres"
+                ? "CREATE TABLE holder (key text REFERENCES ringside_state)"
+                : "CREATE TRIGGER a BEFORE DELETE ON ringside_state BEGIN SELECT RAISE(ABORT, 'no'); END");
+  if (engine == "postgres") place.run("INSERT INTO holder VALUES ('a')");
+  const auto swept = store->maintain(now + 25h);
+  REQUIRE_FALSE(swept.has_value());
+  CHECK(swept.error().obstacle == state::Obstacle::rejected);
+  CHECK(store->list_answers({}, 10, now)->empty());
+}
+
 }  // namespace ringside::store_test

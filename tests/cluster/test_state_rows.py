@@ -1,0 +1,93 @@
+"""A row that is locked, or that the database rejects, harms its own key only (daemon/decisions/0079)."""
+import contextlib
+import sqlite3
+import subprocess
+import unittest
+
+from keyed import PATIENCE, App, state
+from support import ClusterTest, route, wait_until
+from postgres import Postgres, programs
+
+
+def keep_body(method, headers, body):
+    """The body of a POST becomes the key's value. The response shows the value before."""
+    return {"Ringside-State": body.decode()} if method == "POST" else {}, headers.get("Ringside-State", "").encode()
+
+
+class Rows(ClusterTest):
+    def start(self, store):
+        self.host = self.cluster.add("a", app_address=App(self, keep_body).address, flags=["--state-store", store, "--workers", "1"])
+        self.cluster.start()
+
+    def post(self, key, value, **headers):
+        return self.host.get(route(key), method="POST", body=value, headers=headers, timeout=PATIENCE)
+
+    def stores(self, key, value):
+        """On a loaded machine the whole store may count as away for a moment."""
+        wait_until(lambda: self.post(key, value).status == 200, PATIENCE, f"{key} can be changed", [self.host.daemon])
+
+    def fails(self, send, cause):
+        def is_not_stored():
+            answer = send()
+            self.assertEqual(answer.status, 503)
+            return answer["Ringside-Error"] == "state_not_stored" and cause in answer.json()["detail"]
+
+        wait_until(is_not_stored, PATIENCE, "the error names the cause", [self.host.daemon])
+
+    def check_rejection(self, forbid):
+        self.stores("k", b"good")
+        forbid()
+        self.fails(lambda: self.post("k", b"bad", **{"Idempotency-Key": "1"}), "no_bad")
+        self.fails(lambda: self.post("k", b"bad", **{"Idempotency-Key": "1"}), "no_bad")  # its response was not kept
+        self.fails(lambda: state(self.host, "k", "PUT", b"bad"), "no_bad")
+        self.stores("other", b"1")
+        self.assertEqual(self.host.get(route("k")).body, b"good")
+        self.stores("k", b"better")
+        self.assertEqual(state(self.host, "k").body, b"better")
+        wait_until(lambda: "state_row_failed" in self.host.daemon.log(), PATIENCE, "it is logged", [self.host.daemon])
+
+
+class File(Rows):
+    def test_a_rejected_value_fails_alone(self):
+        self.start(f"file:{self.folder}/state.db")
+        with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=PATIENCE)) as store:
+            self.check_rejection(lambda: store.execute(
+                "CREATE TRIGGER a BEFORE INSERT ON ringside_state WHEN new.value = CAST('bad' AS BLOB) "
+                "BEGIN SELECT RAISE(ABORT, 'no_bad'); END"))
+
+
+@unittest.skipUnless(programs(), "PostgreSQL is not installed")
+class Server(Rows):
+    def setUp(self):
+        super().setUp()
+        server = self.enterContext(Postgres(fsync=False))
+        self.start(server.store())
+        self.psql = self.enterContext(subprocess.Popen([programs() / "psql", "-XqAt", "-v", "ON_ERROR_STOP=1", server.store()],
+                                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+
+    def sql(self, text):
+        """Runs statements that print nothing in the operator's session."""
+        print(f"{text}; SELECT 'done';", file=self.psql.stdin, flush=True)
+        self.assertEqual(self.psql.stdout.readline(), "done\n")
+
+    def test_a_rejected_value_fails_alone(self):
+        self.check_rejection(lambda: self.sql("ALTER TABLE ringside_state ADD CONSTRAINT no_bad CHECK (value <> 'bad')"))
+
+    def test_locked_rows_fail_alone_and_work_again(self):
+        locked = ["locked:1", "locked:2"]
+        for key in locked:
+            self.stores(key, b"before")
+        self.sql("BEGIN; UPDATE ringside_state SET changed = 0")
+        for key in locked:
+            self.fails(lambda key=key: self.post(key, b"lost"), "locked the row")
+            self.stores("other", key.encode())
+            self.assertEqual(self.host.get(route(key)).body, b"before")
+        self.sql("COMMIT")
+        for key in locked:
+            self.assertEqual(state(self.host, key).body, b"before")
+            self.stores(key, b"after")
+            self.assertEqual(state(self.host, key).body, b"after")
+
+
+if __name__ == "__main__":
+    unittest.main()
