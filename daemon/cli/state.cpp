@@ -106,6 +106,17 @@ T must(store::Answer<T> answer) {
 
 }  // namespace
 
+void write_all(store::Store& to, std::span<const state::Write> writes, WallTime now) {
+  const auto results = must(to.write(writes, now));
+  for (std::size_t i = 0; i < writes.size(); ++i) {
+    if (results[i].obstacle != state::Obstacle::none)
+      throw Stop(failed,
+                 "the key '" + std::string(writes[i].key) + "' cannot be written: " + results[i].cause);
+    if (!results[i].stored)
+      throw Stop(failed, "the target is in use, and a key has changed meanwhile; stop its ringsides first");
+  }
+}
+
 std::unique_ptr<store::Store> open_store(const std::string& where) {
   if (const std::string fault = config::check_store(where);
       !fault.empty() || where == "file" || where.empty())
@@ -181,9 +192,7 @@ class Copy {
 
   void write(std::vector<state::Write> writes) {
     std::ranges::sort(writes, {}, &state::Write::key);
-    const auto results = must(to_.write(writes, now_));
-    if (!std::ranges::all_of(results, &state::Written::stored))
-      throw Stop(failed, "the target is in use, and a key has changed meanwhile; stop its ringsides first");
+    write_all(to_, writes, now_);
   }
 
   store::Store &from_, &to_;

@@ -197,10 +197,7 @@ void write(store::Store& to, const dapr::Import& import, bool replaces) {
       writes[i].was = row.version;
       writes[i].row.version = row.version.next(rng);
     }
-    const auto written = to.write(writes, now);
-    check(written);
-    if (!std::ranges::all_of(*written, &state::Written::stored))
-      throw Stop(failed, "the target is in use, and a key has changed meanwhile; stop its ringsides first");
+    write_all(to, writes, now);
     keys.clear();
     writes.clear();
   };

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <span>
 #include <string>
 
 #include "daemon/cli/arguments.hpp"
@@ -12,6 +13,8 @@ namespace ringside::cli {
 
 // As state.store names it.
 [[nodiscard]] std::unique_ptr<store::Store> open_store(const std::string& where);
+// Throws Stop with the cause unless every row is stored.
+void write_all(store::Store& to, std::span<const state::Write>, WallTime now);
 
 // `words`: `import`, sources, and the store that they are copied to.
 int import_state(Terminal&, const Arguments&);
