@@ -158,8 +158,8 @@ bool PgConnection::is_open() {
   return true;
 }
 
-// The statement is not cancelled: that would make a commit visible that a synchronous standby does not have yet. Its age
-// tells it from that of another process with the same number. One that waits for its client never ends by itself.
+// The statement is not cancelled: that would make a commit visible that a synchronous standby does not have
+// yet. A process that waits for its client is not awaited, because it never ends by itself.
 bool PgConnection::await_abandoned() {
   for (int looks = 1; abandoned_ != 0; ++looks) {
     PgParameters process(1);
@@ -167,7 +167,7 @@ bool PgConnection::await_abandoned() {
     const PgRows rows = ask(
         R"(SELECT coalesce(wait_event_type || ' ' || wait_event, 'nothing') FROM pg_stat_activity
            WHERE pid = $1 AND usename = session_user AND state = 'active'
-             AND wait_event_type IS DISTINCT FROM 'Client' AND query_start < now() - interval '2 seconds')",
+             AND wait_event_type IS DISTINCT FROM 'Client' AND pid <> pg_backend_pid())",
         process);
     if (!connection_) return false;
     if (!rows || rows.size() == 0) break;  // not every server has these columns

@@ -203,7 +203,9 @@ TEST_CASE("no statement is sent while one that was given up still waits in the s
     return schema.ask("SELECT FROM pg_locks WHERE NOT granted AND relation = 'ringside_state'::regclass")
         .size();
   };
-  while (waiting() == 0) REQUIRE_FALSE(store->write(writes, now).has_value());
+  REQUIRE_FALSE(store->write(writes, now).has_value());
+  while (waiting() == 0) {
+  }
   CHECK_FALSE(store->write(writes, now).has_value());
   CHECK(waiting() == 1);
   schema.ask("COMMIT");
