@@ -363,13 +363,14 @@ class ImportTarget {
 
  private:
   void write(const std::vector<state::Write>& writes, WallTime now) {
-    const std::string partly =
-        "; only some of the actors may have been copied, so run the import again with --replace";
-    const auto written = store_->write(writes, now);
-    if (!written) throw Stop(failed, written.error().text + partly);
-    if (!std::ranges::all_of(*written, &state::Written::stored))
-      throw Stop(failed,
-                 "the target is in use, and a key has changed meanwhile; stop its ringsides" + partly);
+    try {
+      write_all(*store_, writes, now);
+    } catch (const Stop& stop) {
+      throw Stop(
+          stop.code(),
+          std::string(stop.what()) +
+              "; only some of the actors may have been copied, so run the import again with --replace");
+    }
   }
 
   std::unique_ptr<store::Store> store_;

@@ -38,7 +38,7 @@ DATA_PLANE = [*(f"tests/cluster/test_{name}.py" for name in (
 # The files that test keyed state. They also run under ThreadSanitizer.
 KEYED = [f"tests/cluster/test_{name}.py" for name in (
     "dapr", "turns", "state", "stay", "alarms", "state_faults", "repeats", "response_fields", "stored_responses", "state_grpc",
-    "public_clients", "dapr_faults")]
+    "public_clients", "dapr_faults", "state_rows")]
 # All other files run under AddressSanitizer and UBSan too.
 RELEASE_ONLY = {"tests/packaging": "tests the packages and images, which contain the release build"}
 SKIPS = ROOT / "tests" / "skips.txt"

@@ -125,8 +125,8 @@ void ActorCall::settled(ActorDocument::End end) {
       lose_actor();
   }
   if (end == ActorDocument::End::store_away)
-    return refuse({.code = Code::store_unreachable, .detail = context_.state->service().trouble()});
-  if (!done) return refuse({.code = Code::state_unconfirmed, .detail = context_.state->service().trouble()});
+    return refuse({.code = Code::store_unreachable, .detail = context_.state->service().trouble(key_)});
+  if (!done) return refuse(document_.problem());
   if (fault_) return reply_error(*fault_);
   const int status = answer_.empty() ? 204 : 200;
   reply_with(status, std::move(answer_));

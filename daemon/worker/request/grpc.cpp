@@ -35,6 +35,7 @@ GrpcStatus status_of(api::Code code) {
     case api::Code::answer_not_kept:
     case api::Code::store_unreachable:
     case api::Code::state_unconfirmed:
+    case api::Code::state_not_stored:
     case api::Code::circuit_open:
     case api::Code::not_found:
     case api::Code::method_not_allowed:
@@ -63,13 +64,16 @@ GrpcStatus status_of(api::Code code) {
 
 }  // namespace
 
-// gRPC percent-encodes what is not printable ASCII, and '%'.
+// gRPC percent-encodes what is not printable ASCII, and '%'. A field of HTTP/2 must not begin or end with a space
+// (RFC 9113 8.2.1), and clients end the connection if it does.
 std::string encode_grpc_message(std::string_view text) {
   static constexpr char hex[] = "0123456789ABCDEF";
   std::string out;
-  for (const char c : text) {
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
     const auto byte = static_cast<unsigned char>(c);
-    if (byte >= 0x20 && byte < 0x7f && c != '%') {
+    const bool is_outer_space = c == ' ' && (i == 0 || i + 1 == text.size());
+    if (byte >= 0x20 && byte < 0x7f && c != '%' && !is_outer_space) {
       out += c;
     } else {
       out += '%';

@@ -99,6 +99,10 @@ TEST_CASE("errors of our own are trailers-only answers to a gRPC call, with the 
   }
 }
 
+TEST_CASE("the message of an error neither begins nor ends with a space, which HTTP/2 forbids") {
+  CHECK(worker::encode_grpc_message(" 100% sure\n ") == "%20100%25 sure%0A%20");
+}
+
 TEST_CASE("a path is a method of gRPC if its service has a package or a capital letter") {
   for (const auto* path : {"/shop.Cart/Alarm", "/Cart/Alarm", "/shop.v1.cart/alarm"})
     CHECK(worker::is_grpc_method(path));
