@@ -171,14 +171,14 @@ void read_redis_key(Redis& redis, const std::string& key, dapr::Import& import) 
   if (value.is_error) return import.add_problem(key, "Redis refuses to read it: " + *value.text);
   const auto left = redis.ask({"PTTL", key});
   constexpr std::int64_t for_ever = -1, gone = -2, longest = std::int64_t{1} << 48;
-  const auto millis = left.is_error ? std::nullopt : whole_number(left.text.value_or(""));
-  if (!millis || *millis < gone || *millis > longest)
+  const std::int64_t millis = whole_number(left.text.value_or("")).value_or(gone - 1);
+  if (left.is_error || millis < gone || millis > longest)
     return import.add_problem(key, "Redis gives no usable time to live for it: " + left.text.value_or(""));
-  if (*millis == gone)
+  if (millis == gone)
     return import.add_row(key, {}, WallTime(Millis(1)));  // it has expired since it was listed
   if (!value.text) return import.add_problem(key, "it has no field 'data', in which Dapr keeps a value");
   import.add_row(key, std::move(*value.text),
-                 *millis == for_ever ? WallTime{} : net::wall_now() + Millis(*millis));
+                 millis == for_ever ? WallTime{} : net::wall_now() + Millis(millis));
 }
 
 void read_redis(const DaprStore& source, const std::string& app, RedisMasters& masters,

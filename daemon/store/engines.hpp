@@ -32,6 +32,9 @@ std::string key_of(std::string_view text);
 
 std::string new_id();
 
+// The result for a row that is the obstacle of this failure.
+state::Written not_written(const Failure&);
+
 // Writes rows in one transaction. After a Failure with an obstacle none of them is stored.
 using WriteTogether = std::function<Answer<std::vector<state::Written>>(std::span<const state::Write>)>;
 

@@ -328,9 +328,7 @@ class Postgres final : public Store {
     std::vector<Written> results;
     auto next = written->begin();
     for (const auto& key : keys)
-      results.push_back(locked.contains(key)
-                            ? Written{.obstacle = Obstacle::locked, .cause = all.error().text}
-                            : std::move(*next++));
+      results.push_back(locked.contains(key) ? not_written(all.error()) : std::move(*next++));
     return results;
   }
 

@@ -19,8 +19,7 @@ Answer<std::vector<Written>> write_apart(std::span<const state::Write> writes,
                                          const WriteTogether& together) {
   auto all = together(writes);
   if (all || all.error().obstacle == Obstacle::none) return all;
-  if (writes.size() == 1)
-    return std::vector<Written>{{.obstacle = all.error().obstacle, .cause = all.error().text}};
+  if (writes.size() == 1) return std::vector{not_written(all.error())};
   auto first = write_apart(writes.first(writes.size() / 2), together);
   if (!first) return first;
   auto second = write_apart(writes.subspan(writes.size() / 2), together);
@@ -30,6 +29,13 @@ Answer<std::vector<Written>> write_apart(std::span<const state::Write> writes,
 }
 
 }  // namespace
+
+Written not_written(const Failure& failure) {
+  Written result;
+  result.obstacle = failure.obstacle;
+  result.cause = failure.text;
+  return result;
+}
 
 Answer<std::vector<Written>> write_batch(Store& store, std::span<const state::Write> writes,
                                          const WriteTogether& together) {
