@@ -79,7 +79,8 @@ def main():
     files = planted_files()
     if options.fit:
         return 0
-    copy, tree = BUILDS / "planted" / "source", BUILDS / "planted" / "dev"
+    copy = BUILDS / "planted"
+    tree = copy / "build" / "dev"  # the same relative paths as in the project, so that the compiler's cache has most files
     copy_sources(copy, files)
     if (configured := run(["cmake", "--preset", "dev", "-B", tree], cwd=copy)).returncode != 0:
         sys.exit(f"planted: {configured.stdout}")
