@@ -66,8 +66,8 @@ struct Table::Traffic {
   std::vector<Kept> kept;
   std::uint64_t lookups_taken = 0;
   std::uint64_t others_changes = 0;          // how often a change of another member was found
-  std::optional<Version> erasure;            // the last one, until it is stored
-  std::uint64_t lookups_before_erasure = 0;  // that had been taken when the last one was stored
+  std::optional<Version> erasure;            // of the latest erasure, until it is stored or dropped
+  std::uint64_t lookups_before_erasure = 0;  // lookups_taken when the latest erasure was stored
   bool lookup_wanted = false;
   int looking_up = 0;
   std::uint64_t reads_taken = 0, reads_done = 0;
@@ -99,7 +99,7 @@ struct Table::Traffic {
     const auto found = std::ranges::find_if(kept, is_it);
     return found == kept.end() ? nullptr : found->answer;
   }
-  // What counts of an answer that the last lookup has found. The store may have had it from before an erasure.
+  // A lookup that began before the last erasure was stored may have read an answer that is erased now.
   [[nodiscard]] KeptAnswerPtr as_found(const KeptAnswerPtr& answer) const {
     if (!erasure && lookups_taken > lookups_before_erasure) return answer;
     const KeptAnswerPtr own = answer_to(answer->id);
@@ -114,6 +114,10 @@ struct Table::Traffic {
       run.is_erased = true;
       if (run.replays) run.void_ = true;
     }
+  }
+  void forget_lock() {
+    locked_since = never;
+    lock_cause.clear();
   }
   [[nodiscard]] bool runs_same(RepeatId id) const {
     return id && std::ranges::find(running, id, &Running::repeat) != running.end();
@@ -400,7 +404,7 @@ void Table::read_failed(Now now) {
   }
 }
 
-// Those that have waited longest come first.
+// Moves entries from the front of `from`, where the oldest changes are, to writing_.
 void Table::fill_batch(std::vector<Entry*>& from) {
   std::size_t bytes = 0;
   auto end = from.begin();
@@ -453,8 +457,7 @@ void Table::written(std::span<const Written> results, Now now) {
       wait_for_lock(entry, results[i].cause, now.steady);
       continue;
     }
-    entry.traffic->locked_since = never;
-    entry.traffic->lock_cause.clear();
+    entry.traffic->forget_lock();
     if (entry.traffic->has_tried(has))
       stored(entry, has);
     else if (results[i].obstacle == Obstacle::none)
@@ -618,10 +621,11 @@ void Table::write_failed(Now now) {
     Traffic& traffic = *entry->traffic;
     traffic.writing = false;
     traffic.in_doubt = true;
+    traffic.forget_lock();
     want_write(*entry);
   }
   if (!locked_.empty()) retry_at_ = std::min(retry_at_, now.steady + settings_.lock_pause);
-  // Also those that did not fit into the batch.
+  // This includes the changes that did not fit into the batch.
   if (is_late(writes_fail_since_, now.steady))
     for (Entry* entry : to_write_) settle_held(*entry->traffic, Fate::late, {});
 }

@@ -304,7 +304,7 @@ class Postgres final : public Store {
   }
 
   // One UPDATE of an operator can lock thousands of rows. One query finds them all, while halving would wait for each.
-  // Halving is left with rows that another transaction is inserting, and with locked answers.
+  // The query does not find locked answers, or rows that another transaction is inserting. Halving finds those.
   Answer<std::vector<Written>> write_unlocked(std::span<const state::Write> writes, WallTime now) {
     auto all = write_together(writes, now);
     if (all || all.error().obstacle != Obstacle::locked || writes.size() == 1) return all;
@@ -397,8 +397,8 @@ class Postgres final : public Store {
     return true;
   }
 
-  // All of the key but those that were written with the erasure. It is a statement of its own, because CockroachDB
-  // lets one statement change a table only once.
+  // Erases the key's answers except `written`, which are stored with the erasure. It is a statement of its own,
+  // because CockroachDB lets one statement change a table only once.
   bool erase_answers(const std::string& encoded, std::span<const state::KeptAnswerPtr> written) {
     std::vector<std::string> ids;
     for (const auto& answer : written) ids.push_back(to_string(answer->id));

@@ -395,7 +395,7 @@ class File final : public Store {
     if (step != SQLITE_DONE) return trouble_with_rows();
     // RETURNING, as PostgreSQL needs it, makes a temporary table for each row here.
     if (sqlite()->sqlite3_changes(db_.get()) > 0) {
-      if (write.erases && !erase_answers(encoded)) return trouble();
+      if (write.erases && !erase_answers(encoded)) return trouble_with_rows();
       for (const auto& answer : write.answers)
         if (!keep(encoded, *answer)) return trouble_with_rows();
       return Written{.stored = true};

@@ -52,7 +52,7 @@ Answer<std::vector<Written>> write_batch(Store& store, std::span<const state::Wr
     Written& result = (*results)[i];
     if (result.stored) continue;
     result.now = std::move(*row++);
-    // Taken for the change of another member, it would be read and written again without end.
+    // A trigger has skipped the row. If that counted as a conflict, the request would be repeated without end.
     if (result.obstacle == Obstacle::none && result.now.version == writes[i].was) {
       result.obstacle = Obstacle::rejected;
       result.cause =

@@ -1,4 +1,5 @@
 """Neither gossip nor requests cross from one cluster to another, even when an address gets a new owner."""
+import os
 import signal
 
 from support import ClusterTest, metric, route, wait_until
@@ -38,6 +39,7 @@ class ClusterIds(ClusterTest):
                     b.daemon.kill(how)
                     b.daemon.wait(30)
                 a.daemon.kill(signal.SIGSTOP)  # the address of a deleted pod is silent, so a must not find the port closed
+                os.waitid(os.P_PID, a.daemon.pid, os.WSTOPPED)  # its threads stop later than the signal is sent
                 b.kill()
                 c = self.start_host("c", peer_port=b.peer_port)
                 self.cluster.wait_ready(c)

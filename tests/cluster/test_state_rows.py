@@ -46,6 +46,23 @@ class Rows(ClusterTest):
         self.assertEqual(state(self.host, "k").body, b"better")
         wait_until(lambda: "state_row_failed" in self.host.daemon.log(), PATIENCE, "it is logged", [self.host.daemon])
 
+    def check_failing_erasure(self, hinder, cause, allow):
+        def erase():
+            return self.host.get("/v1/state/k?erase=true", method="POST", timeout=PATIENCE)
+
+        def repeat():
+            return self.post("k", b"Bob", **{"Idempotency-Key": "1"})
+
+        self.stores("k", b"Alice")
+        wait_until(lambda: repeat().status == 200, PATIENCE, "the response is stored", [self.host.daemon])
+        hinder()
+        self.fails(erase, cause)
+        self.stores("other", b"1")
+        self.assertEqual((state(self.host, "k").body, repeat().body), (b"Bob", b"Alice"))
+        allow()
+        wait_until(lambda: erase().status == 204, PATIENCE, "the key is erased", [self.host.daemon])
+        self.assertEqual((state(self.host, "k").status, repeat()["Ringside-Error"]), (404, "answer_not_kept"))
+
 
 class File(Rows):
     def test_a_rejected_value_fails_alone(self):
@@ -54,6 +71,12 @@ class File(Rows):
             self.check_rejection(lambda: store.execute(
                 "CREATE TRIGGER a BEFORE INSERT ON ringside_state WHEN new.value = CAST('bad' AS BLOB) "
                 "BEGIN SELECT RAISE(ABORT, 'no_bad'); END"))
+
+    def test_a_rejected_erasure_fails_alone_and_erases_nothing(self):
+        self.start(f"file:{self.folder}/state.db")
+        forbid = "CREATE TRIGGER a BEFORE UPDATE ON ringside_answers BEGIN SELECT RAISE(ABORT, 'no_update'); END"
+        with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=PATIENCE)) as store:
+            self.check_failing_erasure(lambda: store.execute(forbid), "no_update", lambda: store.execute("DROP TRIGGER a"))
 
 
 @unittest.skipUnless(programs(), "PostgreSQL is not installed")
@@ -72,6 +95,10 @@ class Server(Rows):
 
     def test_a_rejected_value_fails_alone(self):
         self.check_rejection(lambda: self.sql("ALTER TABLE ringside_state ADD CONSTRAINT no_bad CHECK (value <> 'bad')"))
+
+    def test_an_erasure_of_a_locked_response_fails_alone_and_erases_nothing(self):
+        self.check_failing_erasure(lambda: self.sql("BEGIN; UPDATE ringside_answers SET expires = expires"), "locked the row",
+                                   lambda: self.sql("COMMIT"))
 
     def test_locked_rows_fail_alone_and_work_again(self):
         locked = ["locked:1", "locked:2"]

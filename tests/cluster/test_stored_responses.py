@@ -194,6 +194,12 @@ class Erasure(TwoHosts):
         self.assert_erased(host)
         self.assertNotIn("Alice", self.rows())
 
+    def test_a_change_without_a_key_is_refused(self):
+        host = self.start_alone(lambda *_: ({}, b""))
+        for method, target in (("POST", "/v1/state/?erase=true"), ("DELETE", "/v1/state/"), ("PUT", "/v1/state")):
+            reply = host.get(target, method=method, timeout=PATIENCE)
+            self.assertEqual((reply.status, reply["Ringside-Error"]), (400, "bad_key"))
+
     def test_the_response_of_a_request_that_runs_during_the_erasure_is_not_stored(self):
         runs = []
 

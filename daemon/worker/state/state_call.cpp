@@ -69,7 +69,11 @@ void StateCall::start(const IncomingRequest& request, bool end) {
     return refuse({.code = Code::not_found,
                    .detail = "no state is kept (state.store is not set)",
                    .remedy = "Set state.store, or start the app with `ringside run --state`."});
-  if (key_.empty()) return list(head.target);
+  if (key_.empty() && (head.method == "GET" || head.method == "HEAD")) return list(head.target);
+  if (key_.empty())
+    return refuse({.code = Code::bad_key,
+                   .detail = "the key is empty; nothing was changed",
+                   .remedy = "Name the key: /v1/state/{key}."});
   const auto method = method_of(head);
   if (!method) return refuse(method.error());
   method_ = *method;

@@ -688,6 +688,19 @@ TEST_CASE("a change whose reply was lost outlasts a lock, and only its key is re
   CHECK(node.begin(4) == Begun::runs);
 }
 
+TEST_CASE("a failure of the store is not blamed on an earlier lock") {
+  Node node;
+  node.obstacles["k"] = Obstacle::locked;
+  node.put(1, "k", "a");
+  node.write(node.take());
+  REQUIRE(node.table.lock_cause("k") == "why");
+  node.now.steady = node.table.retry_at();
+  REQUIRE(node.take().size() == 1);
+  node.table.write_failed(node.now);
+  CHECK(node.begin(2) == Begun::store_away);
+  CHECK(node.table.lock_cause("k").empty());
+}
+
 TEST_CASE("a rejection after a lost reply does not say that nothing was stored") {
   const bool has_arrived = GENERATE(false, true);
   Node node;
