@@ -346,7 +346,10 @@ class ImportTarget {
     Rng rng(std::random_device{}());
     std::vector<state::Write> writes;
     auto was = versions_.begin();
-    for (const auto& [key, document] : import.documents()) {
+    for (const auto& [key, imported] : import.documents()) {
+      dapr::Document document = imported;
+      // An instance that has read an earlier import must not be able to save over this one.
+      if (document.stamp != 0) document.stamp = rng.next() | 1;
       const dapr::Reminder* const next = document.next_reminder();
       const Millis lifetime = document.lifetime(now);
       writes.push_back({.key = key,

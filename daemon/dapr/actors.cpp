@@ -85,7 +85,7 @@ std::optional<Actors::Due> Actors::next(Now now) {
     if (deadline == nullptr) return std::nullopt;
     Record& record = *deadline->record;
     if (Timer* const timer = deadline->timer) {
-      // It would only wait for the actor's turn, and take a place from other actors. timer_ended() queues it again.
+      // A second timer would only wait for the actor's turn, and count against Limits::at_once. timer_ended() queues it again.
       if (record.timer_call != 0) continue;
       record.timer_call = timer->number = ++last_;
       ++under_way_;
@@ -228,7 +228,7 @@ void Actors::saves(std::string_view key, std::uint64_t from, std::uint64_t to) {
   record.stamp = to;
 }
 
-// The former stamp can come back: it is 0 whenever the state is empty.
+// The former stamp must stop being valid, because another member can restore it: every empty state has the stamp 0.
 void Actors::saved(std::string_view key, std::uint64_t stamp) {
   Record* const record = find(key);
   if (record != nullptr && record->stamp == stamp) record->stamp_before = stamp;

@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <array>
 #include <nlohmann/json.hpp>
+#include <span>
+#include <utility>
 
 #include "daemon/base/hex.hpp"
+#include "daemon/base/text.hpp"
 #include "daemon/dapr/actor_name.hpp"
 #include "daemon/dapr/schedule.hpp"
 #include "daemon/ring/hash.hpp"
@@ -38,16 +41,58 @@ std::string filter_of(const AppConfig& config) {
   return label;
 }
 
-void take_settings(const Json& from, ActorType& type) {
-  if (const auto idle = from.find("actorIdleTimeout"); idle != from.end() && idle->is_string())
-    if (const auto time = parse_step(idle->get_ref<const std::string&>()); time && !time->is_zero())
-      type.idle_timeout = time->time;
-  const auto reentrancy = from.find("reentrancy");
-  if (reentrancy == from.end() || !reentrancy->is_object()) return;
-  const auto enabled = reentrancy->find("enabled"), depth = reentrancy->find("maxStackDepth");
-  type.reentrant = enabled != reentrancy->end() && enabled->is_boolean() && enabled->get<bool>();
-  if (depth != reentrancy->end() && depth->is_number_integer() && depth->get<int>() > 0)
-    type.stack_depth = depth->get<int>();
+using Ignored = std::vector<std::string>;
+constexpr std::size_t ignored_max = 20;
+
+// Null: the app has not made this setting.
+const Json* setting(const Json& from, const char* name) {
+  const auto found = from.find(name);
+  return found == from.end() || found->is_null() || *found == "" || *found == 0 ? nullptr : &*found;
+}
+
+void ignore(Ignored& ignored, std::string_view name, const Json& value, std::string_view wanted) {
+  // dump() of a list or object is recursive, and their depth has no limit.
+  const std::string found = value.is_structured() ? std::string("a JSON ") + value.type_name()
+                            : value.is_string()   ? quote(value.get_ref<const std::string&>())
+                                                  : value.dump();
+  std::string sentence = std::string(name) + " must be " + std::string(wanted) + ", not " + found;
+  if (ignored.size() < ignored_max && std::ranges::find(ignored, sentence) == ignored.end())
+    ignored.push_back(std::move(sentence));
+}
+
+std::span<const Json> list_in(const Json& from, const char* name, Ignored& ignored) {
+  const Json* const list = setting(from, name);
+  if (list == nullptr) return {};
+  if (list->is_array()) return list->get_ref<const Json::array_t&>();
+  ignore(ignored, name, *list, "a list");
+  return {};
+}
+
+void take_reentrancy(const Json& from, ActorType& type, Ignored& ignored) {
+  if (!from.is_object()) return ignore(ignored, "reentrancy", from, "an object");
+  if (const Json* const enabled = setting(from, "enabled")) {
+    if (enabled->is_boolean())
+      type.reentrant = enabled->get<bool>();
+    else
+      ignore(ignored, "reentrancy.enabled", *enabled, "true or false");
+  }
+  if (const Json* const depth = setting(from, "maxStackDepth")) {
+    if (depth->is_number_unsigned() && std::in_range<int>(depth->get<std::uint64_t>()))
+      type.stack_depth = depth->get<int>();
+    else
+      ignore(ignored, "reentrancy.maxStackDepth", *depth, "a number from 1 to 2147483647");
+  }
+}
+
+void take_settings(const Json& from, ActorType& type, Ignored& ignored) {
+  if (const Json* const idle = setting(from, "actorIdleTimeout")) {
+    const auto step = parse_step(idle->is_string() ? idle->get<std::string>() : "");
+    if (!step || step->months != 0)
+      ignore(ignored, "actorIdleTimeout", *idle, "a duration such as 1h30m, of at most 100 years");
+    else if (!step->is_zero())
+      type.idle_timeout = step->time;
+  }
+  if (const Json* const reentrancy = setting(from, "reentrancy")) take_reentrancy(*reentrancy, type, ignored);
 }
 
 bool names(const Json& entry, const std::string& type) {
@@ -64,23 +109,25 @@ const ActorType* AppConfig::type_of(std::string_view key) const {
   return found == types.end() ? nullptr : &*found;
 }
 
-std::optional<AppConfig> parse_app_config(std::string_view json) {
+std::optional<ParsedConfig> parse_app_config(std::string_view json) {
   const Json config = Json::parse(json, nullptr, false);
   if (!config.is_object()) return std::nullopt;
-  AppConfig result;
-  const auto entities = config.find("entities");
-  if (entities == config.end() || !entities->is_array()) return result;
-  const auto own = config.find("entitiesConfig");
-  for (const Json& entity : *entities) {
-    if (!entity.is_string() || entity.get_ref<const std::string&>().empty()) continue;
+  ParsedConfig result;
+  const auto own = list_in(config, "entitiesConfig", result.ignored);
+  for (const Json& entry : own)
+    if (!entry.is_object()) ignore(result.ignored, "an entry of entitiesConfig", entry, "an object");
+  for (const Json& entity : list_in(config, "entities", result.ignored)) {
+    if (!entity.is_string() || entity.get_ref<const std::string&>().empty()) {
+      ignore(result.ignored, "an entry of entities", entity, "the name of a type");
+      continue;
+    }
     ActorType type{.name = entity.get<std::string>()};
     type.keys = type_part(key_of({type.name, "x"}));
     const Json* settings = &config;
-    if (own != config.end() && own->is_array())
-      for (const Json& entry : *own)
-        if (entry.is_object() && names(entry, type.name)) settings = &entry;
-    take_settings(*settings, type);
-    result.types.push_back(std::move(type));
+    for (const Json& entry : own)
+      if (entry.is_object() && names(entry, type.name)) settings = &entry;
+    take_settings(*settings, type, result.ignored);
+    result.config.types.push_back(std::move(type));
   }
   return result;
 }

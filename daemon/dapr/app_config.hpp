@@ -30,8 +30,13 @@ struct AppConfig {
   friend bool operator==(const AppConfig&, const AppConfig&) = default;
 };
 
-// nullopt: it is no such answer. A type with an entry of its own takes nothing from the top level.
-[[nodiscard]] std::optional<AppConfig> parse_app_config(std::string_view json);
+struct ParsedConfig {
+  AppConfig config;
+  std::vector<std::string> ignored;  // one sentence for each setting that cannot be used; at most 20
+};
+// nullopt: it is no JSON object. A type with an entry of its own takes nothing from the top level. A setting that is null, ""
+// or 0 has its default, because SDKs send these for settings that the user has not made.
+[[nodiscard]] std::optional<ParsedConfig> parse_app_config(std::string_view json);
 
 // The types in a label, for gossip: the hash of each in eight hex digits. Members ignore a member whose label has more than
 // 256 bytes, so more than 32 types are "*" and a Bloom filter in hex digits. has_type() can then be true for another type: for

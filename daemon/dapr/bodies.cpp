@@ -165,22 +165,6 @@ Result<FailurePolicy, Error> read_constant_message(pbf_reader message) {
   return policy;
 }
 
-// JobFailurePolicy
-Result<FailurePolicy, Error> read_policy_message(pbf_reader message) {
-  Result<FailurePolicy, Error> policy = FailurePolicy();
-  while (policy && message.next()) {
-    if (message.tag() == 2) {
-      policy = read_constant_message(part_of(message));
-    } else if (message.tag() == 1) {
-      policy = drop_policy;
-      message.skip();
-    } else {
-      return unknown_field(std::to_string(message.tag()), "a failure policy");
-    }
-  }
-  return policy;
-}
-
 Result<FailurePolicy, Error> read_json_constant(const Members& members) {
   FailurePolicy policy = constant_policy;
   for (const auto& [name, value] : members) {
@@ -241,7 +225,7 @@ Result<Registration, Error> read_registration_message(pbf_reader message, Regist
     } else if (tag == overwrite) {
       registration.overwrites = number_of(message) != 0;
     } else if (tag == failure_policy) {
-      const auto policy = read_policy_message(part_of(message));
+      const auto policy = read_failure_policy(view_of(message));
       if (!policy) return policy.error();
       registration.policy = *policy;
     } else {
@@ -330,6 +314,22 @@ Result<Registration, Error> read_registration(std::string_view body, Encoding en
   } catch (const protozero::exception& error) {
     return not_readable(error.what());
   }
+}
+
+Result<FailurePolicy, Error> read_failure_policy(std::string_view bytes) {
+  pbf_reader message(bytes.data(), bytes.size());
+  Result<FailurePolicy, Error> policy = FailurePolicy();
+  while (policy && message.next()) {
+    if (message.tag() == 2) {
+      policy = read_constant_message(part_of(message));
+    } else if (message.tag() == 1) {
+      policy = drop_policy;
+      message.skip();
+    } else {
+      return unknown_field(std::to_string(message.tag()), "a failure policy");
+    }
+  }
+  return policy;
 }
 
 std::string timer_call(const Registration& timer) {

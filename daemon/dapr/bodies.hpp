@@ -35,6 +35,10 @@ enum class Registered : std::uint8_t { timer, reminder };
 // The error (400) names the field that is malformed, unknown, or without effect on this kind. The times are not parsed yet.
 [[nodiscard]] Result<Registration, Error> read_registration(std::string_view body, Encoding, Registered);
 
+// The message JobFailurePolicy, which Dapr's scheduler also stores. The error (400) names a field that is unknown or out of
+// range. Throws protozero::exception if the bytes are no message.
+[[nodiscard]] Result<FailurePolicy, Error> read_failure_policy(std::string_view bytes);
+
 // What the app gets when a timer or reminder is due.
 [[nodiscard]] std::string timer_call(const Registration&);
 [[nodiscard]] std::string reminder_call(const Reminder&);

@@ -9,6 +9,7 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/dapr/actor_name.hpp"
+#include "daemon/dapr/bodies.hpp"
 #include "daemon/dapr/fields.hpp"
 #include "daemon/dapr/json_parts.hpp"
 #include "proto/http/message.hpp"
@@ -17,6 +18,8 @@ namespace ringside::dapr {
 namespace {
 
 constexpr std::string_view bars = "||";
+// The scheduler stores this policy for a reminder that was registered without one.
+constexpr FailurePolicy scheduler_default{.interval = std::chrono::seconds(1), .attempts = 4};
 
 std::string_view take_part(std::string_view& rest) {
   const auto end = rest.find(bars);
@@ -61,7 +64,7 @@ std::string read_data(std::string_view bytes) {
 }
 
 struct Job {
-  std::string schedule, app, payload;
+  std::string schedule, app, payload, policy;
   std::int64_t id = 0;  // its partition id
   int repeats = 0;      // 0: any number
   WallTime starts{}, due{}, ends{};
@@ -81,6 +84,8 @@ void read_api_job(protozero::pbf_reader message, Job& job) {
       }
     } else if (message.tag() == 6) {
       job.payload = text_of(message);
+    } else if (message.tag() == 7) {
+      job.policy = text_of(message);
     } else {
       message.skip();
     }
@@ -159,15 +164,15 @@ void Import::add_row(std::string_view key, std::string value, WallTime expires) 
   const auto named = name_of(key, rest);
   if (!named) return;
   Document& document = documents_[named->key];
-  // Redis may list a key twice, which does no harm.
-  const auto before = std::ranges::lower_bound(document.state, named->name, {}, &StateValue::key);
-  if (before != document.state.end() && before->key == named->name && before->value != value)
+  document.stamp = 1;
+  // Document::apply() would sort all values of the actor again for each row.
+  auto at = std::ranges::lower_bound(document.state, named->name, {}, &StateValue::key);
+  if (at == document.state.end() || at->key != named->name)
+    at = document.state.emplace(at);
+  else if (at->value != value)  // Redis may list a key twice, which does no harm
     add_problem(key,
                 "it was read twice, with different values; name one store only, and stop the apps first");
-  const Operation operation{.key = named->name,
-                            .value = std::move(value),
-                            .ttl = expires == WallTime{} ? Millis() : expires - now_};
-  document.apply({&operation, 1}, now_, 1);
+  *at = {named->name, std::move(value), expires};
 }
 
 // These rows do not say whose they are.
@@ -241,6 +246,8 @@ void Import::add_job(std::string_view key, std::string_view value) {
   if (job.due == WallTime{} && job.starts == WallTime{}) return left_out("it has no time for its first call");
   const std::string data = read_data(job.payload);
   if (!data.empty() && !nlohmann::json::accept(data)) return left_out("its data are no JSON");
+  const auto policy = read_failure_policy(job.policy);
+  if (!policy) return left_out("its failure policy cannot be used: " + policy.error().message);
   const auto found = counters_.find(name);
   if (found != counters_.end() && !found->second) return left_out("the count of its calls cannot be read");
   // A reminder that was registered again finds the counter of the former one until it has called.
@@ -250,6 +257,7 @@ void Import::add_job(std::string_view key, std::string_view value) {
   constexpr std::string_view every = "@every ";
   const std::string period = job.schedule.substr(job.schedule.starts_with(every) ? every.size() : 0);
   Reminder reminder{.name = named->name, .data = data, .times = {.period = period}, .schedule = *schedule};
+  if (*policy != scheduler_default) reminder.policy = *policy;
   Schedule& next = reminder.schedule;
   next.calls_left = next.period.is_zero() ? 1 : job.repeats;
   next.ends = job.ends;
@@ -269,11 +277,18 @@ void Import::add_job(std::string_view key, std::string_view value) {
 }
 
 void Import::finish(std::int64_t value_max) {
-  for (const auto& [key, document] : documents_)
-    if (const std::size_t size = encode(document).size(); std::cmp_greater(size, value_max))
+  const std::string remedy =
+      "raise state.value_max (" + print_size(value_max) + "), and name it with --value-max";
+  for (const auto& [key, document] : documents_) {
+    const std::size_t size = encode(document).size(), reminders = bytes_of_reminders(document);
+    if (std::cmp_greater(size, value_max))
       add_problem(key, "its state and reminders have " + std::to_string(size) +
-                           " bytes, so no save would work; raise state.value_max (" + print_size(value_max) +
-                           "), and name it with --value-max");
+                           " bytes, so no save would work; " + remedy);
+    else if (std::cmp_greater(reminders, value_max / 2))
+      add_problem(key, "its reminders have " + std::to_string(reminders) +
+                           " bytes, which is more than half of the limit, so no registration would work; " +
+                           remedy);
+  }
   for (const std::string& name : old_reminders_)
     if (!scheduled_.contains(name))
       add_problem(name,

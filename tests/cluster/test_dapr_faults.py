@@ -204,6 +204,13 @@ class Refusals(Sidecar):
         self.assert_rpc_error(self.rpc("RegisterActorReminder", message("T", "x", "r", "2h") + field(8, 0)), ALREADY_EXISTS, "overwrite")
         self.assertEqual(self.ask("GET", "x/reminders/r").json()["dueTime"], "1h")
 
+    def test_a_setting_of_the_app_that_cannot_be_used_is_logged(self):
+        app = App(self)
+        app.config["actorIdleTimeout"] = "soon"
+        host = self.add("a", app)
+        self.cluster.start()
+        self.assert_logs(host.daemon, "actorIdleTimeout must be a duration")
+
 
 class Limits(Sidecar):
     def test_reminders_leave_room_for_the_state(self):
@@ -269,8 +276,11 @@ class Reminders(Sidecar):
         release = threading.Event()
         self.addCleanup(release.set)
         self.app.answer = lambda request: (200, b"") if release.wait() else None
-        callers = [threading.Thread(target=self.ask, args=["PUT", "x/method/m"]) for _ in range(4)]
-        for caller in callers:
+        callers = [threading.Thread(target=self.ask, args=["PUT", "x/method/m"]) for _ in range(3)]
+        # The first call occupies the queue while the state is read. If the others came then, all would be refused.
+        callers[0].start()
+        self.wait(lambda: self.app.requests, "the first call has the turn")
+        for caller in callers[1:]:
             caller.start()
         self.wait(lambda: not all(caller.is_alive() for caller in callers), "the actor's queue is full")
         self.assertEqual(self.ask("PUT", "x/reminders/r", {"dueTime": "0s", "failurePolicy": {"drop": {}}}).status, 204)

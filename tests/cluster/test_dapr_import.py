@@ -82,6 +82,15 @@ class Import(ClusterTest):
         self.assertEqual(self.take_over(source, flags=["--no-reminders", "--replace"]), (0, []))
         self.assertEqual(len(self.stored()), 1202)
 
+    def test_each_import_gives_the_state_a_new_stamp(self):
+        """The stamp decides whether an instance that the app still has may save."""
+        source, values = self.play_redis(b"$1\r\n1\r\n"), set()
+        for _ in range(2):
+            self.assertEqual(self.take_over(source, flags=["--no-reminders", "--replace"]), (0, []))
+            with contextlib.closing(sqlite3.connect(self.folder / "state.db")) as file:
+                values.update(file.execute("SELECT value FROM ringside_state"))
+        self.assertEqual(len(values), 2)
+
     def test_each_master_of_a_redis_cluster_has_to_be_a_source(self):
         buses = [free_port(), free_port()]
         ports = [self.start_redis("--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-config-file", f"nodes-{bus}.conf",

@@ -42,9 +42,9 @@ void ActorTypes::ask() {
 
 void ActorTypes::take(const AskOnce::Answer& answer) {
   spent_ = std::move(question_);
-  auto config = answer.status == 200 ? dapr::parse_app_config(answer.start) : std::nullopt;
+  auto parsed = answer.status == 200 ? dapr::parse_app_config(answer.start) : std::nullopt;
   const bool has_none = answer.status == 404;
-  if (!config && !has_none) {
+  if (!parsed && !has_none) {
     if (answer.status != 0 && !std::exchange(warned_, true))
       obs::log(obs::Level::warn, "actor_types_unknown",
                {{"app", app_.settings().address},
@@ -55,13 +55,18 @@ void ActorTypes::take(const AskOnce::Answer& answer) {
     again_.after(limits::actor_config_pause);
     return;
   }
-  if (!config) config.emplace();
-  config->process = config_->process;
-  if (*config == *config_) return;
+  auto [config, ignored] = std::move(parsed).value_or(dapr::ParsedConfig());
+  for (const std::string& cause : ignored)
+    obs::log(obs::Level::warn, "actor_setting_ignored",
+             {{"app", app_.settings().address},
+              {"cause", cause},
+              {"remedy", "correct the app's response to GET /dapr/config; the default applies until then"}});
+  config.process = config_->process;
+  if (config == *config_) return;
   std::string names;
-  for (const auto& type : config->types) names += (names.empty() ? "" : ",") + type.name;
+  for (const auto& type : config.types) names += (names.empty() ? "" : ",") + type.name;
   obs::log(obs::Level::info, "actor_types", {{"app", app_.settings().address}, {"types", names}});
-  config_ = std::make_shared<const dapr::AppConfig>(std::move(*config));
+  config_ = std::make_shared<const dapr::AppConfig>(std::move(config));
   changed_(label_of(*config_));
 }
 

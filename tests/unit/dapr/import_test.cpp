@@ -25,11 +25,11 @@ std::string time(int seconds) {
 }
 // A job of the app `shop`, as its scheduler stores it.
 std::string job(const std::string& times, const std::string& schedule, int repeats = 0,
-                const std::string& data = field(1, R"({"a":1})")) {
+                const std::string& data = field(1, R"({"a":1})"), const std::string& policy = "") {
   return number(1, 9) + times +
          field(5, (schedule.empty() ? "" : field(1, schedule)) + (repeats > 0 ? number(4, repeats) : "") +
                       field(5, field(1, "type") + field(2, field(1, "shop") + field(2, "default"))) +
-                      field(6, field(1, "type") + field(2, data)));
+                      field(6, field(1, "type") + field(2, data)) + (policy.empty() ? "" : field(7, policy)));
 }
 
 std::vector<std::string> subjects(const Import& import) {
@@ -102,6 +102,26 @@ TEST_CASE("the counter of a former reminder of the same name does not count") {
   CHECK(import.problems().empty());
 }
 
+TEST_CASE("a reminder keeps its failure policy, unless that is the scheduler's default") {
+  const auto imported = [](const std::string& policy) {
+    Import import("shop", now);
+    import.add_key(std::string(jobs_prefix) + "default||Cart||7||r",
+                   job(field(3, time(1010)), "", 0, field(1, "1"), policy));
+    return import.documents().at("dapr/Cart/7").reminders.at(0).policy;
+  };
+  CHECK(imported(field(1, "")) == FailurePolicy{.attempts = 1});
+  CHECK(imported(field(2, field(1, time(5)) + number(2, 3))) == FailurePolicy{5s, 4});
+  CHECK(imported(field(2, field(1, time(1)) + number(2, 3))) == FailurePolicy());
+  CHECK(imported("") == FailurePolicy());
+}
+
+TEST_CASE("reminders above half of the limit are a problem") {
+  Import import("shop", now);
+  import.add_key(std::string(jobs_prefix) + "default||Cart||7||r", job(field(3, time(1010)), ""));
+  import.finish(static_cast<std::int64_t>(encode(import.documents().at("dapr/Cart/7")).size()));
+  CHECK(subjects(import) == std::vector<std::string>{"dapr/Cart/7"});
+}
+
 TEST_CASE("each job that is not taken over is a problem") {
   Import import("shop", now);
   const std::string due = field(3, time(1010)), key = std::string(jobs_prefix) + "default||Cart||7||r";
@@ -120,6 +140,9 @@ TEST_CASE("each job that is not taken over is a problem") {
   }
   SECTION("data of another type") {
     import.add_key(key, job(due, "", 0, field(3, "1")));
+  }
+  SECTION("a failure policy of another kind") {
+    import.add_key(key, job(due, "", 0, field(1, "1"), field(3, "")));
   }
   SECTION("no app") {
     import.add_key(key, due);

@@ -186,12 +186,14 @@ TEST_CASE("parts of JSON are those of its text") {
 }
 
 TEST_CASE("an app says which actors it has; an entry of its own takes nothing from the top level") {
-  const auto config = parse_app_config(R"({"entities":["plain","own","nested"],"actorIdleTimeout":"3s",
+  const auto parsed = parse_app_config(R"({"entities":["plain","own","nested"],"actorIdleTimeout":"3s",
       "reentrancy":{"enabled":true,"maxStackDepth":5},"entitiesConfig":[{"entities":["own"],"actorIdleTimeout":""},
       {"entities":["nested"],"actorIdleTimeout":"0h0m1s0ms0μs","reentrancy":{"enabled":true}}]})");
-  REQUIRE(config);
+  REQUIRE(parsed);
+  CHECK(parsed->ignored.empty());
+  const AppConfig& config = parsed->config;
   const auto check = [&](const char* key, Millis idle, bool reentrant, int depth) {
-    const ActorType* const type = config->type_of(key);
+    const ActorType* const type = config.type_of(key);
     REQUIRE(type != nullptr);
     CHECK(type->idle_timeout == idle);
     CHECK(type->reentrant == reentrant);
@@ -200,12 +202,33 @@ TEST_CASE("an app says which actors it has; an entry of its own takes nothing fr
   check("dapr/plain/1", 3s, true, 5);
   check("dapr/own/1", 1h, false, 32);
   check("dapr/nested/1", 1s, true, 32);
-  CHECK(config->type_of("dapr/plainer/1") == nullptr);
-  CHECK(parse_app_config("{}")->types.empty());
+  CHECK(config.type_of("dapr/plainer/1") == nullptr);
+  CHECK(parse_app_config("{}")->config.types.empty());
   CHECK_FALSE(parse_app_config("<html>"));
-  const std::string label = label_of(*config);
+  const std::string label = label_of(config);
   CHECK(has_type(label, hash_of_type("dapr/own/7")));
   CHECK_FALSE(has_type(label, hash_of_type("dapr/other/7")));
+}
+
+TEST_CASE("a setting that cannot be used is named once, and has its default") {
+  const auto ignored = [](const std::string& settings) {
+    const auto parsed = parse_app_config(R"({"entities":["a","b"],)" + settings + "}");
+    REQUIRE(parsed);
+    CHECK(parsed->config.types.at(0) == ActorType{.name = "a", .keys = "dapr/a/"});
+    return parsed->ignored.size();
+  };
+  for (const char* settings :
+       {R"("actorIdleTimeout":"soon")", R"("actorIdleTimeout":"P1M")", R"("actorIdleTimeout":30)",
+        R"("reentrancy":true)", R"("reentrancy":{"enabled":"true"})", R"("reentrancy":{"maxStackDepth":-1})",
+        R"("reentrancy":{"maxStackDepth":4294967297})", R"("entitiesConfig":{})",
+        R"("entitiesConfig":["a"])"})
+    CHECK(ignored(settings) == 1);
+  CHECK(
+      ignored(
+          R"("actorIdleTimeout":"0s","reentrancy":{"enabled":false,"maxStackDepth":0},"entitiesConfig":null)") ==
+      0);
+  CHECK(parse_app_config(R"({"entities":"a"})")->ignored.size() == 1);
+  CHECK(parse_app_config(R"({"entities":["a",1]})")->ignored.size() == 1);
 }
 
 TEST_CASE("the label of the types fits gossip, however many there are") {
