@@ -332,6 +332,15 @@ class StaleInstances(Sidecar):
                 self.change_state_elsewhere()
                 self.assertEqual(self.verbs_of_next_call(), ["DELETE"] * len(row) + ["PUT"])
 
+    def test_an_instance_whose_save_is_too_large_is_deactivated(self):
+        self.start("--state-value-max", "4KiB")
+        for size in 5000, 10_000:  # the second is refused before its operations are read
+            with self.subTest(size):
+                self.activate_with_state()
+                self.app.requests.clear()
+                self.assert_error(self.save(upsert("k", "x" * size)), 500, "ERR_ACTOR_STATE_TRANSACTION_SAVE", "state.value_max")
+                self.assertEqual(self.verbs_of_next_call(), ["DELETE", "PUT"])
+
     def test_state_that_is_empty_again_is_a_change(self):
         self.start()
         self.activate_with_state(saves=1)

@@ -35,10 +35,12 @@ void ActorCall::start(const IncomingRequest& request, bool end) {
 void ActorCall::send_body(std::string_view data) {
   if (!is_active()) return;
   const auto most = static_cast<std::size_t>(context_.config.state.value_max);
-  if (body_.size() + data.size() > 2 * most)  // JSON may write a byte as several
+  if (body_.size() + data.size() > 2 * most) {  // JSON may write a byte as several
+    if (target_.what == What::state) lose_actor();
     return refuse({.code = Code::state_too_large,
                    .detail = "the request has more than " + std::to_string(2 * most) +
                              " bytes, which is twice state.value_max"});
+  }
   body_.append(data);
 }
 
