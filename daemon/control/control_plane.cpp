@@ -248,8 +248,22 @@ void ControlPlane::State::publish() {
   workers.publish(view);
   holders.on_view();
   meet_strangers();
-  // Faulty members too: after a power cut all others may have been given up.
-  if (members_keeper->keeps()) members_keeper->keep(member_addresses());
+  if (members_keeper->keeps()) remember_members();
+}
+
+// Faulty members too: after a power cut all others may have been given up.
+void ControlPlane::State::remember_members() {
+  MemberNames names;
+  for (const auto& member : view->members)
+    if (member.name != member.address) names.emplace(member.address, member.name);
+  members_keeper->keep(member_addresses(), std::move(names));
+}
+
+// The core takes remembered members for seeds. But their addresses may belong to another cluster by now.
+void ControlPlane::State::send(swim::Send&& call) {
+  if (call.addressee.empty() && std::holds_alternative<ringpop::Join>(call.body) && !seeds->names(call.to))
+    call.addressee = members_keeper->remembered_name(call.to);
+  transport->send(std::move(call));
 }
 
 // What has come of the seeds. The first member of a cluster finds that they name itself, and that nobody else

@@ -171,6 +171,8 @@ struct ControlPlane::State final : ControlParts,
   void limit_join();
   [[nodiscard]] PhaseInput joining() const;
   [[nodiscard]] std::vector<std::string> member_addresses() const;
+  void remember_members();
+  void send(swim::Send&&);
   // Whether this member may own keys.
   [[nodiscard]] bool has_place() const { return !app->settings().address.empty() || config.ring.without_app; }
 
@@ -272,7 +274,7 @@ void ControlPlane::State::step(Input&& input) {
   outbox.clear();
   input(*node, now(), outbox);
   if (statsd) statsd->on_step(outbox, node->checksum());
-  for (auto& send : outbox.sends) transport->send(std::move(send));
+  for (auto& call : outbox.sends) send(std::move(call));
   for (auto& reply : outbox.replies) transport->reply(std::move(reply));
   for (const auto& notice : outbox.notices) on_notice(notice);
   for (const auto& done : outbox.done)

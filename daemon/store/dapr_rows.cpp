@@ -11,7 +11,8 @@ constexpr int dapr_page = 1000;
 // Version 1 has JSON, and bytes as JSON strings in base64. Version 2 has bytes.
 std::string select_rows(bool is_second) {
   const std::string value = is_second ? "value" : "convert_to(value::text, 'UTF8')";
-  const std::string expires = is_second ? "expires_at" : "expiredate";
+  const std::string expires =
+      std::string("nullif(") + (is_second ? "expires_at" : "expiredate") + ", 'infinity')";
   return "SELECT key, " + value + ", coalesce((extract(epoch FROM " + expires + ") * 1000)::int8, 0), " +
          (is_second ? "0::int8" : "isbinary::int::int8") +
          " FROM state WHERE starts_with(key, $1) AND key > $2 ORDER BY key LIMIT " +

@@ -15,6 +15,7 @@ namespace ringside::store {
 
 inline constexpr auto sweep_every = std::chrono::minutes(10);
 inline constexpr auto tombstone_time = std::chrono::hours(24);
+inline constexpr std::string_view not_erased = "the database has skipped the erasure of a response";
 inline constexpr std::string_view rejection_remedy =
     "check the key and its value against the constraints, triggers and indexes of ringside_state and "
     "ringside_answers";

@@ -407,9 +407,12 @@ class Postgres final : public Store {
     parameters.add_text(encoded);
     parameters.add_bytes(mark);
     parameters.add_texts(array);
-    return bool(connection_.ask(
-        "UPDATE ringside_answers SET answer = $2 WHERE key = $1 AND answer <> $2 AND id <> ALL($3)",
-        parameters));
+    const std::string unerased = " WHERE key = $1 AND answer <> $2 AND id <> ALL($3)";
+    if (!connection_.ask("UPDATE ringside_answers SET answer = $2" + unerased, parameters)) return false;
+    // A trigger or a policy can skip rows without an error.
+    const PgRows left = connection_.ask("SELECT 1 FROM ringside_answers" + unerased + " LIMIT 1", parameters);
+    if (left && left.size() > 0) connection_.reject(not_erased);
+    return left && left.size() == 0;
   }
 
   // Does nothing if the connection is there.

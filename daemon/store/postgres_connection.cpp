@@ -215,16 +215,21 @@ PgRows PgConnection::ask(const std::string& sql, const PgParameters& parameters,
   return {};
 }
 
+// A statement that is its own transaction sends its result before it commits. If the commit fails, an error follows as a
+// second result (findings/libpq-result-before-failed-commit.sh). So the first error counts, whatever came before it.
 PgRows PgConnection::answer() {
+  const auto is_success = [](const PgRows& result) {
+    const auto status = libpq()->PQresultStatus(result.get());
+    return status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK;
+  };
   PgRows rows;
   for (;;) {
     if (!wait()) return {};
     PgRows next(libpq()->PQgetResult(connection_.get()));
     if (!next) break;
-    if (!rows) rows = std::move(next);
+    if (!rows || is_success(rows)) rows = std::move(next);
   }
-  const auto status = libpq()->PQresultStatus(rows.get());
-  if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK) return rows;
+  if (is_success(rows)) return rows;
   const char* const sqlstate = libpq()->PQresultErrorField(rows.get(), PG_DIAG_SQLSTATE);
   const char* const message = libpq()->PQresultErrorField(rows.get(), PG_DIAG_MESSAGE_PRIMARY);
   if (sqlstate == nullptr || message == nullptr) {

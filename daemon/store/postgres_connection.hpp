@@ -101,6 +101,9 @@ class PgConnection {
   [[nodiscard]] PgRows ask(const std::string& sql, const PgParameters& = PgParameters(0),
                            const std::string& name = {});
 
+  // Makes the last call a failure, as if a trigger had raised this error.
+  void reject(std::string_view message) { fail("P0001", message); }
+
   // Of the last call that failed.
   [[nodiscard]] const Failure& failure() const { return failure_; }
   [[nodiscard]] const std::string& message() const { return message_; }  // without a remedy

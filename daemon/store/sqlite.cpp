@@ -395,7 +395,8 @@ class File final : public Store {
     if (step != SQLITE_DONE) return trouble_with_rows();
     // RETURNING, as PostgreSQL needs it, makes a temporary table for each row here.
     if (sqlite()->sqlite3_changes(db_.get()) > 0) {
-      if (write.erases && !erase_answers(encoded)) return trouble_with_rows();
+      if (auto erased = write.erases ? erase_answers(encoded) : Answer<void>(); !erased)
+        return std::move(erased).error();
       for (const auto& answer : write.answers)
         if (!keep(encoded, *answer)) return trouble_with_rows();
       return Written{.stored = true};
@@ -426,16 +427,26 @@ class File final : public Store {
     return step == SQLITE_DONE;
   }
 
-  bool erase_answers(const std::string& encoded) {
-    sqlite3_stmt* const erase = statement(erase_,
-                                          "UPDATE ringside_answers SET answer = CAST(?2 AS BLOB) WHERE key = "
-                                          "?1 AND answer <> CAST(?2 AS BLOB)");
-    if (erase == nullptr) return false;
-    bind(erase, 1, encoded);
-    bind(erase, 2, state::erased_response);
-    const int step = sqlite()->sqlite3_step(erase);
-    sqlite()->sqlite3_reset(erase);
-    return step == SQLITE_DONE;
+  Answer<void> erase_answers(const std::string& encoded) {
+    const auto step_for_key = [&](const std::string& sql) {
+      Statement once;
+      sqlite3_stmt* const each =
+          statement(once, (sql + " WHERE key = ?1 AND answer <> CAST(?2 AS BLOB)").c_str());
+      if (each == nullptr) return Answer<bool>(trouble_with_rows());
+      bind(each, 1, encoded);
+      bind(each, 2, state::erased_response);
+      const int step = sqlite()->sqlite3_step(each);
+      return step == SQLITE_DONE || step == SQLITE_ROW ? Answer<bool>(step == SQLITE_ROW)
+                                                       : Answer<bool>(trouble_with_rows());
+    };
+    if (auto erased = step_for_key("UPDATE ringside_answers SET answer = CAST(?2 AS BLOB)"); !erased)
+      return std::move(erased).error();
+    auto has_more =
+        step_for_key("SELECT 1 FROM ringside_answers");  // a trigger can skip rows without an error
+    if (!has_more) return std::move(has_more).error();
+    if (!*has_more) return {};
+    return Failure{std::string(not_erased) + "; " + std::string(rejection_remedy), false,
+                   state::Obstacle::rejected};
   }
 
   Answer<void> sweep(WallTime now) {
@@ -516,7 +527,7 @@ class File final : public Store {
   std::optional<LockFile> lock_;
   std::unique_ptr<sqlite3, CloseDb> db_;
   // After db_: finalized before it is closed.
-  Statement begin_, commit_, read_, write_, list_, alarms_, answers_, keep_, erase_;
+  Statement begin_, commit_, read_, write_, list_, alarms_, answers_, keep_;
   std::string id_;
   WallTime sweep_at_{};
 };

@@ -160,7 +160,7 @@ class Import(ClusterTest):
         server = self.enterContext(Postgres(fsync=False))
         subprocess.run([programs() / "psql", "-q", "-v", "ON_ERROR_STOP=1", server.url, "-c", f"""
             CREATE TABLE state (key text PRIMARY KEY, value jsonb NOT NULL, isbinary boolean NOT NULL, expiredate timestamptz);
-            INSERT INTO state VALUES ('shop||Cart||1||a', '1', false), ('shop||Cart||1||b', '"?"', true);
+            INSERT INTO state VALUES ('shop||Cart||1||a', '1', false, 'infinity'), ('shop||Cart||1||b', '"?"', true, NULL);
             CREATE USER reader PASSWORD '{server.password}'; GRANT SELECT ON state TO reader;
             ALTER TABLE state ENABLE ROW LEVEL SECURITY; CREATE POLICY plain ON state USING (NOT isbinary)"""], check=True)
         source = f"dapr-{server.url}"

@@ -39,6 +39,19 @@ class Remembered(ClusterTest):
             self.cluster.wait_ready(host)
         self.cluster.wait_agreed(hosts=hosts)
 
+    def test_a_remembered_address_that_another_cluster_has_now_is_not_joined(self):
+        a, b = self.together("ab")
+        a.kill()
+        b.kill()
+        c = self.start_host("c", peer_port=b.peer_port)
+        self.cluster.wait_ready(c)
+        a.seeds = [a.peer]
+        a.start_daemon()
+        self.cluster.wait_ready(a)
+        wait_until(lambda: metric(c, "ringside_gossip_joins_received_total") > 0, 30, "a asks for b", [a.daemon, c.daemon])
+        wait_until(lambda: "another member has this address" in a.daemon.log(), 30, "c refuses", [a.daemon, c.daemon])
+        self.assertEqual([[member["name"] for member in host.members()] for host in (a, c)], [["a"], ["c"]])
+
     def test_a_whole_cluster_that_lost_power_finds_itself_again_without_a_reachable_seed(self):
         hosts = self.together("abcde")
         for seeds in ([], [f"127.0.0.1:{free_port()}"], ["dns://no-such-name.invalid:7601"]):

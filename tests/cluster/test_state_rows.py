@@ -78,6 +78,12 @@ class File(Rows):
         with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=PATIENCE)) as store:
             self.check_failing_erasure(lambda: store.execute(forbid), "no_update", lambda: store.execute("DROP TRIGGER a"))
 
+    def test_an_erasure_that_a_trigger_skips_fails(self):
+        self.start(f"file:{self.folder}/state.db")
+        skip = "CREATE TRIGGER a BEFORE UPDATE ON ringside_answers BEGIN SELECT RAISE(IGNORE); END"
+        with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=PATIENCE)) as store:
+            self.check_failing_erasure(lambda: store.execute(skip), "skipped the erasure", lambda: store.execute("DROP TRIGGER a"))
+
 
 @unittest.skipUnless(programs(), "PostgreSQL is not installed")
 class Server(Rows):
@@ -95,6 +101,18 @@ class Server(Rows):
 
     def test_a_rejected_value_fails_alone(self):
         self.check_rejection(lambda: self.sql("ALTER TABLE ringside_state ADD CONSTRAINT no_bad CHECK (value <> 'bad')"))
+
+    def test_a_value_that_is_rejected_at_the_commit_is_not_confirmed(self):
+        """PostgreSQL 15 sends the statement's result first: findings/libpq-result-before-failed-commit.sh."""
+        self.check_rejection(lambda: self.sql("""
+            CREATE FUNCTION no_bad() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''no_bad''; END';
+            CREATE CONSTRAINT TRIGGER a AFTER UPDATE ON ringside_state INITIALLY DEFERRED
+                FOR EACH ROW WHEN (new.value = 'bad') EXECUTE FUNCTION no_bad()"""))
+
+    def test_an_erasure_that_a_trigger_skips_fails(self):
+        skip = """CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+                  CREATE TRIGGER a BEFORE UPDATE ON ringside_answers FOR EACH ROW EXECUTE FUNCTION skip()"""
+        self.check_failing_erasure(lambda: self.sql(skip), "skipped the erasure", lambda: self.sql("DROP TRIGGER a ON ringside_answers"))
 
     def test_an_erasure_of_a_locked_response_fails_alone_and_erases_nothing(self):
         self.check_failing_erasure(lambda: self.sql("BEGIN; UPDATE ringside_answers SET expires = expires"), "locked the row",

@@ -116,6 +116,9 @@ def unexpected(context, since, script, answer, what):
     """Reports an answer that a well-behaved request should not get, unless load or a disturbance explains it."""
     if answer.error not in LOAD_ERRORS and time.monotonic() < script.sent_at + FORWARD_TIMEOUT - TIMER_SLACK:
         context.fail_if_calm(since, f"{what}: {answer}", script)
+    # Nobody else uses its key, and only app.max_concurrency lets other keys delay it.
+    elif answer.error in ("timeout", "overloaded") and not script.runs and context.setup["limit"] == PLAIN:
+        context.fail_if_calm(since, f"{what}, and has not reached the app: {answer}", script)
 
 
 class Turns:

@@ -69,12 +69,12 @@ class Context:
         if not task.cancelled() and task.exception():
             self.fail("an error of the tester itself:\n" + "".join(traceback.format_exception(task.exception())))
 
-    async def until(self, obstacle, what):
+    async def until(self, obstacle, what, patience=PATIENCE):
         """Waits until the coroutine function `obstacle` returns nothing. The round ends if that takes too long."""
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + patience
         while found := await obstacle():
             if time.monotonic() > deadline:
-                self.fail(f"{what} after {PATIENCE} s: {found}")
+                self.fail(f"{what} after {patience} s: {found}")
                 raise asyncio.CancelledError
             await asyncio.sleep(0.1)
 

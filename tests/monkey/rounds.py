@@ -10,13 +10,15 @@ from calm import trouble
 from checks import Turns
 from choices import PLAIN
 from clients import ask, traffic
-from context import Context
+from context import FORWARD_TIMEOUT, Context
 from faults import Faults
 from members import Member, settings
 from stories import canary, tell_stories
 
 MEMBERS, CANARIES, STORYTELLERS = 3, 3, 2
 KEYS_AT_ONCE = 8  # in the last check
+# The cluster is idle by then. So a key has less time than elsewhere, and only a few stalls of the machine may cause timeouts.
+KEY_PATIENCE, TIMEOUTS_MAX = 7 * FORWARD_TIMEOUT, 3 * KEYS_AT_ONCE
 
 
 def client_tls(certificates, protocol):
@@ -40,6 +42,7 @@ class Round:
         self.apps = [App(context, member, turns, self.actors, rng.random()) for member in self.members]
         self.faults = Faults(context, self.apps, postgres, folder / "state.db", rng.random())
         self.began = time.monotonic()
+        self.timeouts = 0  # in the last check
 
     async def run(self, seconds):
         """Returns at the end of the round, or at its first violation. The daemons may still be running."""
@@ -102,14 +105,16 @@ class Round:
         async def check_some():
             while keys:
                 key = keys.pop()
-                await context.until(lambda key=key: self.refusal(key), f"the key {key} is not served")
+                await context.until(lambda key=key: self.refusal(key), f"the key {key} is not served", KEY_PATIENCE)
 
         await asyncio.gather(*(check_some() for _ in range(KEYS_AT_ONCE)))
 
     async def refusal(self, key):
         # A response may not replace a value that fits no header.
-        await ask(self.context, self.rng, key, route="state-api", path=f"/v1/state/{key}", method="delete")
+        _, deleted = await ask(self.context, self.rng, key, route="state-api", path=f"/v1/state/{key}", method="delete")
         _, answer = await ask(self.context, self.rng, key, listener="ingress", method="post", state="state")
+        self.timeouts += [deleted.error, answer.error].count("timeout")
+        self.context.check(self.timeouts <= TIMEOUTS_MAX, f"{self.timeouts} requests to an idle cluster have timed out")
         return None if answer.is_ok else str(answer)
 
     def describe(self):

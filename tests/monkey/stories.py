@@ -176,6 +176,7 @@ async def leaving_clients(story):
                               stage=3 if "timeout" in manner else 5)
         talks.append(talk(context, rng.choice(context.members), [script]))
     await asyncio.gather(*talks)
+    await story.succeed()
 
 
 STORIES = {"failed-response": failed_response, "unseen-value": unseen_value, "two-fields": two_fields,

@@ -15,6 +15,7 @@ constexpr std::string_view first_line = "ringside members 1\n";
 constexpr std::string_view any_first_line = "ringside members ";
 constexpr std::string_view cluster_field = "cluster: ";
 constexpr std::string_view member_field = "member: ";
+constexpr std::string_view name_field = "name: ";
 constexpr std::string_view checksum_field = "checksum: ";
 
 std::string checksum_line(std::string_view text) {
@@ -32,6 +33,8 @@ Result<MembersFile, std::string> read_fields(std::string_view lines) {
     const std::string_view line = lines.substr(0, lines.find('\n'));
     lines.remove_prefix(line.size() + 1);
     if (line.starts_with(cluster_field)) file.cluster = line.substr(cluster_field.size());
+    if (line.starts_with(name_field) && !file.addresses.empty())
+      file.names[file.addresses.back()] = line.substr(name_field.size());
     if (!line.starts_with(member_field)) continue;
     const std::string_view address = line.substr(member_field.size());
     const auto parsed = parse_address(address);
@@ -50,8 +53,18 @@ Result<MembersFile, std::string> read_fields(std::string_view lines) {
 std::string write_members_file(const MembersFile& file) {
   std::string text(first_line);
   text.append(cluster_field).append(file.cluster).append("\n");
-  for (const std::string& address : file.addresses) text.append(member_field).append(address).append("\n");
-  return text + checksum_line(text);
+  for (const std::string& address : file.addresses) {
+    text.append(member_field).append(address).append("\n");
+    // The name of a Ringpop node may be any text.
+    const auto name = file.names.find(address);
+    if (name != file.names.end() && name->second.find('\n') == std::string::npos)
+      text.append(name_field).append(name->second).append("\n");
+  }
+  text += checksum_line(text);
+  // Thousands of long names would make the file unreadable. The addresses alone always fit.
+  if (text.size() > limits::members_file_bytes && !file.names.empty())
+    return write_members_file({file.cluster, file.addresses});
+  return text;
 }
 
 Result<MembersFile, std::string> read_members_file(std::string_view text) {

@@ -6,12 +6,15 @@
 //   cluster: shop
 //   member: 10.0.0.1:7601
 //   member: 10.0.0.2:7601
-//   checksum: 0503a227
+//   name: shop-b
+//   checksum: 72fe9003
 //
+// A name belongs to the member before it.
 // The checksum is CRC-32C of all lines before its own. Fields that a later release adds are passed over; what
 // it means by a field it changes has another number in the first line. A value: no file is touched here.
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,9 +23,12 @@
 
 namespace ringside::control {
 
+using MemberNames = std::map<std::string, std::string>;  // by address; members without a name are left out
+
 struct MembersFile {
   std::string cluster;                 // its name: printable, without spaces
   std::vector<std::string> addresses;  // host:port
+  MemberNames names{};
   friend bool operator==(const MembersFile&, const MembersFile&) = default;
 };
 

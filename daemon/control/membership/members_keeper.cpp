@@ -10,7 +10,6 @@
 #include <cstring>
 
 #include "daemon/base/limits.hpp"
-#include "daemon/control/membership/members_file.hpp"
 #include "daemon/net/whole_file.hpp"
 #include "daemon/obs/log.hpp"
 
@@ -67,7 +66,7 @@ MembersKeeper::~MembersKeeper() {
   if (!disk_) return;
   disk_->join();
   if (!dirty_) return;
-  const auto written = net::write_whole(path_, write_members_file({cluster_, addresses_}));
+  const auto written = net::write_whole(path_, write_members_file({cluster_, addresses_, names_}));
   if (!written) complain(written.error());
 }
 
@@ -88,6 +87,7 @@ void MembersKeeper::read() {
     return set_aside("is of the cluster '" + file->cluster + "', and this member is of '" + cluster_ + "'");
   remembered_ = std::move(file->addresses);
   addresses_ = remembered_;
+  names_ = remembered_names_ = std::move(file->names);
   obs::log(Level::info, "members_remembered",
            {{"file", path_}, {"members", std::uint64_t{remembered_.size()}}});
 }
@@ -102,8 +102,14 @@ void MembersKeeper::set_aside(const std::string& cause) {
             {"meaning", "this member joins by its seeds alone, and makes a new file"}});
 }
 
-void MembersKeeper::keep(std::vector<std::string> addresses) {
-  if (!disk_ || addresses.empty() || addresses == addresses_) return;
+std::string MembersKeeper::remembered_name(const std::string& address) const {
+  const auto found = remembered_names_.find(address);
+  return found == remembered_names_.end() ? std::string() : found->second;
+}
+
+void MembersKeeper::keep(std::vector<std::string> addresses, MemberNames names) {
+  if (!disk_ || addresses.empty() || (addresses == addresses_ && names == names_)) return;
+  names_ = std::move(names);
   addresses_ = std::move(addresses);
   if (!dirty_) write_after(limits::members_file_pause);
 }
@@ -118,12 +124,13 @@ void MembersKeeper::write_after(Duration pause) {
 
 void MembersKeeper::write() {
   dirty_ = false;
-  boost::asio::post(*disk_, [this, alive = alive_, text = write_members_file({cluster_, addresses_})] {
-    const auto written = net::write_whole(path_, text);
-    boost::asio::post(io_, [this, alive, error = written ? std::string() : written.error()] {
-      if (*alive) on_written(error);
-    });
-  });
+  boost::asio::post(
+      *disk_, [this, alive = alive_, text = write_members_file({cluster_, addresses_, names_})] {
+        const auto written = net::write_whole(path_, text);
+        boost::asio::post(io_, [this, alive, error = written ? std::string() : written.error()] {
+          if (*alive) on_written(error);
+        });
+      });
 }
 
 void MembersKeeper::on_written(const std::string& error) {

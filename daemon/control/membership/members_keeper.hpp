@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "daemon/base/time.hpp"
+#include "daemon/control/membership/members_file.hpp"
 #include "daemon/obs/catalog.hpp"
 
 namespace ringside::control {
@@ -30,8 +31,9 @@ class MembersKeeper {
   [[nodiscard]] bool keeps() const { return disk_.has_value(); }
   // What the file held at the start.
   [[nodiscard]] const std::vector<std::string>& remembered() const { return remembered_; }
-  // The other members now, in order. Nobody is no news: who has found none yet keeps what it remembers.
-  void keep(std::vector<std::string> addresses);
+  [[nodiscard]] std::string remembered_name(const std::string& address) const;  // empty: none
+  // The other members now, in order. An empty list is not written, because this member may not have found them yet.
+  void keep(std::vector<std::string> addresses, MemberNames = {});
 
  private:
   void read();
@@ -46,8 +48,9 @@ class MembersKeeper {
   obs::ControlMetrics& metrics_;
   std::vector<std::string> remembered_;
   std::vector<std::string> addresses_;  // in the file, or to be
-  bool dirty_ = false;                  // they are not in it yet, and a timer runs
-  std::string complaint_;               // the last one, said once
+  MemberNames remembered_names_, names_;
+  bool dirty_ = false;     // they are not in it yet, and a timer runs
+  std::string complaint_;  // the last one, said once
   boost::asio::steady_timer timer_;
   std::optional<boost::asio::thread_pool> disk_;  // one thread; none when nothing is kept
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -276,6 +276,7 @@ void StateService::write_rows() {
       table_.write_failed(net::now());
     }
     const bool failing = !results;
+    measure();  // also if nobody waits for these rows any more
     deliver(lock);
     if (!alarms.empty()) alarms_set_(std::move(alarms));
     lock.lock();

@@ -25,7 +25,9 @@ TEST_CASE("what is written is read again, whatever the number of members") {
   MembersFile many{"ringside", {}};
   for (std::size_t i = 0; i < limits::members; ++i)
     many.addresses.push_back("10.1." + std::to_string(i / 200) + "." + std::to_string(i % 200) + ":65535");
-  for (const MembersFile& file : {some, MembersFile{"x", {}}, many}) {
+  for (const MembersFile& file :
+       {some, MembersFile{"x", {}}, MembersFile{"x", {"10.0.0.1:1", "10.0.0.2:1"}, {{"10.0.0.2:1", "b"}}},
+        many}) {
     const auto read = read_members_file(write_members_file(file));
     REQUIRE(read.has_value());
     CHECK(*read == file);
