@@ -2,7 +2,7 @@
 """Does the random tester find what is wrong? Plants faults in the request path and in the state's threads, in a copy of the sources
 below the build folder, and gives the tester a minute for each. Fails if it misses one.
 
-All faults are compiled into one daemon, and the environment variable PLANTED_FAULT selects one of them.
+All faults are compiled into one daemon with ThreadSanitizer, and the environment variable PLANTED_FAULT selects one of them.
 """
 import argparse
 import os
@@ -48,9 +48,9 @@ FAULTS = {
         ("state/state_client.cpp", "  waiting_.erase(id.value);\n", "  if (waiting_.erase(id.value) > 0 && PLANTED) return;\n")],
     "the events of all requests go to the first worker": [
         ("state/state_service.cpp", "all[id.value >> 48]", "all[PLANTED ? 0 : id.value >> 48]")],
-    "the reading thread is not woken to look for a stored response": [
-        ("state/state_service.cpp", "return stopping_ || table_.has_reads() || table_.has_lookups();",
-         "return stopping_ || table_.has_reads() || (!PLANTED && table_.has_lookups());")],
+    "the reading thread gives the rows of a batch to the wrong keys": [
+        ("state/state_service.cpp", "table_.read(*rows, net::now());",
+         "table_.read(PLANTED ? std::vector(rows->rbegin(), rows->rend()) : *rows, net::now());")],
     "a request that ends changes the table without the lock": [
         ("state/state_service.cpp", "  table_.end(key, id, net::now());\n",
          "  if (PLANTED) lock.unlock();\n  table_.end(key, id, net::now());\n  if (PLANTED) lock.lock();\n")],
@@ -80,9 +80,9 @@ def main():
     if options.fit:
         return 0
     copy = BUILDS / "planted"
-    tree = copy / "build" / "dev"  # the same relative paths as in the project, so that the compiler's cache has most files
+    tree = copy / "build" / "tsan"  # the same relative paths as in the project, so that the compiler's cache has most files
     copy_sources(copy, files)
-    if (configured := run(["cmake", "--preset", "dev", "-B", tree], cwd=copy)).returncode != 0:
+    if (configured := run(["cmake", "--preset", "tsan", "-B", tree], cwd=copy)).returncode != 0:
         sys.exit(f"planted: {configured.stdout}")
     build(tree, "ringside")
     chosen = [(number, title) for number, title in enumerate(FAULTS, 1) if number in options.numbers or not options.numbers]
