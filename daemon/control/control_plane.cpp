@@ -63,7 +63,11 @@ void ControlPlane::State::assemble() {
   proxy.emplace(io, *peers, config, metrics,
                 [this](net::ProxiedRequest request) { workers.serve_proxied(std::move(request)); });
   transport.emplace(
-      config.node.name, *peers, metrics,
+      [this](std::string_view addressee, const std::string& caller, bool is_join) {
+        // After an outage, the members of one cluster may have each other's addresses, or new names.
+        return addressee == config.node.name || (is_join && members_keeper->remembers(addressee, caller));
+      },
+      *peers, metrics,
       [this](ReplyId id, const ringpop::Request& request) {
         if (statsd) statsd->add(obs::ringpop_stat(request));
         const bool alone = node->member_count() == 1 && std::holds_alternative<ringpop::Join>(request);
@@ -261,8 +265,7 @@ void ControlPlane::State::remember_members() {
 
 // The core takes remembered members for seeds. But their addresses may belong to another cluster by now.
 void ControlPlane::State::send(swim::Send&& call) {
-  if (call.addressee.empty() && std::holds_alternative<ringpop::Join>(call.body) && !seeds->names(call.to))
-    call.addressee = members_keeper->remembered_name(call.to);
+  if (call.is_from_join && !seeds->names(call.to)) call.addressee = members_keeper->remembered_name(call.to);
   transport->send(std::move(call));
 }
 

@@ -63,8 +63,8 @@ class Acceptor {
   using OnAccept = std::function<void(Socket, std::string remote)>;
   Acceptor(boost::asio::io_context&, const ListeningSocket&, OnAccept);
   ~Acceptor();  // stops; no callback comes after it
-  // Accepts what waits in the kernel's queue, which is reset otherwise when the socket closes. No acceptor of this socket
-  // gets a new TCP connection afterwards.
+  // Accepts what waits in the kernel's queue, which is reset otherwise when the socket closes. No new TCP
+  // handshake begins afterwards, for any acceptor of this socket. One that is under way can still be reset.
   void take_waiting();
   Acceptor(const Acceptor&) = delete;
   Acceptor& operator=(const Acceptor&) = delete;

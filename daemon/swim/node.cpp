@@ -267,12 +267,13 @@ void Node::State::send(Now now, Purpose purpose, const std::string& to, ringpop:
                        Outbox& out) {
   // Addresses are reused. Only the seeds say that whoever has an address now belongs to this cluster.
   const auto* heal = std::get_if<HealJoin>(&purpose);
-  const bool to_seed = std::holds_alternative<JoinSeed>(purpose) || (heal != nullptr && heal->to_seed);
+  const bool is_from_join = std::holds_alternative<JoinSeed>(purpose);
+  const bool to_seed = is_from_join || (heal != nullptr && heal->to_seed);
   const Member* known = to_seed ? nullptr : members.find(to);
   const std::string addressee(known == nullptr ? "" : label_of(known->labels, ringpop::identity_label));
   const CallId id{++calls.last};
   calls.open.emplace(id, Call{std::move(purpose), to, now.steady, dissemination.mark()});
-  out.sends.push_back({id, to, std::move(body), now.steady + wait, addressee});
+  out.sends.push_back({id, to, std::move(body), now.steady + wait, addressee, is_from_join});
 }
 
 Instant Node::State::next_deadline() const {

@@ -62,6 +62,7 @@ struct Send {
   // The name of the member that is known at that address. Any other member must reject the call with
   // other_member_rejection (decision 0081). Empty: whoever listens there may answer.
   std::string addressee{};
+  bool is_from_join = false;  // `to` is one of the addresses that join() was given
 };
 inline constexpr std::string_view other_member_rejection = "ringside.other-member";  // a Rejection's type
 struct Reply {

@@ -34,8 +34,8 @@ void Node::State::on_answer(Now now, JoinSeed&, const Call& call, const Answer& 
     error = seed + ": " + answer.error().message();
   } else if (const auto* rejection = std::get_if<ringpop::Rejection>(&*answer)) {
     is_ourselves = rejection->type == "ringpop.self-join";
-    turned_away =
-        rejection->type != other_member_rejection;  // that only means that a remembered member is gone
+    // Another member at a remembered address does not show that our cluster is running.
+    turned_away = rejection->type != other_member_rejection;
     error = seed + ": " + rejection->message;
   } else if (const auto* response = std::get_if<ringpop::JoinResponse>(&*answer)) {
     note_dialect(seed, *response, out);

@@ -39,7 +39,7 @@ DATA_PLANE = [*(f"tests/cluster/test_{name}.py" for name in (
 KEYED = [f"tests/cluster/test_{name}.py" for name in (
     "dapr", "turns", "state", "stay", "alarms", "state_faults", "repeats", "response_fields", "stored_responses", "state_grpc",
     "public_clients", "dapr_faults", "state_rows")]
-# All other files run under AddressSanitizer and UBSan too.
+# With --all, every file outside these folders also runs under AddressSanitizer and UBSan.
 RELEASE_ONLY = {"tests/packaging": "tests the packages and images, which contain the release build"}
 SKIPS = ROOT / "tests" / "skips.txt"
 MONKEY = "tests/monkey/test_monkey.py"

@@ -1,8 +1,9 @@
 """node.data_dir: the addresses of the others survive a restart, so that a cluster finds itself again without its seeds, and no
 damage of the file keeps a member from starting (faults A18 and A21)."""
 import pathlib
+import signal
 
-from support import ClusterTest, free_port, metric, wait_until
+from support import ClusterTest, free_port, metric, run, wait_until
 
 GOOD = "ringside members 1\ncluster: ringside\n"
 
@@ -51,6 +52,24 @@ class Remembered(ClusterTest):
         wait_until(lambda: metric(c, "ringside_gossip_joins_received_total") > 0, 30, "a asks for b", [a.daemon, c.daemon])
         wait_until(lambda: "another member has this address" in a.daemon.log(), 30, "c refuses", [a.daemon, c.daemon])
         self.assertEqual([[member["name"] for member in host.members()] for host in (a, c)], [["a"], ["c"]])
+        self.assertEqual(run("join", c.peer, "--addr", a.api_address, timeout=30)[0], 0, "an operator may still join them")
+        wait_until(lambda: len(a.members()) == 2, 30, "a knows c", [a.daemon, c.daemon])
+
+    def test_members_that_restart_with_each_others_addresses_or_new_names_find_each_other(self):
+        hosts = self.together("abc")
+        for change in ("addresses", "names"):
+            with self.subTest(change):
+                for host in hosts:
+                    wait_until(lambda h=host: all(f"member: {other.peer}\nname: {other.name}\n" in h.file.read_text()
+                                                  for other in hosts if other is not h), 30, "the file is written", [host.daemon])
+                for host in hosts:
+                    host.daemon.kill(signal.SIGSTOP)
+                for host in hosts:
+                    host.kill()
+                ports = [host.peer_port for host in hosts]
+                for host, port in zip(hosts, ports[1:] + ports[:1]):
+                    host.peer_port, host.name = (port, host.name) if change == "addresses" else (host.peer_port, f"new-{host.name}")
+                self.start_again(hosts, [])
 
     def test_a_whole_cluster_that_lost_power_finds_itself_again_without_a_reachable_seed(self):
         hosts = self.together("abcde")

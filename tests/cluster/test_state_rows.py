@@ -26,6 +26,11 @@ class Rows(ClusterTest):
         """On a loaded machine the whole store may count as away for a moment."""
         wait_until(lambda: self.post(key, value).status == 200, PATIENCE, f"{key} can be changed", [self.host.daemon])
 
+    def settled(self, send):
+        """The first answer that is not about the whole store."""
+        return wait_until(lambda: (answer := send())["Ringside-Error"] != "store_unreachable" and [answer], PATIENCE, "the store answers",
+                          [self.host.daemon])[0]
+
     def fails(self, send, cause):
         def is_not_stored():
             answer = send()
@@ -58,10 +63,11 @@ class Rows(ClusterTest):
         hinder()
         self.fails(erase, cause)
         self.stores("other", b"1")
-        self.assertEqual((state(self.host, "k").body, repeat().body), (b"Bob", b"Alice"))
+        self.assertEqual((self.settled(lambda: state(self.host, "k")).body, self.settled(repeat).body), (b"Bob", b"Alice"))
         allow()
         wait_until(lambda: erase().status == 204, PATIENCE, "the key is erased", [self.host.daemon])
-        self.assertEqual((state(self.host, "k").status, repeat()["Ringside-Error"]), (404, "answer_not_kept"))
+        self.assertEqual((self.settled(lambda: state(self.host, "k")).status, self.settled(repeat)["Ringside-Error"]),
+                         (404, "answer_not_kept"))
 
 
 class File(Rows):

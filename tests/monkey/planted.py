@@ -72,10 +72,12 @@ def planted_files():
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("numbers", nargs="*", type=int, help="only these faults (all)")
+    parser.add_argument("numbers", nargs="*", type=int, help="only these faults; 0 is the run without a fault (all)")
     parser.add_argument("--seed", type=int, default=1, help="(1)")
     parser.add_argument("--fit", action="store_true", help="only see whether each still fits the code")
     options = parser.parse_args()
+    if any(not 0 <= number <= len(FAULTS) for number in options.numbers):
+        parser.error(f"the faults have the numbers 1 to {len(FAULTS)}")
     files = planted_files()
     if options.fit:
         return 0
@@ -85,17 +87,20 @@ def main():
     if (configured := run(["cmake", "--preset", "tsan", "-B", tree], cwd=copy)).returncode != 0:
         sys.exit(f"planted: {configured.stdout}")
     build(tree, "ringside")
-    chosen = [(number, title) for number, title in enumerate(FAULTS, 1) if number in options.numbers or not options.numbers]
-    found = 0
-    for number, title in chosen:
+    wrong = 0
+    for number, title in enumerate(["no fault: the tester must find nothing", *FAULTS]):
+        if options.numbers and number not in options.numbers:
+            continue
         began = time.monotonic()
         played = run([sys.executable, ROOT / "tests/monkey/monkey.py", SECONDS, options.seed],
                      env={**os.environ, "RINGSIDE_BINARY": str(tree / "ringside"), "PLANTED_FAULT": str(number)})
-        violation = re.search(r"^VIOLATION after [\d.]+ s: (.{0,100})", played.stdout, re.MULTILINE)
-        found += violation is not None
-        print(f"{number:3}  {title}\n     {violation[1] if violation else 'NOT FOUND'} ({time.monotonic() - began:.0f} s)", flush=True)
-    print(f"{found} of {len(chosen)} planted faults found")
-    return 0 if found == len(chosen) else 1
+        violation = re.search(r"^VIOLATION after [\d.]+ s: (?!an error of the tester)(.{0,100})", played.stdout, re.MULTILINE)
+        if played.returncode != 0 and not violation:
+            sys.exit(f"planted: the tester has failed\n{played.stdout[-3000:]}")
+        wrong += bool(violation) != (number > 0)
+        print(f"{number:3}  {title}\n     {violation[1] if violation else 'nothing found'} ({time.monotonic() - began:.0f} s)", flush=True)
+    print(f"{wrong} wrong results")
+    return 1 if wrong else 0
 
 
 if __name__ == "__main__":

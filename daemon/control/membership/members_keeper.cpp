@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/asio/post.hpp>
 #include <cerrno>
 #include <cstdio>
@@ -105,6 +106,11 @@ void MembersKeeper::set_aside(const std::string& cause) {
 std::string MembersKeeper::remembered_name(const std::string& address) const {
   const auto found = remembered_names_.find(address);
   return found == remembered_names_.end() ? std::string() : found->second;
+}
+
+bool MembersKeeper::remembers(std::string_view name, const std::string& address) const {
+  return std::ranges::any_of(remembered_names_,
+                             [&](const auto& each) { return each.first == address || each.second == name; });
 }
 
 void MembersKeeper::keep(std::vector<std::string> addresses, MemberNames names) {

@@ -32,6 +32,8 @@ class MembersKeeper {
   // What the file held at the start.
   [[nodiscard]] const std::vector<std::string>& remembered() const { return remembered_; }
   [[nodiscard]] std::string remembered_name(const std::string& address) const;  // empty: none
+  // Whether the file held a member with this name, or one with this address.
+  [[nodiscard]] bool remembers(std::string_view name, const std::string& address) const;
   // The other members now, in order. An empty list is not written, because this member may not have found them yet.
   void keep(std::vector<std::string> addresses, MemberNames = {});
 

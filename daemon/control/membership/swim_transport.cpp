@@ -25,10 +25,10 @@ std::string rejection_body(const std::string& type, const std::string& message) 
   return ringpop::encode(ringpop::Response(ringpop::Rejection{type, message}));
 }
 
-SwimTransport::SwimTransport(std::string name, net::TchannelPeers& peers, obs::ControlMetrics& metrics,
+SwimTransport::SwimTransport(IsForUs is_for_us, net::TchannelPeers& peers, obs::ControlMetrics& metrics,
                              OnRequest on_request, OnResponse on_response, NameOf name_of,
                              OnMisbehaved on_misbehaved)
-    : name_(std::move(name)),
+    : is_for_us_(std::move(is_for_us)),
       peers_(peers),
       metrics_(metrics),
       on_request_(std::move(on_request)),
@@ -110,7 +110,8 @@ void SwimTransport::receive(net::IncomingCall&& call) {
   if (std::holds_alternative<ringpop::Ping>(*request)) metrics_.pings_received.add();
   if (std::holds_alternative<ringpop::PingReq>(*request)) metrics_.ping_reqs_received.add();
   if (const auto addressee = tchannel::find(call.request.headers, addressee_header);
-      !addressee.empty() && addressee != name_)
+      !addressee.empty() &&
+      !is_for_us_(addressee, call.peer, std::holds_alternative<ringpop::Join>(*request)))
     return call.responder.answer(application_error, rejection_body(std::string(swim::other_member_rejection),
                                                                    "another member has this address now"));
   const ReplyId id{next_reply_++};

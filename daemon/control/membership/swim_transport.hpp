@@ -22,8 +22,9 @@ class SwimTransport {
   using OnResponse = std::function<void(CallId, Result<ringpop::Response>)>;
   using OnRequest = std::function<void(ReplyId, const ringpop::Request&)>;
   using OnMisbehaved = std::function<void(const std::string& peer, const std::string& what)>;
-  // `name` is this member's.
-  SwimTransport(std::string name, net::TchannelPeers&, obs::ControlMetrics&, OnRequest, OnResponse, NameOf,
+  // Whether this member takes a call that the member at the address `caller` has meant for the one named `addressee`.
+  using IsForUs = std::function<bool(std::string_view addressee, const std::string& caller, bool is_join)>;
+  SwimTransport(IsForUs, net::TchannelPeers&, obs::ControlMetrics&, OnRequest, OnResponse, NameOf,
                 OnMisbehaved);
 
   // While silent, every call fails without being sent. For a member whose address another process has.
@@ -37,7 +38,7 @@ class SwimTransport {
  private:
   void on_answer(CallId, const std::string& to, std::string_view endpoint, net::CallResult);
 
-  std::string name_;
+  IsForUs is_for_us_;
   net::TchannelPeers& peers_;
   obs::ControlMetrics& metrics_;
   OnRequest on_request_;

@@ -175,8 +175,7 @@ std::optional<state::Change> ActorCall::save_state(const state::Seen& seen) {
   if (!builds_on)
     return fail(
         "another member or an erasure has changed the actor's state, or an earlier save has failed; the "
-        "actor is activated "
-        "anew");
+        "actor is activated anew");
   return change;
 }
 
