@@ -122,6 +122,7 @@ Result<Period, std::string> parse_period(std::string_view text) {
 // A time, or a duration from `start`. The result is later than the epoch, which means "never" in an alarm.
 Result<WallTime, std::string> parse_time(std::string_view text, WallTime start) {
   if (const auto time = parse_rfc3339(text)) return std::max(*time, WallTime(Millis(1)));
+  if (text.starts_with('-') && parse_step(text.substr(1))) return start;  // a time in the past means now
   auto step = parse_step(text);
   if (!step) return std::move(step).error();
   return start + *step;

@@ -26,6 +26,7 @@ struct Table::Traffic {
     std::uint64_t ticket;
     bool takes_turn, reads_only;
     RepeatId repeat;
+    WallTime began;
     bool replays;            // it has got a kept answer
     bool void_ = false;      // it has seen a change that was refused later, or an answer that was erased
     bool is_erased = false;  // the key was erased while it ran, so its answer may have erased data
@@ -37,6 +38,7 @@ struct Table::Traffic {
     }
     // A version that was made only for an answer or an alarm has the same value as the one before it.
     [[nodiscard]] bool comes_too_late(const Change& change, Version latest) const {
+      if (is_erased && change.alarm) return true;  // the alarm would bring the key back
       if (!change.value && change.lifetime) return changed > Changed::by_own_call;
       if (!change.value) return changed == Changed::elsewhere;  // its answer may be stored already
       return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);
@@ -221,7 +223,7 @@ void Table::run(Entry& entry, const Access& access, Now now, Seen& seen, bool un
                 KeptAnswerPtr answer) {
   seen = {entry.row.version, entry.row.value_at(now.wall), entry.row.alarm, unchecked, std::move(answer)};
   entry.traffic->running.push_back({access.id, entry.row.version, access.ticket, access.takes_turn,
-                                    access.reads_only, access.repeat, seen.answer != nullptr});
+                                    access.reads_only, access.repeat, now.wall, seen.answer != nullptr});
 }
 
 // Those that wait for a read do not let others overtake them.
@@ -267,7 +269,7 @@ Answered Table::answer(std::string_view key, AccessId id, const Change* change, 
     if (change != nullptr && run.comes_too_late(*change, entry.row.version)) {
       answered = Answered::changed;
     } else if (change != nullptr) {
-      this->change(entry, *change, now, run.is_erased);
+      this->change(entry, *change, now, run.began, run.is_erased);
       traffic.held.push_back({id, entry.row.version});
       answered = Answered::waits;
     } else if (run.void_) {
@@ -282,7 +284,7 @@ Answered Table::answer(std::string_view key, AccessId id, const Change* change, 
   return answered;
 }
 
-void Table::change(Entry& entry, const Change& change, Now now, bool erases_answer) {
+void Table::change(Entry& entry, const Change& change, Now now, WallTime seen_at, bool erases_answer) {
   assert(!change.erases || (change.value && *change.value == nullptr));
   entry.row.version = entry.row.version.next(rng_);
   if (change.erases) entry.traffic->erase_answers(entry.row.version);
@@ -291,7 +293,8 @@ void Table::change(Entry& entry, const Change& change, Now now, bool erases_answ
     entry.row.expires = {};
     if (entry.row.value == nullptr) entry.row.alarm = {};
   }
-  if (change.lifetime && entry.row.value_at(now.wall) != nullptr)
+  // A lifetime is for the value that the request has seen, even if that has expired during its turn.
+  if (change.lifetime && entry.row.value_at(seen_at) != nullptr)
     entry.row.expires = *change.lifetime == Millis::zero() ? WallTime{} : now.wall + *change.lifetime;
   if (entry.row.value == nullptr) entry.row.expires = now.wall;
   if (change.ends_alarm == entry.row.alarm) entry.row.alarm = {};

@@ -225,7 +225,7 @@ class Table {
   void want_lookup(Entry&);
   void run(Entry&, const Access&, Now, Seen&, bool unchecked, KeptAnswerPtr);
   void give_turns(Entry&, Now);
-  void change(Entry&, const Change&, Now, bool erases_answer);
+  void change(Entry&, const Change&, Now, WallTime seen_at, bool erases_answer);
   void stored(Entry&, Version);
   void refused(Entry&, const Row& now);
   void fill_batch(std::vector<Entry*>& from);

@@ -109,6 +109,28 @@ class ValuesOutsideTheHeader(TwoHosts):
             self.assertEqual(host.get(route("k"), method="POST", body=body, timeout=PATIENCE).status, status)
             self.assertEqual("expires" in host.get("/v1/state").json()["keys"][0], status == 200)
 
+    def test_a_lifetime_alone_keeps_a_value_that_expires_during_the_turn(self):
+        def answer(_, headers, __):
+            wait_until(lambda: state(host, "k").status == 404, PATIENCE, "the value has expired")
+            return {"Ringside-State-TTL": "1h"}, headers.get("Ringside-State", "").encode()
+
+        def app_has_seen_it():
+            state(host, "k", "PUT", b"cart", Ringside_State_TTL="1s")
+            return host.get(route("k"), method="POST", timeout=PATIENCE).body == b"cart"
+
+        host = self.start_alone(answer)
+        wait_until(app_has_seen_it, PATIENCE, "a turn begins before the value expires", [host.daemon])
+        self.assertEqual(state(host, "k").body, b"cart")
+
+    def test_an_alarm_alone_conflicts_with_an_erasure_during_the_turn(self):
+        def answer(*_):
+            host.get("/v1/state/k?erase=true", method="POST", timeout=PATIENCE)
+            return {"Ringside-Alarm": "1h"}, b""
+
+        host = self.start_alone(answer)
+        self.assertEqual(host.get(route("k"), method="POST", timeout=PATIENCE)["Ringside-Error"], "state_changed")
+        self.assertEqual(host.get("/v1/alarms").json()["alarms"], [])
+
     def test_a_put_in_the_turn_does_not_conflict_with_alarms(self):
         alarms = []
 

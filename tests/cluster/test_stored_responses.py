@@ -79,7 +79,7 @@ class Repeats(TwoHosts):
         self.assertEqual(self.send(host, b""), (401, b"", None))
         self.assertEqual(self.send(host, b"", Authorization="Bearer 1"), (200, b"receipt", None))
         for others in ({}, {"Authorization": "Bearer 2"}, *({"Authorization": "Bearer 1", name: "2"} for name in (
-                "Cookie", "X-Api-Key", "X-Tenant", "X-Retry-Token"))):
+                "Cookie", "X-Api-Key", "X-Tenant", "X-Retry-Token", "X-Request-Identity", "X-Trace-Principal"))):
             self.assertEqual(self.send(host, b"", **others)[::2], (409, "answer_not_kept"))
         again = host.get(route("k") + "/pay", method="POST", headers={"Idempotency-Key": "1", "Authorization": "Bearer 1"})
         self.assertEqual((again.body, again["Ringside-Credentials"], runs), (b"receipt", None, [None, "Bearer 1"]))

@@ -34,9 +34,10 @@ constexpr Names<21> parts_of_a_try = {
     "executioncount", "instana", "newrelic", "request-id", "requestid",   "retrie",  "retry",
     "span-id",        "spanid",  "sw8",      "telemetry",  "timeout",     "trace",   "viewer-address"};
 // These win over the former: x-retry-token is compared.
-constexpr Names<13> parts_of_credentials = {"account", "auth",  "cookie", "credential", "jwt",
-                                            "key",     "pass",  "secret", "session",    "sign",
-                                            "tenant",  "token", "user"};
+constexpr Names<24> parts_of_credentials = {
+    "account", "auth",   "cert",    "claim", "cookie",  "credential", "customer", "group",
+    "ident",   "jwt",    "key",     "login", "mail",    "owner",      "pass",     "principal",
+    "role",    "secret", "session", "sign",  "subject", "tenant",     "token",    "user"};
 constexpr Names<28> names_of_a_try = {"amz-sdk-invocation-id",
                                       "amz-sdk-request",
                                       "b3",

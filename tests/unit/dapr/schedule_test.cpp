@@ -68,6 +68,7 @@ TEST_CASE("the first call and those that follow") {
   const std::vector<Row> rows{
       {{}, Begins::now, {0s}},
       {{.due_time = "2s"}, Begins::now, {2s}},
+      {{.due_time = "-1h59m59s"}, Begins::now, {0s}},
       {{.period = "1s"}, Begins::now, {0s, 1s, 2s, 3s}},
       {{.period = "1s"}, Begins::after_a_period, {1s, 2s, 3s, 4s}},
       {{.due_time = "5s", .period = "1s"}, Begins::after_a_period, {5s, 6s, 7s, 8s}},
