@@ -177,9 +177,9 @@ const std::vector<Gauge ControlMetrics::*> control_gauges = {&ControlMetrics::me
                                                              &ControlMetrics::insecure,
                                                              &ControlMetrics::draining};
 
-const std::vector<Counter StateMetrics::*> state_counters = {&StateMetrics::reads, &StateMetrics::writes,
-                                                             &StateMetrics::writes_refused,
-                                                             &StateMetrics::store_failures};
+const std::vector<Counter StateMetrics::*> state_counters = {
+    &StateMetrics::reads,         &StateMetrics::writes,          &StateMetrics::writes_refused,
+    &StateMetrics::writes_locked, &StateMetrics::writes_rejected, &StateMetrics::store_failures};
 const std::vector<Gauge StateMetrics::*> state_gauges = {&StateMetrics::store_up, &StateMetrics::keys,
                                                          &StateMetrics::bytes, &StateMetrics::unstored};
 

@@ -101,11 +101,22 @@ TEST_CASE("a name that no member has is 404, and so is one whose place another m
   const std::string nobody = exchange(pair.a.port(), get("/v1/nodes/zed/x"));
   CHECK_THAT(nobody, StartsWith("HTTP/1.1 404") && Contains("Ringside-Error: unknown_node") &&
                          Contains("no member is called 'zed'"));
+  // The link is open before the name changes. A new one would be refused, as in the next test.
+  REQUIRE_THAT(exchange(pair.a.port(), get("/v1/nodes/b/x")), StartsWith("HTTP/1.1 200"));
   pair.a.set_ring({pair.a.server(), {"zed", pair.b.server().address}});
   const std::string other = exchange(pair.a.port(), get("/v1/nodes/zed/x"));
   CHECK_THAT(other, StartsWith("HTTP/1.1 404") &&
                         Contains("the request is for zed, and b is what is there now") &&
                         Contains("\"executed\":\"no\""));
+}
+
+TEST_CASE("a member refuses a link that is meant for another name, so the named one is unreachable") {
+  ScriptedApp app_a(answering(ok_reply("a"))), app_b(answering(ok_reply("b")));
+  Pair pair(app_a, app_b);
+  pair.a.set_ring({pair.a.server(), {"zed", pair.b.server().address}});
+  CHECK_THAT(exchange(pair.a.port(), get("/v1/nodes/zed/x")),
+             StartsWith("HTTP/1.1 503") && Contains("Ringside-Error: peer_unreachable") &&
+                 Contains("Ringside-Executed: no\r\n"));
 }
 
 TEST_CASE("a node that nobody can reach is tried for a second, and its app never twice") {
