@@ -68,6 +68,20 @@ void Actors::erase(Record& record) {
   records_.erase(records_.find(*record.key));
 }
 
+// Timers that were set before the first call do not belong to an inherited instance, so they stay.
+void Actors::deactivated(Record& record) {
+  if (history_ == History::inherited) {
+    if (cleared_.size() >= limits_.actors) cleared_.clear();  // this costs only further deactivations
+    cleared_.insert(TextHash()(*record.key));
+  }
+  if (!record.inherited || record.timers.empty()) return erase(record);
+  record.inherited = record.outdated = false;
+}
+
+bool Actors::may_be_inherited(std::string_view key) const {
+  return history_ == History::inherited && !cleared_.contains(TextHash()(key));
+}
+
 void Actors::drop_timer(Record& record, std::string_view name) {
   std::erase_if(record.timers, [this, name](const auto& each) {
     if (each->what.name != name) return false;
@@ -112,7 +126,7 @@ void Actors::ended(const Due& due, bool cancelled, Now now) {
   if (record == nullptr) return;
   if (due.timer) return timer_ended(*record, due, cancelled, now);
   if (record->leaving == due.number) record->leaving = 0;
-  if (record->leaving != 0 || record->deadline.queued() || !record->active) return;
+  if (record->leaving != 0 || record->deadline.queued() || !(record->active || record->inherited)) return;
   // No call waits for an actor that is only idle, so an app that is down is not asked every second.
   const Millis pause =
       record->outdated ? undelivered_pause : std::max(undelivered_pause, record->idle_timeout);
@@ -129,7 +143,7 @@ void Actors::timer_ended(Record& record, const Due& due, bool cancelled, Now now
   }
   for (const auto& timer : record.timers)
     if (!timer->deadline.queued()) queue_.set(timer->deadline, steady(timer->schedule.due, now));
-  if (!record.active && record.timers.empty()) erase(record);
+  if (!record.active && !record.inherited && record.timers.empty()) erase(record);
 }
 
 Instant Actors::wake_at() const {
@@ -163,6 +177,7 @@ void Actors::make_room(Instant now) {
 
 Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64_t stamp,
                             const ActorType& type, Instant now) {
+  if (history_ == History::unknown) return Entry::too_early;
   Record* record = find(key);
   const bool deactivates = due != 0 && record != nullptr && record->leaving == due;
   if (deactivates) {
@@ -179,6 +194,8 @@ Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64
     record = &open(key);
   }
   if (record->active && !record->stale && !builds_on(key, stamp)) lose(key, now);
+  if (!record->active && may_be_inherited(key) && !std::exchange(record->inherited, true))
+    expire(*record, now);
   if (record->outdated) return Entry::outdated;
   if (record->calls >= type.stack_depth) return Entry::too_deep;
   if (!std::exchange(record->active, true)) {
@@ -201,7 +218,9 @@ void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> s
   if (due != 0 && record->leaving == due) {
     const bool is_answered = status && !is_unavailable(*status);
     record->refusals = is_answered ? record->refusals + 1 : 0;
-    if (is_answered && (is_gone(*status) || record->refusals == refusals_max)) erase(*record);
+    // The app seldom has an inherited instance, so an error is the usual response.
+    if (is_answered && (is_gone(*status) || record->inherited || record->refusals == refusals_max))
+      deactivated(*record);
     return;  // ended() sets the deadline for a repeat
   }
   record->used = now;
@@ -241,6 +260,17 @@ void Actors::lose(std::string_view key, Instant now) {
   expire(*record, now);
 }
 
+void Actors::erase_state(std::string_view key, Instant now) {
+  lose(key, now);
+  if (Record* const record = find(key); record != nullptr && record->active && record->calls > 0)
+    record->erased = true;
+}
+
+bool Actors::has_erased_instance(std::string_view key) const {
+  const Record* const record = find(key);
+  return record != nullptr && record->erased;
+}
+
 // --- timers
 
 std::optional<std::string> Actors::set_timer(std::string_view key, Due::Timer what, const Schedule& schedule,
@@ -278,12 +308,18 @@ void Actors::remove_timer(std::string_view key, std::string_view name) {
   Record* const record = find(key);
   if (record == nullptr) return;
   drop_timer(*record, name);
-  if (!record->active && record->timers.empty()) erase(*record);
+  if (!record->active && !record->inherited && record->timers.empty()) erase(*record);
 }
 
 // --- this node
 
+void Actors::set_history(History history) {
+  if (history_ == History::unknown) history_ = history;
+}
+
 void Actors::forget_all() {
+  history_ = History::fresh;
+  cleared_ = {};
   while (!records_.empty()) erase(records_.begin()->second);
 }
 

@@ -2,9 +2,10 @@
 //
 // An app keeps what it has read of an actor's state until the actor is deactivated (DELETE). So this node remembers on which
 // state each actor builds (Document::stamp). If another member has changed the state meanwhile, the actor is deactivated before
-// its next call.
+// its next call. The same holds for instances that the app may have from an earlier run of the daemon (decisions/0082).
 #pragma once
 
+#include <boost/unordered/unordered_flat_set.hpp>
 #include <boost/unordered/unordered_map.hpp>
 #include <cstddef>
 #include <cstdint>
@@ -59,10 +60,11 @@ class Actors {
   // --- calls, with the actor's turn
   enum class Entry : std::uint8_t {
     goes,
-    outdated,  // the actor has to be deactivated first
-    too_deep,  // its chain has too many calls at the actor
-    is_void,   // what was due is not any more
-    full,      // Limits::actors is reached, and this actor is not among them
+    outdated,   // the actor has to be deactivated first
+    too_early,  // set_history() has not been called yet
+    too_deep,   // its chain has too many calls at the actor
+    is_void,    // what was due is not any more
+    full,       // Limits::actors is reached, and this actor is not among them
   };
   // `due`: the Due that it carries out; 0: it is a call of others, or a reminder.
   [[nodiscard]] Entry enter(std::string_view key, std::uint64_t due, std::uint64_t stamp, const ActorType&,
@@ -78,7 +80,10 @@ class Actors {
   // The app changes the state from one stamp to another. The actor builds on both until the store has confirmed it.
   void saves(std::string_view key, std::uint64_t from, std::uint64_t to);
   void saved(std::string_view key, std::uint64_t stamp);
-  void lose(std::string_view key, Instant now);  // its change was refused: the actor is outdated
+  void lose(std::string_view key, Instant now);  // its instance differs from the store: the actor is outdated
+  void erase_state(std::string_view key, Instant now);  // as lose()
+  // Whether its state was erased during a call, and the instance that has seen the state is still there.
+  [[nodiscard]] bool has_erased_instance(std::string_view key) const;
 
   // --- timers
   // Replaces one of the same name. Returns which limit it would exceed, as a sentence; then nothing has changed.
@@ -86,7 +91,13 @@ class Actors {
   void remove_timer(std::string_view key, std::string_view name);
 
   // --- this node
-  void forget_all();  // the app is another process
+  enum class History : std::uint8_t {
+    unknown,
+    fresh,      // the app has only the instances that were activated here
+    inherited,  // it may have any: each actor is deactivated once before its first call
+  };
+  void set_history(History);  // has no effect once it is known
+  void forget_all();          // the app is another process
   // Actors that another member serves from now on are deactivated.
   void release(const std::function<bool(std::string_view key)>& is_ours, Instant now);
   using Counts = std::map<std::string, std::size_t, std::less<>>;
@@ -111,8 +122,10 @@ class Actors {
     std::uint64_t leaving = 0;                  // Due::number of its deactivation
     std::uint64_t timer_call = 0;               // Due::number of its timer in flight; 0: none
     bool active = false;
-    bool outdated = false;  // it is deactivated before its next call
-    bool stale = false;     // the app's instance differs from the store, so it may not save
+    bool outdated = false;   // it is deactivated before its next call
+    bool stale = false;      // the app's instance differs from the store, so it may not save
+    bool erased = false;     // has_erased_instance()
+    bool inherited = false;  // it is not active, and is deactivated in case that the app has an instance
     int calls = 0;
     int refusals = 0;  // deactivations in a row that the app has answered with an error
     std::optional<std::list<Record*>::iterator> place{};  // in by_use_
@@ -128,6 +141,8 @@ class Actors {
   }
   Record& open(std::string_view key);
   void erase(Record&);
+  void deactivated(Record&);
+  [[nodiscard]] bool may_be_inherited(std::string_view key) const;
   void drop_timer(Record&, std::string_view name);
   void expire(Record&, Instant now);
   void note_use(Record&, Instant now);
@@ -136,6 +151,8 @@ class Actors {
 
   Limits limits_;
   std::size_t under_way_ = 0, timer_bytes_ = 0;
+  History history_ = History::unknown;
+  boost::unordered_flat_set<std::size_t> cleared_;  // hashes of actors that have no inherited instance
   Counts counts_;
   std::list<Record*> by_use_;  // active actors that make_room() has not chosen, the least recently used first
   std::uint64_t last_ = 0;

@@ -37,6 +37,8 @@ struct Value {
   std::string type{};  // media type; empty: not said
   friend bool operator==(const Value&, const Value&) = default;
 };
+// Value::type of the daemon's own rows. They are not listed, and so not exported.
+inline constexpr std::string_view own_type = "application/vnd.ringside.own";
 using ValuePtr = std::shared_ptr<const Value>;  // null: there is none, or no longer
 
 struct Row {

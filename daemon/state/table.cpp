@@ -267,7 +267,8 @@ Answered Table::answer(std::string_view key, AccessId id, const Change* change, 
   Answered answered = Answered::stored;
   if (settings_.stored) {
     if (change != nullptr && run.comes_too_late(*change, entry.row.version)) {
-      answered = Answered::changed;
+      const bool by_own_call = run.changed == Traffic::Changed::by_own_call && !run.is_erased;
+      answered = by_own_call ? Answered::changed_by_own_call : Answered::changed;
     } else if (change != nullptr) {
       this->change(entry, *change, now, run.began, run.is_erased);
       traffic.held.push_back({id, entry.row.version});

@@ -92,9 +92,10 @@ enum class Begun : std::uint8_t {
 };
 
 enum class Answered : std::uint8_t {
-  stored,   // the answer may leave; the access is over
-  waits,    // an event follows: Settled
-  changed,  // the key has changed meanwhile, so nothing was changed; the access is over
+  stored,               // the answer may leave; the access is over
+  waits,                // an event follows: Settled
+  changed,              // the key has changed meanwhile, so nothing was changed; the access is over
+  changed_by_own_call,  // the same, and it would happen again: only calls of this access have changed the key
 };
 
 // What becomes of an answer that waited for the store.

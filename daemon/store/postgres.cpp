@@ -169,15 +169,17 @@ class Postgres final : public Store {
                                    WallTime now) override {
     if (auto there = connect(); !there) return std::move(there).error();
     const std::string begin = key_text(prefix), end = begin + "\x7f", behind = key_text(after);
-    PgParameters parameters(5);
+    const std::string own(state::own_type);
+    PgParameters parameters(6);
     parameters.add_text(behind);
     parameters.add_text(begin);
     parameters.add_text(end);
     parameters.add_number(millis(now));
     parameters.add_number(most);
+    parameters.add_text(own);
     const PgRows rows = connection_.ask(
         R"(SELECT key, version, value, type, expires, alarm FROM ringside_state
-           WHERE key > $1 AND key >= $2 AND key < $3
+           WHERE key > $1 AND key >= $2 AND key < $3 AND type <> $6
              AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $4)))
            ORDER BY key LIMIT $5)",
         parameters, "list");

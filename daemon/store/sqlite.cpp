@@ -183,7 +183,7 @@ class File final : public Store {
                                    WallTime now) override {
     constexpr const char* sql =
         R"(SELECT key, version, value, type, expires, alarm FROM ringside_state
-           WHERE key > ?1 AND key >= ?2 AND key < ?3
+           WHERE key > ?1 AND key >= ?2 AND key < ?3 AND type <> ?6
              AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > ?4)))
            ORDER BY key LIMIT ?5)";
     sqlite3_stmt* const query = statement(list_, sql);
@@ -194,6 +194,7 @@ class File final : public Store {
     bind(query, 3, end);
     sqlite()->sqlite3_bind_int64(query, 4, millis(now));
     sqlite()->sqlite3_bind_int(query, 5, most);
+    bind(query, 6, state::own_type);
     std::vector<Listed> found;
     int step = 0;
     while ((step = sqlite()->sqlite3_step(query)) == SQLITE_ROW)

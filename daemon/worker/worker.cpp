@@ -156,6 +156,7 @@ struct Worker::State {
       end_moved();
     room.on_view(ring_moved);
     if (ring_moved && context.view->app.state == api::AppState::down) cut(Cut::hanging);
+    if (callbacks) callbacks->on_view();
     watches.on_view();
   }
 

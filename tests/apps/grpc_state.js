@@ -1,7 +1,7 @@
 // A gRPC app with keyed state, and its client, on Node's own HTTP/2.
 //
 //   grpc_state.js NAME PORT        serves. The message of a call is JSON that says how to answer:
-//                                  {head, trailers, bytes: of the message, only: trailers-only}
+//                                  {head, trailers, bytes: of the message, only: trailers-only, pause: ms after the head}
 //   grpc_state.js call PORT JSON   sends {metadata, message, half: its side stays open, or ends after so many ms}
 //                                  and prints {status, head, trailers, bytes}
 const http2 = require("http2");
@@ -13,11 +13,13 @@ function frame(bytes) {
   return Buffer.concat([prefix, bytes]);
 }
 
-function respond(stream, {head = {}, trailers = {}, bytes = 0, only = false}, runs, asked) {
+function respond(stream, {head = {}, trailers = {}, bytes = 0, only = false, pause = 0}, runs, asked) {
   head = {":status": 200, "content-type": "application/grpc", "x-runs": runs, "x-asked": Object.keys(asked).join(" "), ...head};
   if (only) return stream.respond({...head, ...trailers}, {endStream: true});
   stream.respond(head, {waitForTrailers: true});
-  stream.on("wantTrailers", () => stream.sendTrailers({"grpc-status": 0, ...trailers})).end(frame(Buffer.alloc(bytes)));
+  stream.on("wantTrailers", () => stream.sendTrailers({"grpc-status": 0, ...trailers}));
+  const end = () => stream.end(frame(Buffer.alloc(bytes)));
+  pause ? setTimeout(end, pause) : end();
 }
 
 function serve() {

@@ -82,17 +82,17 @@ class App:
 
 
 class Sidecar(ClusterTest):
-    def add(self, name, app, *flags):
+    def add(self, name, app, *flags, timeout=PATIENCE):
         port = free_port()
         host = self.cluster.add(name, flags=[
             "--listen-dapr", f"127.0.0.1:{port}", "--state-store", f"file:{self.folder}/state.db", "--workers", "1",
-            "--app-address", app.address, "--app-health-required", "false", "--forward-timeout", f"{PATIENCE}s", *flags])
+            "--app-address", app.address, "--app-health-required", "false", "--forward-timeout", f"{timeout}s", *flags])
         host.dapr_port = port
         return host
 
-    def start(self, *flags, socket_path=None):
+    def start(self, *flags, socket_path=None, timeout=PATIENCE):
         self.app = App(self, socket_path)
-        self.host = self.add("a", self.app, *flags)
+        self.host = self.add("a", self.app, *flags, timeout=timeout)
         self.cluster.start()
         self.wait(lambda: b'"type":"T"' in self.ask("GET", "/v1.0/metadata").body, "the app's types are known")
 
@@ -358,6 +358,67 @@ class StaleInstances(Sidecar):
         self.app.healthy = True
         self.wait(lambda: self.host.daemon.log().count("app_up") == 2, "the app is up again")
         self.assertEqual(self.verbs_of_next_call(), ["DELETE", "PUT"])
+
+    def restart(self):
+        self.host.daemon.kill()
+        self.host.daemon.wait()
+        self.app.requests.clear()
+        self.host.start_daemon()
+        self.cluster.wait_ready(self.host)
+
+    def test_an_app_that_has_outlived_its_ringside_still_has_its_instances(self):
+        self.start()
+        self.activate_with_state()
+        self.restart()
+        self.app.answer = lambda request: (500 if request.verb == "DELETE" else 200, b"")  # as SDKs do for an unknown actor
+        self.call()
+        self.call()
+        self.assertEqual([request.verb for request in self.app.requests], ["DELETE", "PUT", "PUT"])
+        self.assertEqual([each["key"] for each in self.host.get("/v1/state").json()["keys"]], ["dapr/T/x"])
+
+    def test_a_new_process_of_the_app_gets_no_deactivation_after_a_restart(self):
+        self.start()
+        self.activate_with_state()
+        former, self.app = self.app, App(self)
+        self.host.flags[self.host.flags.index(former.address)] = self.app.address
+        self.restart()
+        self.assertEqual(self.verbs_of_next_call(), ["PUT"])
+
+    def hold_call(self):
+        """Calls of the method `slow` wait in the app until the event is set."""
+        release = threading.Event()
+        self.addCleanup(release.set)
+
+        def answer(request):
+            if request.path.endswith("/slow"):
+                release.wait()
+            return 200, b""
+        self.app.answer = answer
+        return release
+
+    def test_a_handler_that_outlives_the_timeout_keeps_its_turn_for_a_time_and_then_cannot_save(self):
+        self.start(timeout=1)
+        self.hold_call()
+        self.assertEqual(self.ask("PUT", "x/method/slow").status, 500)
+        self.assert_error(self.ask("PUT", "x/method/m"), 500, "ERR_ACTOR_INVOKE_METHOD", "waited for earlier requests")
+        self.assertEqual(self.save(upsert("k", 1)).status, 204)
+        self.wait(lambda: self.app.got("DELETE"), "the actor is deactivated")
+        self.assertNotEqual(self.save(upsert("k", 2)).status, 204)
+        self.assertEqual(self.verbs_of_next_call(), ["PUT", "DELETE", "PUT"])
+
+    def test_a_call_cannot_register_a_reminder_after_its_actor_was_erased(self):
+        self.start()
+        release = self.hold_call()
+        caller = threading.Thread(target=self.ask, args=("PUT", "x/method/slow"))
+        caller.start()
+        self.wait(lambda: self.app.got("slow"), "the call runs")
+        self.assertEqual(self.host.get("/v1/state/dapr%2FT%2Fx?erase=true", method="POST").status, 204)
+        reminder = {"dueTime": "1h", "data": "erased"}
+        self.assert_error(self.ask("PUT", "x/reminders/r", reminder), 500, "ERR_ACTOR_REMINDER_CREATE", "erased")
+        release.set()
+        caller.join()
+        self.assertEqual(self.verbs_of_next_call(), ["PUT", "DELETE", "PUT"])
+        self.assertEqual(self.ask("PUT", "x/reminders/r", reminder).status, 204)
 
     def start_second(self, app):
         self.cluster.start([self.add("b", app)])

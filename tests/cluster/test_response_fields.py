@@ -109,6 +109,32 @@ class ValuesOutsideTheHeader(TwoHosts):
             self.assertEqual(host.get(route("k"), method="POST", body=body, timeout=PATIENCE).status, status)
             self.assertEqual("expires" in host.get("/v1/state").json()["keys"][0], status == 200)
 
+    def test_a_request_that_conflicts_with_its_own_call_does_not_run_again(self):
+        runs = []
+
+        def answer(_, headers, __):
+            runs.append(state(host, "k", "PUT", b"put", Ringside_Call_Chain=headers["Ringside-Call-Chain"]).status)
+            return {"Ringside-State": "answered"}, b""
+
+        host = self.start_alone(answer)
+        refused = host.get(route("k"), method="POST", headers={"Idempotency-Key": "1"}, timeout=PATIENCE)
+        self.assertEqual((refused.status, runs), (409, [204]))
+        self.assertIn("a call of the same request", refused.json()["detail"])
+
+    def test_an_alarm_whose_key_is_deleted_while_it_runs_has_not_failed(self):
+        def answer(_, headers, __):
+            if headers["Ringside-Key"] == "deleted":
+                state(host, "deleted", "DELETE")
+                return {"Ringside-State": "rung"}, b""
+            return {}, b"", 500
+
+        host = self.start_alone(answer)
+        state(host, "deleted", "PUT", b"1", Ringside_Alarm="1ms")
+        wait_until(lambda: state(host, "deleted").status == 404, PATIENCE, "the alarm has run")
+        state(host, "failing", "PUT", b"1", Ringside_Alarm="1s")
+        self.assert_logs(host.daemon, "alarm_failed")
+        self.assertNotIn("key=deleted", host.daemon.log())
+
     def test_a_lifetime_alone_keeps_a_value_that_expires_during_the_turn(self):
         def answer(_, headers, __):
             wait_until(lambda: state(host, "k").status == 404, PATIENCE, "the value has expired")

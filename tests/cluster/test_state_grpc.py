@@ -40,6 +40,20 @@ class Grpc(ClusterTest):
                 self.assertNotIn("ringside-state", result["head"] | result["trailers"])
         self.assertNotIn("it is a trailer", self.host.daemon.log())
 
+    def test_a_call_whose_message_comes_long_after_its_head_succeeds_only_if_its_change_is_stored(self):
+        self.start()
+        value = {"ringside-state": "new"}
+        cases = {"head": ({"head": value}, "0", b"new"),
+                 "fails": ({"head": value, "trailers": {"grpc-status": "10"}}, "10", b"old"),
+                 "trailers": ({"trailers": value}, "2", b"old")}
+        for key, (message, status, stored) in cases.items():
+            with self.subTest(key):
+                state(self.host, key, "PUT", b"old")
+                result = self.call(key, pause=3000, **message)
+                if key == "trailers" and result["status"] == "0":  # a busy machine has passed on head and message together
+                    status, stored = "0", b"new"
+                self.assertEqual((result["status"], state(self.host, key).body), (status, stored))
+
     def test_a_repeat_runs_again_after_an_error_and_gets_a_success_in_its_form(self):
         self.start()
         for only in (True, False):

@@ -220,6 +220,9 @@ std::optional<state::Change> ActorCall::read_reminder(const state::Seen& seen) {
 std::optional<state::Change> ActorCall::set_reminder(const state::Seen& seen) {
   auto document = document_in(seen);
   if (!document) return fail(foreign_value(key_));
+  // The registration may come from the call that is running, and have erased data.
+  if (context_.actors->use([this](dapr::Actors& actors) { return actors.has_erased_instance(key_); }))
+    return fail("the actor's state was erased during a call; the actor is activated anew after that call");
   if (!overwrites_ && document->find_reminder(target_.name) != nullptr) {
     fault_ = {.status = 409,
               .code = dapr::reminder_exists,

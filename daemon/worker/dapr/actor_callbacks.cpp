@@ -169,6 +169,7 @@ class ActorCallbacks::Call final : public Downstream {
 ActorCallbacks::ActorCallbacks(Context& context, ActorService& service)
     : context_(context),
       service_(service),
+      history_(context),
       reminders_(limits::alarms_at_once),
       timer_(context.timers, [this] { go_on(); }) {
   service.on_sooner([this, &io = context.io] { boost::asio::post(io, [this] { go_on(); }); });

@@ -10,6 +10,7 @@
 #include "daemon/state/alarms.hpp"
 #include "daemon/worker/context.hpp"
 #include "daemon/worker/dapr/actor_service.hpp"
+#include "daemon/worker/dapr/app_history.hpp"
 
 namespace ringside::worker {
 
@@ -23,6 +24,7 @@ class ActorCallbacks {
   [[nodiscard]] std::size_t reminders_known() const { return reminders_.size(); }
   void go_on();
   void cut(Cut);
+  void on_view() { history_.on_view(); }
 
  private:
   class Call;
@@ -32,6 +34,7 @@ class ActorCallbacks {
 
   Context& context_;
   ActorService& service_;
+  AppHistory history_;
   state::Alarms reminders_;
   std::vector<std::unique_ptr<Call>> calls_;  // as many as were ever under way
   std::vector<Call*> idle_, ended_;

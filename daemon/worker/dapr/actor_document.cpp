@@ -37,7 +37,8 @@ void ActorDocument::state_is_here(state::Seen&& seen) {
   switch (context_.state->answer(*this, key_, change ? &*change : nullptr)) {
     case state::Answered::stored: return end(End::done);
     case state::Answered::waits: return;
-    case state::Answered::changed: return run(true);
+    case state::Answered::changed:
+    case state::Answered::changed_by_own_call: return run(true);
   }
 }
 

@@ -227,6 +227,7 @@ class HttpExchange final : public RingWaiter,
   void commit_waiting_reply(const std::optional<state::Change>&);
   void release_reply();
   void state_has_changed(state::Fate);
+  void refuse_own_conflict();
   [[nodiscard]] bool drops_body() const;
   void replay();
   [[nodiscard]] std::optional<api::Problem> objection_to_replay(const http::ResponseHead& stored) const;
@@ -235,6 +236,7 @@ class HttpExchange final : public RingWaiter,
   [[nodiscard]] const dapr::ActorType& actor_type() const;
   [[nodiscard]] bool join_chain_of_actors();
   [[nodiscard]] bool enter_actor(const state::Seen&);
+  void abandon_actor();
   void leave_actor(std::optional<int> status = {});  // of the app's response
 
   // --- calls among keys (http_exchange_calls.cpp)
@@ -251,6 +253,7 @@ class HttpExchange final : public RingWaiter,
   void warn_of_fields(const std::vector<http::Field>&, std::string_view why_not_state);
   void warn_of_field(std::string_view name, std::string_view cause);
   [[nodiscard]] std::string_view why_no_state() const;
+  void end_with_late_fields(const http::Trailers&);
   void pass_on(http::ResponseHead&, const ReplyNotes&, bool end);
   [[nodiscard]] bool takes_refusal(std::string_view error);
   void add_fields(http::ResponseHead&, const ReplyNotes&, Instant now, LinkStore&, routes::Store&);

@@ -60,11 +60,19 @@ bool HttpExchange::enter_actor(const state::Seen& seen) {
                      context_.view->name + " hosts " + std::to_string(dapr::Actors::Limits().actors) +
                          " actors, and its app does not deactivate them as fast as new ones come"));
       return false;
-    case dapr::Actors::Entry::outdated: break;
+    case dapr::Actors::Entry::outdated:
+    case dapr::Actors::Entry::too_early: break;
   }
   leave_key_state();
-  failed(forward::Outcome::not_executed, "the actor has an outdated state and is being deactivated");
+  failed(forward::Outcome::not_executed, entry == dapr::Actors::Entry::outdated
+                                             ? "the actor has an outdated state and is being deactivated"
+                                             : "the store has not said yet whether the app has older actors");
   return false;
+}
+
+// The handler may still run, so its instance must not save any more.
+void HttpExchange::abandon_actor() {
+  if (at_actor_) context_.actors->use([&](dapr::Actors& actors) { actors.lose(asked_.key, Clock::now()); });
 }
 
 void HttpExchange::leave_actor(std::optional<int> status) {

@@ -22,6 +22,13 @@ bool is_failure(const http::ResponseHead& head, const http::Trailers* trailers) 
   return trailers != nullptr && is_grpc(head.fields) && grpc_status_of(head, *trailers) != "0";
 }
 
+// A unary call may send its head long before its message, and fail afterwards. So a head that changes the state does not
+// begin a stream by itself.
+bool awaits_first_message(const http::ResponseHead& head, std::string_view body) {
+  return body.empty() && is_grpc(head.fields) &&
+         std::ranges::any_of(head.fields, is_state_field, &http::Field::known);
+}
+
 }  // namespace
 
 void HttpExchange::settle(http::ResponseHead& head, bool end) {
@@ -36,6 +43,7 @@ void HttpExchange::settle(http::ResponseHead& head, bool end) {
   switch (end_turn(*change)) {
     case state::Answered::stored: return pass_on(head, take_reply(head), end);
     case state::Answered::changed: return state_has_changed(state::Fate::refused);
+    case state::Answered::changed_by_own_call: return refuse_own_conflict();
     case state::Answered::waits: return hold_back(head, end);
   }
 }
@@ -65,6 +73,7 @@ HttpExchange::MaybeChange HttpExchange::change_in(const http::ResponseHead& head
   if (fields.ttl && !fields.value && asked_.state->value == nullptr)
     warn_of_field("Ringside-State-TTL", "the key had no value, and the response sets none");
   change->ends_alarm = asked_.alarm;
+  change->callers = asked_.passport.callers;
   return std::optional(std::move(*change));
 }
 
@@ -121,10 +130,12 @@ void HttpExchange::time_gathering() {
   if (asked_.alarm) return;
   const Instant now = Clock::now();
   const bool is_duplex = !body_.ended() && !waiting_reply_->has_ended() && is_grpc_call();
-  const Duration left = end_of_turn(now) - now;  // the store needs some of it
-  waiting_reply_->gathering->at(
-      now +
-      std::min<Duration>(is_duplex ? limits::duplex_gather_time : limits::answer_gather_time, left / 2));
+  Duration time = (end_of_turn(now) - now) / 2;  // the store needs some of it
+  if (is_duplex)
+    time = std::min<Duration>(time, limits::duplex_gather_time);
+  else if (!awaits_first_message(waiting_reply_->head.get(), waiting_reply_->body))
+    time = std::min<Duration>(time, limits::answer_gather_time);
+  waiting_reply_->gathering->at(now + time);
 }
 
 // An app may answer a unary call before the end of its stream has come. A repeat is recognised by the whole body.
@@ -136,8 +147,12 @@ void HttpExchange::gathered_all() {
 void HttpExchange::reply_body_waits() {
   if (!gathers()) return;
   auto most = static_cast<std::size_t>(context_.config.state.answer_max);
-  if (is_grpc(waiting_reply_->head.get().fields))
+  if (is_grpc(waiting_reply_->head.get().fields)) {
     most = limits::rpc_message_bytes + empty_grpc_message.size();
+    const Instant latest = Clock::now() + limits::answer_gather_time;  // awaits_first_message() is over
+    if (net::Timer& timer = *waiting_reply_->gathering; timer.pending() && timer.due() > latest)
+      timer.at(latest);
+  }
   if (waiting_reply_->body.size() > most) end_gathering(Kept::too_large);
 }
 
@@ -198,6 +213,7 @@ void HttpExchange::commit_waiting_reply(const std::optional<state::Change>& chan
   switch (end_turn(change)) {
     case state::Answered::stored: request_.response_settled(); return release_reply();
     case state::Answered::changed: return answer_settled({.id = {}, .fate = state::Fate::refused});
+    case state::Answered::changed_by_own_call: return refuse_own_conflict();
     case state::Answered::waits: return;
   }
 }
@@ -234,6 +250,14 @@ void HttpExchange::state_has_changed(state::Fate fate) {
     return answer(
         problem(Code::state_changed, "the store lost a reply, and the key's state has changed meanwhile"));
   failed(forward::Outcome::maybe_executed, "the key's state had changed");
+}
+
+// Another attempt would repeat the call, and end in the same way.
+void HttpExchange::refuse_own_conflict() {
+  auto refusal = problem(Code::state_changed,
+                         "the response sets the value, which a call of the same request has changed");
+  refusal.remedy = "Let the app change the value either by its call or by Ringside-State.";
+  answer(refusal);
 }
 
 // --- repeats

@@ -24,6 +24,7 @@ void HttpExchange::carry_out(const forward::GiveUp& end) {
       body_.ended() && (!asked_.is_limited() || asked_.passport.timeout >= context_.config.forward.timeout);
   if (end.why == Failure::no_answer && request_.routing().local() && full_time)
     context_.metrics.app_timeouts.add();
+  if (end.why == Failure::no_answer) abandon_actor();
   answer(problem_of(end));
 }
 
@@ -118,7 +119,9 @@ std::string HttpExchange::receiver() const {
 api::Problem HttpExchange::problem(Code code, std::string detail) const {
   const forward::Routing& routing = request_.routing();
   // An earlier attempt may have run: whatever stopped the later ones, `executed: no` would be wrong.
-  if (routing.executed_maybe() && !api::row(code).executed_maybe) code = Code::app_error;
+  // The caller of an alarm is this node, which needs the cause.
+  const bool is_stale_alarm = asked_.alarm && code == Code::state_differs;
+  if (routing.executed_maybe() && !api::row(code).executed_maybe && !is_stale_alarm) code = Code::app_error;
   return {.code = code,
           .detail = std::move(detail),
           .key = asked_.key,

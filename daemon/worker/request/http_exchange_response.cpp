@@ -265,13 +265,24 @@ void HttpExchange::reply_end(const http::Trailers& trailers) {
     return;
   }
   if (upgrade_ != nullptr) return upgraded_reply_end();
-  if (std::ranges::any_of(trailers, http::is_ringside, &http::Field::known)) {
-    warn_of_fields(trailers,
-                   asked_.state ? "it is a trailer, and the key's turn had ended before" : why_no_state());
-    return reply_end(without_own_fields(trailers));
-  }
+  if (std::ranges::any_of(trailers, http::is_ringside, &http::Field::known))
+    return end_with_late_fields(trailers);
   finish();
   downstream_->send_reply_end(trailers);
+}
+
+// A gRPC call whose change comes too late must not succeed: its client would take the change for stored.
+void HttpExchange::end_with_late_fields(const http::Trailers& trailers) {
+  warn_of_fields(trailers,
+                 asked_.state ? "it is a trailer, and the key's turn had ended before" : why_no_state());
+  const bool loses_change = asked_.state && is_answered_by_app() && grpc_status_of({}, trailers) == "0" &&
+                            std::ranges::any_of(trailers, is_state_field, &http::Field::known);
+  if (!loses_change) return reply_end(without_own_fields(trailers));
+  reply_end(
+      {{"grpc-status", "2"},
+       {"grpc-message",
+        "ringside: the state in the app's trailers was not stored, because the call had become a stream; "
+        "let the app send its head together with its message"}});
 }
 
 void HttpExchange::reply_broken() {

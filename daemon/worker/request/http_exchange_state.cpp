@@ -17,6 +17,10 @@ namespace ringside::worker {
 
 using api::Code;
 
+// An actor saves by calls that do not name their turn, so a late save cannot be refused. Its turn lasts this many times
+// as long as another one (decisions/0082).
+constexpr int actor_turn_factor = 10;
+
 // True: it has been refused.
 bool HttpExchange::key_is_too_long() {
   if (upstream_head_->key().size() <= limits::state_key_bytes) return false;
@@ -164,7 +168,8 @@ bool HttpExchange::runs_in_turn() const {
 Instant HttpExchange::end_of_turn(Instant now) const {
   const Millis usual = context_.config.forward.timeout, own = asked_.response_time(context_);
   const Millis length = own < limits::timeout_max ? std::max(own, usual) : usual;
-  return std::max<Instant>(asked_app_ + length, std::min<Instant>(request_.deadline(), now + length));
+  const Millis least = asked_.actor ? std::max(length, actor_turn_factor * usual) : length;
+  return std::max<Instant>(asked_app_ + least, std::min<Instant>(request_.deadline(), now + length));
 }
 
 bool HttpExchange::outlive_client(Downstream& nobody) {

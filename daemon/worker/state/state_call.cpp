@@ -82,6 +82,9 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   };
   type_ = field("content-type");
   if (!std::ranges::all_of(type_, [](char c) { return c >= 0x20 && c < 0x7f; })) type_.clear();
+  if (type_ == state::own_type)
+    return refuse(
+        {.code = Code::bad_request, .detail = "the Content-Type " + type_ + " is reserved for ringside"});
   if_match_ = field("if-match");
   if_none_match_ = field("if-none-match");
   lifetime_ = context_.config.state.ttl;
@@ -153,11 +156,12 @@ void StateCall::state_is_here(state::Seen&& seen) {
   change.erases = changes_ && method_ == Method::erase;
   // The app has an actor's state in memory. Deactivation comes first, so that no save can follow the erasure.
   if (change.erases && context_.actors != nullptr && dapr::is_actor(key_))
-    context_.actors->use([this](dapr::Actors& actors) { actors.lose(key_, Clock::now()); });
+    context_.actors->use([this](dapr::Actors& actors) { actors.erase_state(key_, Clock::now()); });
   switch (context_.state->answer(*this, key_, changes_ ? &change : nullptr)) {
     case state::Answered::stored: return reply_settled(seen_.version);
     case state::Answered::waits: return;
-    case state::Answered::changed: return run(true);
+    case state::Answered::changed:
+    case state::Answered::changed_by_own_call: return run(true);
   }
 }
 

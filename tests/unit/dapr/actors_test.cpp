@@ -18,6 +18,8 @@ struct Host {
   dapr::ActorType type{.name = "T", .keys = "dapr/T/", .idle_timeout = 10s, .stack_depth = 2};
   Now now{Instant(1h), WallTime(1'000'000ms)};
 
+  explicit Host(Actors::History history = Actors::History::fresh) { actors.set_history(history); }
+
   void pass(Millis time) {
     now.steady += time;
     now.wall += time;
@@ -173,6 +175,31 @@ TEST_CASE("a chain of calls has a depth") {
   CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::goes);
   CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::too_deep);
   CHECK(host.actors.count() == Actors::Counts{{"dapr/T/", 1}});
+}
+
+TEST_CASE(
+    "an actor that the app may have from an earlier run is deactivated once, and keeps its new timers") {
+  Host host(Actors::History::unknown);
+  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::too_early);
+  host.actors.set_history(Actors::History::inherited);
+  host.actors.set_history(Actors::History::fresh);  // a later read of the row finds this run's own entry
+  host.set_timer({.due_time = "1s"});
+  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::outdated);
+  CHECK_FALSE(host.actors.is_active(a));
+  host.carry_out(host.deactivation(), 0, 503);
+  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::outdated);
+  host.pass(1s);
+  const auto first = host.actors.next(host.now), second = host.actors.next(host.now);
+  REQUIRE((first && second));
+  host.carry_out(first->timer ? *second : *first, 0, 500);
+  CHECK(host.carry_out(first->timer ? *first : *second) == Entry::goes);
+  host.pass(10s);
+  host.carry_out(host.deactivation());
+  host.call();
+
+  CHECK(host.actors.enter("dapr/T/b", 0, 0, host.type, host.now.steady) == Entry::outdated);
+  host.actors.forget_all();
+  host.call(0, "dapr/T/b");
 }
 
 TEST_CASE("no more than so many timers and deactivations are under way at the same time") {

@@ -134,6 +134,7 @@ void World::app_answers(Request& request) {
       if (change) ++of(request).changes;
       return;
     case Answered::changed:
+    case Answered::changed_by_own_call:
       if (is_calm_ && !moves_keys_ && request.over != Request::Over::earlier &&
           request.changes_before == of(request).changes)
         judge_.violated("the key has not changed");
