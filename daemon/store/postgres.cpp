@@ -41,21 +41,16 @@ std::string keep_text(std::size_t first) {
 }
 
 // `with_answers`: behind the parameters of the rows there are four for the answers, as arrays. Those of refused rows are
-// not stored. `condition` is true, and is evaluated before the first row.
-std::string insert_text(std::size_t rows, bool with_answers, std::string_view condition) {
+// not stored. `condition` is true. It is evaluated as a part of the first row, which costs a third of a WHERE clause.
+std::string insert_text(std::size_t rows, bool with_answers, const std::string& condition) {
   std::string sql = with_answers ? "WITH stored AS (" : "";
-  sql +=
-      "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm) SELECT * FROM "
-      "(VALUES ";
+  sql += "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm) VALUES ";
   for (std::size_t place = 1; place <= rows * columns; ++place) {
-    const bool first = place % columns == 1, last = place % columns == 0;
-    sql += (first ? "($" : "$") + std::to_string(place) +
-           (!last                     ? ", "
-            : place == rows * columns ? ")"
-                                      : "), ");
+    const std::string parameter = "$" + std::to_string(place);
+    sql += place == 1 ? "(" : place % columns == 1 ? "), (" : ", ";
+    sql += place == columns ? "CASE WHEN " + condition + " THEN " + parameter + " END" : parameter;
   }
-  sql += ") AS batch WHERE ";
-  sql += condition;
+  sql += ")";
   sql +=
       R"( ON CONFLICT (key) DO UPDATE
          SET version = excluded.version, was = excluded.was, value = excluded.value,
@@ -93,8 +88,8 @@ class Postgres final : public Store {
   Postgres(const std::string& url, const Options& options)
       : connection_(url),
         app_(options.app),
-        limit_lock_wait_("(SELECT set_config('lock_timeout', '" + std::to_string(options.lock_wait.count()) +
-                         "', true)) IS NOT NULL") {}
+        limit_lock_wait_("set_config('lock_timeout', '" + std::to_string(options.lock_wait.count()) +
+                         "', true) IS NOT NULL") {}
 
   Answer<void> open() {
     if (auto checked = connection_.check(); !checked) return checked;
@@ -384,8 +379,8 @@ class Postgres final : public Store {
     std::string name;
     if (writes.size() <= rows_kept) name = (with_answers ? "keep" : "write") + std::to_string(writes.size());
     // CockroachDB does not change a setting in the middle of a statement.
-    const std::string_view condition =
-        connection_.is_cockroach() ? std::string_view("true") : limit_lock_wait_;
+    static const std::string always = "true";
+    const std::string& condition = connection_.is_cockroach() ? always : limit_lock_wait_;
     const PgRows rows =
         connection_.ask(insert_text(writes.size(), with_answers, condition), parameters, name);
     if (!rows) return false;
