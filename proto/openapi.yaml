@@ -1278,6 +1278,7 @@ components:
         owner: {$ref: "#/components/schemas/Owner"}
         owners: {type: array, items: {$ref: "#/components/schemas/Owner"}}
         local: {type: boolean, description: this node is the owner}
+        stays_at: {type: string, description: "the member where the key stays (`stay: true`), if this node knows of one that is not the owner. Only that member knows whether the stay has ended"}
         version: {type: integer, description: "of the ring, counted by this node since its start"}
         checksum: {$ref: "#/components/schemas/Hash"}
         explain: {$ref: "#/components/schemas/Explanation"}

@@ -74,6 +74,8 @@ struct Context {
   const Stats* stats = nullptr;                     // gathered from all workers for GET /v1/stats
   bool logs_full = false;                           // no more readers of the log are taken
   std::string (*recent_log)(obs::Level) = nullptr;  // the last lines of the log; null: there are none
+  // The name of the member where the key stays (decisions/0067); empty: none is known.
+  std::function<std::string(std::string_view key)> holder_of{};
 };
 
 // The pages of proto/openapi.yaml. Anything else: 404 not_found with a hint, or 405 with Allow. A page that

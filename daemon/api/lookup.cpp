@@ -144,6 +144,8 @@ Response lookup_one(const Call& call, std::string_view key) {
   body["owner"] = owners.front();
   body["owners"] = std::move(owners);
   body["local"] = ring.server(ids.front()).address == view.address;
+  const std::string holder = call.context.holder_of ? call.context.holder_of(key) : std::string();
+  if (!holder.empty() && holder != ring.server(ids.front()).name) body["stays_at"] = holder;
   body["version"] = ring.version();
   body["checksum"] = hex32(ring.checksum());
   if (call.query.flag("explain")) body["explain"] = explain_json(view, hash, *n);

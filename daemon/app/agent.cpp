@@ -252,6 +252,9 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   }
   void set_holders(const std::vector<api::HeldBy>& held) override {
     held_keys_->replace_told(held, Clock::now());
+    // Rows that are read from now on do not count while their keys are held. These were read before.
+    if (state_)
+      for (const auto& each : held) state_->doubt(each.keys);
   }
   void cut(bool all) override {
     for (auto& worker : workers_) worker->cut(all);

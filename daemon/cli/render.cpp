@@ -170,6 +170,9 @@ std::string render_lookup(std::string_view lookup_json, std::size_t wanted) {
       printable(text(json, "key")) + " -> " + printable(names) + "  (hash " + text(json, "hash");
   if (wanted == 1 && owners.size() > 1) out += ", next " + printable(text(owners[1], "name"));
   out += ", version " + number(json, "version") + ")\n";
+  if (json.contains("stays_at"))
+    out += "the key stays at " + printable(text(json, "stays_at")) +
+           " while it is in use, as far as this node knows\n";
   return json.contains("explain") ? out + render_explanation(json.at("explain")) : out;
 }
 

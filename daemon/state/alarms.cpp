@@ -61,6 +61,7 @@ void Alarms::ended(std::string_view key, End end, WallTime now) {
     return wait(*found, entry.due);
   }
   if (end == End::failed) return wait(*found, now + pause_after(++entry.failures));
+  if (end == End::again) return wait(*found, now);
   entries_.erase(found);
 }
 

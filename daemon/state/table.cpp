@@ -733,6 +733,14 @@ std::vector<std::string> Table::in_use(const std::function<bool(std::string_view
   return keys;
 }
 
+void Table::doubt(std::string_view key) {
+  const auto found = entries_.find(key);
+  if (found == entries_.end()) return;
+  Entry& entry = found->second;
+  entry.tenure = 0;
+  if (entry.traffic) entry.traffic->tenure_wanted = entry.traffic->tenure_reading = 0;
+}
+
 void Table::set_in_use_elsewhere(std::vector<std::string> keys, bool wait, Now now) {
   std::ranges::sort(keys);
   elsewhere_.swap(keys);

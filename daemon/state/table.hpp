@@ -190,6 +190,8 @@ class Table {
   // Keys that their former owner is still using. Requests for them wait, or without `wait` read the value anew each time.
   // Replaces the former list. Those that are no longer in it are read again.
   void set_in_use_elsewhere(std::vector<std::string> keys, bool wait, Now);
+  // Another member may change the key. What has been read so far, or is being read, does not count for later requests.
+  void doubt(std::string_view key);
 
   [[nodiscard]] bool has_waiting(std::string_view key) const;  // requests wait for the key
   // The request that others for the key wait for, by its ticket; 0: there is none, or more than one.

@@ -23,9 +23,18 @@ HeldKeys::Holder HeldKeys::find(std::string_view key, Instant now) {
   return {found->second.member.empty(), found->second.member};
 }
 
+HeldKeys::Holder HeldKeys::peek(std::string_view key, Instant now) const {
+  if (!was_used()) return {};
+  const std::lock_guard lock(mutex_);
+  const auto found = keys_.find(key);
+  if (found == keys_.end() || !is_current(found->second, now)) return {};
+  return {found->second.member.empty(), found->second.member};
+}
+
 HeldKeys::Entry& HeldKeys::entry(std::string_view key, Instant now) {
   const auto found = keys_.find(key);
   if (found != keys_.end()) return found->second;
+  was_used_.store(true, std::memory_order_release);
   if (keys_.size() >= sweep_at_) {
     boost::unordered::erase_if(keys_, [now](const auto& each) { return !is_current(each.second, now); });
     sweep_at_ = std::max<std::size_t>(1024, 2 * keys_.size());
@@ -47,6 +56,21 @@ void HeldKeys::leave(std::string_view key, Instant now) {
   assert(found != keys_.end() && found->second.open > 0);
   --found->second.open;
   found->second.used = now;
+}
+
+bool HeldKeys::begin_visit(std::string_view key, Instant now) {
+  const std::lock_guard lock(mutex_);
+  const auto found = keys_.find(key);
+  if (found == keys_.end() || !found->second.member.empty() || !is_current(found->second, now)) return false;
+  ++found->second.open;
+  return true;
+}
+
+void HeldKeys::end_visit(std::string_view key) {
+  const std::lock_guard lock(mutex_);
+  const auto found = keys_.find(key);
+  assert(found != keys_.end() && found->second.open > 0);
+  --found->second.open;
 }
 
 void HeldKeys::learn(std::string_view key, std::string_view member, Instant now) {

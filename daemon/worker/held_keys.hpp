@@ -2,10 +2,14 @@
 // holder, until it has been unused for limits::stay_idle. The holder is often not the key's owner in the
 // ring.
 //
-// All workers share one table: a key that one of them serves is in use for all. A mutex guards it; only
-// requests of such routes take it.
+// All workers share one table: a key that one of them serves is in use for all. A mutex guards it.
+// Nobody takes it for a visit until a first key has stayed.
+//
+// A visit is a request for a key with state that has not come by such a route: an alarm, a call of /v1/state, or a
+// request of another route. It goes to the holder, too. It neither begins a stay nor restarts its idle time.
 #pragma once
 
+#include <atomic>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstddef>
 #include <cstdint>
@@ -29,10 +33,22 @@ class HeldKeys {
   };
   // Counts as a use of the key.
   [[nodiscard]] Holder find(std::string_view key, Instant now);
+  // The same for a visit. It does not count as a use.
+  [[nodiscard]] Holder peek(std::string_view key, Instant now) const;
+  [[nodiscard]] bool is_elsewhere(std::string_view key, Instant now) const {
+    return !peek(key, now).member.empty();
+  }
+  // False: no key has ever stayed, as far as this node knows. Takes no lock.
+  [[nodiscard]] bool was_used() const { return was_used_.load(std::memory_order_acquire); }
 
   // A request for the key is at this node's app, and has left it. Each enter() is followed by a leave().
   void enter(std::string_view key, Instant now);
   void leave(std::string_view key, Instant now);
+
+  // A stay does not end during a visit, because the owner would read the state before the visit has changed it.
+  // False: the key is not held here, and no end_visit() follows.
+  [[nodiscard]] bool begin_visit(std::string_view key, Instant now);
+  void end_visit(std::string_view key);
 
   // A response came from that member, though the ring names another one.
   void learn(std::string_view key, std::string_view member, Instant now);
@@ -51,13 +67,14 @@ class HeldKeys {
  private:
   struct Entry {
     std::string member{};    // empty: this node's app
-    std::uint32_t open = 0;  // requests at this node's app
+    std::uint32_t open = 0;  // requests at this node's app, also visits
     bool told = false;       // by the member itself: holds until all are asked again
     Instant used{};
   };
   [[nodiscard]] static bool is_current(const Entry&, Instant now);
   Entry& entry(std::string_view key, Instant now);
 
+  std::atomic<bool> was_used_ = false;
   mutable std::mutex mutex_;
   boost::unordered_flat_map<std::string, Entry, TextHash, std::equal_to<>> keys_;
   std::size_t sweep_at_ = 1024;  // entries, after which those that are over are removed

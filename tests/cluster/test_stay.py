@@ -3,13 +3,15 @@ import collections
 import http.client
 import http.server
 import signal
+import sqlite3
 import threading
 import unittest
 
-from support import ClusterTest, fetch, free_port, serve, wait_until
+from support import ClusterTest, fetch, free_port, route, run, serve, wait_until
 
 ROUTES = 'routes: [{match: "/{room}", key: "{room}", stay: true}]'
 ROOMS = [f"room-{number}" for number in range(60)]
+STATE_ROUTES = 'routes: [{match: "/plain/{room}", key: "{room}"}, {match: "/{room}", key: "{room}", stay: true}]'
 PATIENCE = 20  # seconds: a bound, not an expectation
 
 
@@ -127,6 +129,138 @@ class Stay(ClusterTest):
         visitors.stop()
         for room, home in homes.items():
             self.assertEqual(len(visitors.homes[room]), 2 if home == "b" else 1, (room, visitors.homes[room]))
+
+
+class Counter:
+    """An app that counts POST requests and alarms in the state. It answers with its name and the count."""
+
+    def __init__(self, test, name, alarms):
+        class Handler(http.server.BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+            wbufsize = 65536  # one write for each response
+
+            def do_GET(self):
+                count = int(self.headers.get("Ringside-State", 0)) + (self.command == "POST")
+                if self.path == "/alarm":
+                    alarms.append((name, self.headers["Ringside-Key"]))
+                body = f"{name} {count}".encode()
+                self.send_response(200)
+                if self.command == "POST":
+                    self.send_header("Ringside-State", str(count))
+                self.send_header("Content-Length", str(len(body)))
+                self.end_headers()
+                self.wfile.write(body)
+
+            do_POST = do_GET
+
+            def log_message(self, *_):
+                pass
+
+        self.address = serve(test, Handler)
+
+
+class StayWithState(ClusterTest):
+    """The host a holds a room that the ring gives to b. The host c is neither its holder nor its owner."""
+
+    def setUp(self):
+        super().setUp()
+        self.settings, self.alarms = self.folder / "ringside.yaml", []
+        self.settings.write_text(STATE_ROUTES, encoding="utf-8")
+        self.a = self.add("a")
+        self.cluster.start()
+        self.cluster.wait_agreed()
+        for room in ROOMS:
+            self.assertEqual(self.ask(self.a, f"/{room}", "POST"), "a 1")
+        self.b, self.c = self.add("b"), self.add("c")
+        for host in (self.b, self.c):
+            host.seeds = [self.a.peer]
+            host.start_daemon()
+            self.cluster.wait_ready(host)
+        self.cluster.wait_agreed()
+        self.hosts = [self.a, self.b, self.c]
+        self.room = next(room for room in ROOMS if self.b.owner(room) == "b")
+
+    def add(self, name):
+        host = self.cluster.add(name, app_address=Counter(self, name, self.alarms).address)
+        host.ingress_port = free_port()
+        host.flags += ["-c", self.settings, "--listen-ingress", f"127.0.0.1:{host.ingress_port}", "--workers", "2",
+                       "--state-store", f"file:{self.folder}/state.db", "--drain-timeout", "1s"]
+        return host
+
+    def ask(self, host, path, method="GET"):
+        return fetch(host.ingress_port, path, method=method, timeout=PATIENCE).body.decode()
+
+    def state(self, host):
+        return host.get(f"/v1/state/{self.room}", timeout=PATIENCE).body.decode()
+
+    def set_alarm(self, host, after):
+        answer = host.get(f"/v1/state/{self.room}", method="PUT", body=b"10", headers={"Ringside-Alarm": after}, timeout=PATIENCE)
+        self.assertEqual(answer.status, 204)
+
+    def wait_for_alarm(self):
+        """Asks nothing about the room, because that could tell the owner where the room is."""
+        wait_until(lambda: self.alarms and not self.b.get("/v1/alarms").json()["alarms"], PATIENCE, "the alarm is over", [self.b.daemon])
+
+    def end_stay(self):
+        self.assertEqual(self.a.get("/v1/drain", method="POST").status, 202)
+        wait_until(lambda: self.a.get("/v1/drain").json()["state"] == "drained", PATIENCE, "a is drained", [self.a.daemon])
+
+    def test_every_host_shows_the_state_that_the_holder_has_written(self):
+        for count in (2, 3):
+            self.assertEqual(self.ask(self.a, f"/{self.room}", "POST"), f"a {count}")
+            self.assertEqual([self.state(host) for host in self.hosts], [str(count)] * 3)
+
+    def test_lookup_says_where_the_room_stays(self):
+        self.assertEqual(self.state(self.b), "1")  # it waits until b has asked the others
+        for host in (self.a, self.b):
+            self.assertIn("stays at a ", run("lookup", self.room, "--addr", host.api_address)[1])
+
+    def test_a_route_without_stay_leads_to_the_holder(self):
+        for count, host in enumerate(self.hosts, 2):
+            self.assertEqual(self.ask(host, f"/plain/{self.room}", "POST"), f"a {count}")
+
+    def test_a_route_without_stay_makes_no_key_stay(self):
+        keys = [key for key in (f"plain-{number}" for number in range(60)) if self.b.owner(key) == "a"]
+        for key in keys:
+            self.assertEqual(self.ask(self.b, f"/plain/{key}", "POST"), "a 1")
+        self.assertEqual(self.a.get("/v1/drain", method="POST").status, 202)
+        wait_until(lambda: self.b.owner(keys[0]) != "a", PATIENCE, "a owns no keys", [self.b.daemon])
+        self.assertNotIn("a 1", {self.ask(self.b, f"/{key}") for key in keys})
+
+    def test_the_owner_does_not_trust_what_it_has_read_during_the_stay(self):
+        def at_owner():
+            return self.c.get(route(self.room), headers={"Ringside-Check": "none"}, timeout=PATIENCE).body.decode()
+
+        self.assertEqual(at_owner(), "b 1")
+        self.assertEqual(self.ask(self.a, f"/{self.room}", "POST"), "a 2")
+        self.assertEqual(at_owner(), "b 2")
+        self.assertEqual(self.ask(self.a, f"/{self.room}", "POST"), "a 3")
+        self.end_stay()
+        self.assertEqual(self.state(self.b), "3")
+        self.assertEqual(self.ask(self.c, f"/{self.room}", "POST"), "b 4")
+
+    def test_the_holder_gets_the_alarm_once(self):
+        for host, after in zip(self.hosts, ("1ms", "300ms", "2500ms")):  # the last one is found only in the store
+            self.set_alarm(host, after)
+            self.wait_for_alarm()
+            self.assertEqual((self.alarms, self.state(host)), ([("a", self.room)], "11"))
+            self.alarms.clear()
+
+    def test_the_owner_gets_the_alarm_when_the_stay_has_ended(self):
+        self.end_stay()
+        store = sqlite3.connect(self.folder / "state.db", timeout=PATIENCE)  # a call would tell the owner of the end
+        self.addCleanup(store.close)
+        with store:
+            store.execute("UPDATE ringside_state SET alarm = 1 WHERE key = ?", [self.room])
+        self.wait_for_alarm()
+        self.assertEqual(self.alarms, [("b", self.room)])
+
+    def test_the_owner_gets_the_alarm_when_the_holder_has_died(self):
+        self.set_alarm(self.b, "2s")
+        self.a.daemon.kill(signal.SIGKILL)
+        self.a.daemon.wait()
+        self.wait_for_alarm()
+        self.assertEqual(self.state(self.c), "11")
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@
 #include "daemon/net/clock.hpp"
 #include "daemon/obs/log_tap.hpp"
 #include "daemon/worker/downstream/watch.hpp"
+#include "daemon/worker/held_keys.hpp"
 #include "daemon/worker/request/http_exchange.hpp"
 
 namespace ringside::worker {
@@ -30,6 +31,10 @@ api::Response ApiRequest::answer(const Context& context, const Since& since) con
   const api::Request request{method_, target.substr(0, mark),
                              mark == std::string_view::npos ? std::string_view() : target.substr(mark + 1),
                              body_, last_event_id_};
+  const auto holder_of = [&context](std::string_view key) {
+    const HeldKeys::Holder holder = context.held_keys->peek(key, Clock::now());
+    return holder.here ? context.view->name : holder.member;
+  };
   api::Response answer = api::handle({.view = *context.view,
                                       .metrics = context.all_metrics,
                                       .now = net::wall_now(),
@@ -38,7 +43,8 @@ api::Response ApiRequest::answer(const Context& context, const Since& since) con
                                       .streams_full = context.watches->streams_full(),
                                       .stats = since.stats,
                                       .logs_full = context.watches->logs_full(),
-                                      .recent_log = obs::recent_log},
+                                      .recent_log = obs::recent_log,
+                                      .holder_of = holder_of},
                                      request);
   if (answer.full == api::Later::poll) context.metrics.full_long_polls.add();
   if (answer.full == api::Later::stream) context.metrics.full_event_streams.add();

@@ -130,6 +130,8 @@ void take_from_entry(std::string_view name, std::string_view value, Passport& pa
   } else if (http::equals_ignore_case(name, "ringside-stay")) {
     passport.stays = true;
     passport.to_holder = value == "held";
+  } else if (http::equals_ignore_case(name, "ringside-visit")) {
+    passport.visits = true;
   } else if (http::equals_ignore_case(name, "ringside-state-call")) {
     passport.of_state = true;
   } else if (http::equals_ignore_case(name, "ringside-node")) {
@@ -234,7 +236,7 @@ void Passport::clear() {
   check = config::ForwardCheck::key;
   ring = 0;
   node.clear();
-  held = stays = to_holder = of_state = false;
+  held = stays = to_holder = visits = of_state = false;
   state_ttl.clear();
   alarm.clear();
   callers.clear();

@@ -53,6 +53,7 @@ struct Passport {
   bool held = false;       // it waits for news by design: a long poll or an event stream
   bool stays = false;      // its key stays where it is in use
   bool to_holder = false;  // and this member is taken for the one that holds it
+  bool visits = false;     // it follows a stay, and does not prolong it (held_keys.hpp)
   bool of_state = false;   // not for the app, but for the state of its key (/v1/state)
   std::string state_ttl;   // of such a call; empty: as configured
   std::string alarm;       // of such a call; empty: as it is

@@ -184,7 +184,7 @@ bool HttpExchange::client_ended() {
 
 forward::Facts HttpExchange::facts() const {
   forward::Facts facts{Clock::now(), cluster_of(context_), body_.replayable()};
-  if (asked_.stays())
+  if (asked_.stays() || asked_.visits(context_))
     asked_.find_holder(context_, facts.now, facts.cluster);
   else if (asked_.keeps_state(context_))
     asked_.find_former_owner(context_, facts.cluster);
@@ -217,7 +217,10 @@ void HttpExchange::out_of_time() {
 // A drain waits for requests that are at this node's app or wait for it, and for nothing else.
 void HttpExchange::count_at_app() {
   const bool at_app = request_.at_app(), stream = at_app && request_.is_stream();
-  if (std::exchange(counted_at_app_, at_app) != at_app) context_.metrics.app_open.add(at_app ? 1 : -1);
+  if (std::exchange(counted_at_app_, at_app) != at_app) {
+    context_.metrics.app_open.add(at_app ? 1 : -1);
+    visit_key(at_app);
+  }
   const bool holds = at_app && asked_.stays();
   if (std::exchange(holds_key_, holds) != holds) use_key(holds);
   if (std::exchange(counted_stream_, stream) != stream) context_.metrics.app_streams.add(stream ? 1 : -1);
@@ -231,6 +234,14 @@ void HttpExchange::use_key(bool begins) {
   else
     context_.held_keys->leave(asked_.key, now);
   context_.all_metrics.sessions.touch(request_.routing().key_hash(), now);
+}
+
+// A read of /v1/state changes nothing, so the stay may end during it.
+void HttpExchange::visit_key(bool begins) {
+  if (std::exchange(visits_key_, false)) context_.held_keys->end_visit(asked_.key);
+  if (!begins || !asked_.visits(context_)) return;
+  if (asked_.passport.of_state && http::is_safe(asked_.http().method)) return;
+  visits_key_ = context_.held_keys->begin_visit(asked_.key, Clock::now());
 }
 
 void HttpExchange::carry_out(const forward::SendToPeer& attempt) {

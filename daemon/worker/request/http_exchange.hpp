@@ -179,6 +179,7 @@ class HttpExchange final : public RingWaiter,
   void out_of_time();
   void count_at_app();
   void use_key(bool begins);
+  void visit_key(bool begins);
 
   // --- attempts
   void enter_app();
@@ -331,6 +332,7 @@ class HttpExchange final : public RingWaiter,
   bool state_changed_ = false;                            // under the last attempt
   bool told_queued_ = false;  // the member that has forwarded it knows that it waits for its key
   bool holds_key_ = false;    // HeldKeys::enter() was called
+  bool visits_key_ = false;   // HeldKeys::begin_visit() has succeeded
   Ending ending_ = Ending::none;
   Instant started_{}, asked_app_{};
   net::Timer timer_;

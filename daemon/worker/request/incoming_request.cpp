@@ -104,6 +104,7 @@ void IncomingRequest::from_peer(const http::RequestHead& from) {
   head.assign(from);
   take_passport(head.get(), true, passport);
   here_only = !passport.node.empty();
+  if (passport.visits) passport.stays = false;
 }
 
 // Its fields are those of a client that the ringpop-node has passed on, so no Ringside-* field is trusted.
@@ -143,9 +144,10 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   head.assign(own);
   passport.clear();
   passport.from = context.view->name;
-  passport.repeatable = alarm.has_value();
+  passport.of_state = request.of_state;
+  passport.repeatable = alarm.has_value() || request.of_state;
   make_request_id(context.rng, passport.request_id);
-  if (!request.pinned) overrides.place = forward::Place::local_only;
+  if (!request.pinned && !request.of_state) overrides.place = forward::Place::local_only;
 }
 
 // --- how it is to be served

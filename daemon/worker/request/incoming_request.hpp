@@ -45,7 +45,9 @@ struct IncomingRequest {
   [[nodiscard]] forward::Subject subject(const Context&, Instant deadline) const;
   // Its key stays at its holder. A session is for its host, and for the holder of its id when that has gone.
   [[nodiscard]] bool stays() const { return passport.stays && follows_ring(); }
-  // For a key that stays: who holds it (forward::Cluster). Views into the context's view.
+  // It goes to the holder of its key, if there is one, though it does not stay itself (held_keys.hpp).
+  [[nodiscard]] bool visits(const Context&) const;
+  // For a key that stays, and for a visit: who holds it (forward::Cluster). Views into the context's view.
   void find_holder(const Context&, Instant now, forward::Cluster&) const;
   // It has a key, and the state of keys is kept (state.store).
   [[nodiscard]] bool keeps_state(const Context&) const;

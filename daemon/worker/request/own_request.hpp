@@ -20,6 +20,7 @@ struct OwnRequest {
   std::string_view chain{};         // Dapr-Reentrancy-Id; empty: none
   std::size_t body = 0;             // bytes that follow: JSON, or a message of gRPC
   bool is_grpc = false;
+  bool of_state = false;  // a read of /v1/state, at whichever member serves the key
 };
 
 struct OwnResult {

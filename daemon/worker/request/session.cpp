@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "daemon/api/view.hpp"
+#include "daemon/dapr/actor_name.hpp"
 #include "daemon/ring/hash.hpp"
 #include "daemon/worker/held_keys.hpp"
 #include "daemon/worker/request/incoming_request.hpp"
@@ -95,11 +96,18 @@ void IncomingRequest::leave_session_host() {
   here_only = false;
 }
 
+// The reminders and the activation of an actor follow the ring, so its calls do, too.
+bool IncomingRequest::visits(const Context& context) const {
+  return context.held_keys->was_used() && !passport.stays && follows_ring() && other_app.empty() &&
+         keeps_state(context) && !(context.actors != nullptr && dapr::is_actor(key));
+}
+
 void IncomingRequest::find_holder(const Context& context, Instant now, forward::Cluster& cluster) const {
   const api::View& view = *context.view;
   const auto owner = view.ring->owner(key);
   const std::string_view owner_address = owner ? view.ring->server(*owner).address : std::string_view();
-  const HeldKeys::Holder holder = context.held_keys->find(key, now);
+  const HeldKeys::Holder holder =
+      stays() ? context.held_keys->find(key, now) : context.held_keys->peek(key, now);
   const api::MemberView* member = api::find_member(view, holder.here ? view.name : holder.member);
   const bool app_is_there =
       view.app.state == api::AppState::up || view.app.state == api::AppState::restarting;

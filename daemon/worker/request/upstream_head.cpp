@@ -79,6 +79,11 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
       head_.fields.push_back({"Ringside-Alarm", passport.alarm, http::Name::ringside_alarm});
   }
   if (request.stays()) add("Ringside-Stay", state.routing().to_holder() ? "held" : "1");
+  // A field of its own: an earlier version then serves the visit as a request that stays, and does not refuse it.
+  if (!request.stays() && state.routing().to_holder()) {
+    add("Ringside-Stay", "held");
+    add("Ringside-Visit", "1");
+  }
   if (passport.secured && !passport.client.empty()) head_.fields.push_back({"Ringside-Secured", "1"});
   if (passport.patience) {
     patience_ = print_duration(*passport.patience);

@@ -10,6 +10,7 @@
 #include "daemon/net/clock.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/worker/dapr/actor_callbacks.hpp"
+#include "daemon/worker/held_keys.hpp"
 #include "daemon/worker/request/exchange_handle.hpp"
 #include "daemon/worker/request/grpc.hpp"
 
@@ -23,6 +24,7 @@ class AlarmCalls::Call final : public Downstream {
   void start(state::Alarm alarm) {
     alarm_ = std::move(alarm);
     result_ = {};
+    asks_holder_ = false;
     const auto& app = all_.context_.view->app_settings;
     const bool is_grpc = app.protocol == config::AppProtocol::h2c && is_grpc_method(app.alarm_path);
     body_ = is_grpc ? empty_grpc_message : std::string_view();
@@ -34,9 +36,17 @@ class AlarmCalls::Call final : public Downstream {
                                 .is_grpc = is_grpc});
     more_body();
   }
+  // Any visit does: if the holder refuses it, this node forgets the holder.
+  void ask_holder() {
+    asks_holder_ = true;
+    body_ = {};
+    exchange_->start_from_node(
+        {.key = alarm_.key, .method = "HEAD", .target = "/v1/state/", .of_state = true});
+  }
   void cut(Cut what) { exchange_->cut(what); }
 
   [[nodiscard]] const std::string& key() const { return alarm_.key; }
+  [[nodiscard]] bool asks_holder() const { return asks_holder_; }
   [[nodiscard]] const OwnResult& result() const { return result_; }
 
   void send_continue() override {}
@@ -72,6 +82,7 @@ class AlarmCalls::Call final : public Downstream {
   std::string_view body_;  // that is still to be sent
   OwnResult result_;
   bool awaits_status_ = false;  // the response is one of gRPC
+  bool asks_holder_ = false;
   ExchangeHandle exchange_;
 };
 
@@ -138,7 +149,12 @@ void AlarmCalls::take(const std::vector<state::Alarm>& found) {
 bool AlarmCalls::is_ours(std::string_view key) const {
   const ring::Snapshot& ring = *context_.view->ring;
   const auto owner = ring.owner(key);
-  return owner && ring.server(*owner).address == context_.self_address;
+  if (owner && ring.server(*owner).address == context_.self_address) return true;
+  return context_.held_keys->peek(key, Clock::now()).here;
+}
+
+bool AlarmCalls::is_elsewhere(std::string_view key) const {
+  return context_.held_keys->is_elsewhere(key, Clock::now());
 }
 
 // --- to the app
@@ -171,6 +187,16 @@ void AlarmCalls::report_slow() {
 void AlarmCalls::end_calls() {
   const WallTime now = net::wall_now();
   for (Call* const call : std::exchange(ended_, {})) {
+    if (call->asks_holder()) {
+      using End = state::Alarms::End;
+      alarms_.ended(call->key(), is_elsewhere(call->key()) ? End::over : End::again, now);
+      idle_.push_back(call);
+      continue;
+    }
+    if (call->result().end == OwnResult::End::is_void && is_elsewhere(call->key())) {
+      call->ask_holder();
+      continue;
+    }
     const bool failed = call->result().end == OwnResult::End::failed;
     if (call->result().end != OwnResult::End::is_void)  // else the app has not got it
       (failed ? context_.metrics.alarms_failed : context_.metrics.alarms_sent).add();

@@ -1,5 +1,8 @@
 // Sends the alarms of this node's keys (state/alarms.hpp) to its app. Each is a POST of app.alarm_path for its key. It waits
 // for its turn and changes the state like any other request. One worker does it for the whole node.
+//
+// The alarm of a key that stays is sent by its holder (held_keys.hpp). Nobody tells the owner in the ring when a stay ends.
+// So the owner asks the holder when the alarm is due, and sends the alarm itself if the holder refuses.
 #pragma once
 
 #include <cstddef>
@@ -36,6 +39,7 @@ class AlarmCalls {
   void ask_for_more();
   void take(const std::vector<state::Alarm>&);
   [[nodiscard]] bool is_ours(std::string_view key) const;
+  [[nodiscard]] bool is_elsewhere(std::string_view key) const;
   void send();
   void report_slow();
   void end_calls();

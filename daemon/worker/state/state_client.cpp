@@ -5,6 +5,8 @@
 #include <cassert>
 #include <utility>
 
+#include "daemon/worker/held_keys.hpp"
+
 namespace ringside::worker {
 
 using state::AccessId;
@@ -20,8 +22,9 @@ StateClient::StateClient(Context& context, StateService& service, std::size_t wo
 state::Begun StateClient::begin(User& user, std::string_view key, Wish wish, state::Seen& seen) {
   assert(!user.uses_state());
   const api::View& view = *context_.view;
-  const std::int64_t since =
-      wish.anew || view.alone_since == 0 ? 0 : view.tenure->since(ring::fingerprint32(key));
+  const HeldKeys& held = *context_.held_keys;
+  const bool anew = wish.anew || (held.was_used() && held.is_elsewhere(key, Clock::now()));
+  const std::int64_t since = anew || view.alone_since == 0 ? 0 : view.tenure->since(ring::fingerprint32(key));
   const state::Access access{.id = StateService::id_of(worker_, ++last_),
                              .takes_turn = wish.takes_turn,
                              .reads_only = wish.reads_only,

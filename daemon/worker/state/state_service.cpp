@@ -133,6 +133,11 @@ void StateService::set_in_use_elsewhere(std::vector<std::string> keys, bool wait
   deliver(lock);
 }
 
+void StateService::doubt(const std::vector<std::string>& keys) {
+  const Lock lock(mutex_);
+  for (const auto& key : keys) table_.doubt(key);
+}
+
 // Gives the store's threads their work, and the events to the workers whose requests they are about. Nothing is locked by
 // then: a thread that was woken earlier would wait for the lock, and a worker may call again at once.
 void StateService::deliver(Lock& lock) {

@@ -74,6 +74,7 @@ class StateService {
   // --- from the control thread, after the ring has changed
   [[nodiscard]] std::vector<std::string> in_use(const std::function<bool(std::string_view)>& wanted) const;
   void set_in_use_elsewhere(std::vector<std::string> keys, bool wait);
+  void doubt(const std::vector<std::string>& keys);  // state::Table::doubt
 
   [[nodiscard]] bool has_store() const { return !settings_.store.where.empty(); }
   [[nodiscard]] std::string trouble() const;  // why the store cannot be used, after it could not be

@@ -37,6 +37,21 @@ TEST_CASE("a key is held while a request is open, and for a while after it") {
   }
 }
 
+TEST_CASE("a visit neither begins a stay nor restarts its idle time") {
+  HeldKeys keys;
+  CHECK_FALSE(keys.begin_visit("room", start));
+  CHECK_FALSE(keys.was_used());
+  keys.enter("room", start);
+  keys.leave("room", start);
+  const Instant idle = start + limits::stay_idle;
+  CHECK(keys.peek("room", idle - 1ms).here);
+  REQUIRE(keys.begin_visit("room", idle - 1ms));
+  CHECK(keys.peek("room", idle).here);
+  keys.end_visit("room");
+  CHECK_FALSE(keys.peek("room", idle).here);
+  CHECK_FALSE(keys.begin_visit("room", idle));
+}
+
 TEST_CASE("what a response has shown is forgotten when it is not used") {
   HeldKeys keys;
   keys.learn("room", "b", start);
