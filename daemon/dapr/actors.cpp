@@ -76,6 +76,8 @@ void Actors::deactivated(Record& record) {
   }
   if (!record.inherited || record.timers.empty()) return erase(record);
   record.inherited = record.outdated = false;
+  record.leaving = 0;
+  queue_.cancel(record.deadline);
 }
 
 bool Actors::may_be_inherited(std::string_view key) const {
@@ -120,11 +122,11 @@ std::optional<Actors::Due> Actors::next(Now now) {
   return std::nullopt;
 }
 
-void Actors::ended(const Due& due, bool cancelled, Now now) {
+void Actors::ended(const Due& due, End end, Now now) {
   --under_way_;
   Record* const record = find(due.key);
   if (record == nullptr) return;
-  if (due.timer) return timer_ended(*record, due, cancelled, now);
+  if (due.timer) return timer_ended(*record, due, end, now);
   if (record->leaving == due.number) record->leaving = 0;
   if (record->leaving != 0 || record->deadline.queued() || !(record->active || record->inherited)) return;
   // No call waits for an actor that is only idle, so an app that is down is not asked every second.
@@ -133,13 +135,18 @@ void Actors::ended(const Due& due, bool cancelled, Now now) {
   queue_.set(record->deadline, now.steady + (record->refusals > 0 ? refused_pause : pause));
 }
 
-void Actors::timer_ended(Record& record, const Due& due, bool cancelled, Now now) {
+void Actors::timer_ended(Record& record, const Due& due, End end, Now now) {
   if (record.timer_call != due.number) return;  // the actor has been deactivated meanwhile
   record.timer_call = 0;
   const auto at = std::ranges::find(record.timers, due.number, [](const auto& each) { return each->number; });
   if (at != record.timers.end()) {
     (*at)->number = 0;
-    if (cancelled || !(*at)->schedule.advance(now.wall)) drop_timer(record, due.timer->name);
+    Schedule& schedule = (*at)->schedule;
+    if (end == End::undelivered &&
+        (schedule.ends == WallTime{} || now.wall + undelivered_pause < schedule.ends))
+      queue_.set((*at)->deadline, now.steady + undelivered_pause);
+    else if (end == End::cancelled || !schedule.advance(now.wall))
+      drop_timer(record, due.timer->name);
   }
   for (const auto& timer : record.timers)
     if (!timer->deadline.queued()) queue_.set(timer->deadline, steady(timer->schedule.due, now));
@@ -181,6 +188,7 @@ Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64
   Record* record = find(key);
   const bool deactivates = due != 0 && record != nullptr && record->leaving == due;
   if (deactivates) {
+    record->leaving_at_app = due;
     ++record->calls;
     return Entry::goes;
   }
@@ -215,7 +223,7 @@ void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> s
   Record* const record = find(key);
   if (record == nullptr || record->calls == 0) return;  // the app is another process meanwhile
   --record->calls;
-  if (due != 0 && record->leaving == due) {
+  if (due != 0 && record->leaving_at_app == due) {
     const bool is_answered = status && !is_unavailable(*status);
     record->refusals = is_answered ? record->refusals + 1 : 0;
     // The app seldom has an inherited instance, so an error is the usual response.

@@ -52,8 +52,12 @@ class Actors {
     std::optional<Timer> timer{};  // none: the actor is deactivated
   };
   [[nodiscard]] std::optional<Due> next(Now);  // nullopt: nothing is due, or as many are under way as may be
-  // `cancelled`: the app wants no other call of this timer.
-  void ended(const Due&, bool cancelled, Now);
+  enum class End : std::uint8_t {
+    over,
+    cancelled,    // the app wants no other call of this timer
+    undelivered,  // the app has surely not got it: the timer is due again after a pause
+  };
+  void ended(const Due&, End, Now);
   // When next() has to be called again; never: when one has ended, or something was added.
   [[nodiscard]] Instant wake_at() const;
 
@@ -120,7 +124,8 @@ class Actors {
     const std::string* key = nullptr;
     std::uint64_t stamp = 0, stamp_before = 0;  // a change that is under way may still be refused
     std::uint64_t leaving = 0;                  // Due::number of its deactivation
-    std::uint64_t timer_call = 0;               // Due::number of its timer in flight; 0: none
+    std::uint64_t leaving_at_app = 0;  // the same of one that the app has got; it may outlast its Due
+    std::uint64_t timer_call = 0;      // Due::number of its timer in flight; 0: none
     bool active = false;
     bool outdated = false;   // it is deactivated before its next call
     bool stale = false;      // the app's instance differs from the store, so it may not save
@@ -147,7 +152,7 @@ class Actors {
   void expire(Record&, Instant now);
   void note_use(Record&, Instant now);
   void make_room(Instant now);
-  void timer_ended(Record&, const Due&, bool cancelled, Now);
+  void timer_ended(Record&, const Due&, End, Now);
 
   Limits limits_;
   std::size_t under_way_ = 0, timer_bytes_ = 0;

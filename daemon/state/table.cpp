@@ -88,6 +88,15 @@ struct Table::Traffic {
     return !callers.empty() &&
            std::ranges::any_of(running, [callers](const Running& run) { return run.is_among(callers); });
   }
+  // The calls of a chain of actors share a ticket. One that outlasts its caller keeps the turn.
+  Running stop(std::vector<Running>::iterator at) {
+    const Running run = *at;
+    running.erase(at);
+    if (run.takes_turn && run.ticket != 0)
+      if (const auto heir = std::ranges::find(running, run.ticket, &Running::ticket); heir != running.end())
+        heir->takes_turn = true;
+    return run;
+  }
   void note(Changed changed, std::string_view callers = {}) {
     for (auto& run : running)
       run.changed =
@@ -222,6 +231,7 @@ bool Table::counts(const Entry& entry, const Access& access) const {
 void Table::run(Entry& entry, const Access& access, Now now, Seen& seen, bool unchecked,
                 KeptAnswerPtr answer) {
   seen = {entry.row.version, entry.row.value_at(now.wall), entry.row.alarm, unchecked, std::move(answer)};
+  seen.has_expired = seen.value != entry.row.value;
   entry.traffic->running.push_back({access.id, entry.row.version, access.ticket, access.takes_turn,
                                     access.reads_only, access.repeat, now.wall, seen.answer != nullptr});
 }
@@ -261,8 +271,7 @@ Answered Table::answer(std::string_view key, AccessId id, const Change* change, 
   Traffic& traffic = *entry.traffic;
   const auto at = std::ranges::find(traffic.running, id, &Traffic::Running::id);
   assert(at != traffic.running.end());
-  const Traffic::Running run = *at;
-  traffic.running.erase(at);
+  const Traffic::Running run = traffic.stop(at);
 
   Answered answered = Answered::stored;
   if (settings_.stored) {
@@ -313,7 +322,8 @@ void Table::end(std::string_view key, AccessId id, Now now) {
   if (found == entries_.end() || !found->second.traffic) return;
   Traffic& traffic = *found->second.traffic;
   const auto is_it = [id](const auto& each) { return each.id == id; };
-  std::erase_if(traffic.running, is_it);
+  if (const auto at = std::ranges::find_if(traffic.running, is_it); at != traffic.running.end())
+    traffic.stop(at);
   std::erase_if(traffic.waiting, is_it);
   std::erase_if(traffic.held, is_it);
   give_turns(found->second, now);

@@ -62,9 +62,10 @@ struct Access {
 struct Seen {
   Version version;
   ValuePtr value;
-  WallTime alarm{};        // Row::alarm
-  bool unchecked = false;  // from memory, though it should have been read: the store is away
-  KeptAnswerPtr answer{};  // the request has been answered before, and is not to run again
+  WallTime alarm{};          // Row::alarm
+  bool unchecked = false;    // from memory, though it should have been read: the store is away
+  KeptAnswerPtr answer{};    // the request has been answered before, and is not to run again
+  bool has_expired = false;  // `value` is null, but a running request can still give it a new lifetime
 };
 
 // `over` applies to a change of the value. A lifetime alone may follow a change by a call of the same request. An alarm or an
@@ -95,7 +96,7 @@ enum class Answered : std::uint8_t {
   stored,               // the answer may leave; the access is over
   waits,                // an event follows: Settled
   changed,              // the key has changed meanwhile, so nothing was changed; the access is over
-  changed_by_own_call,  // the same, and it would happen again: only calls of this access have changed the key
+  changed_by_own_call,  // the same, and only calls of this access have changed the key
 };
 
 // What becomes of an answer that waited for the store.

@@ -384,41 +384,57 @@ class StaleInstances(Sidecar):
         self.restart()
         self.assertEqual(self.verbs_of_next_call(), ["PUT"])
 
-    def hold_call(self):
-        """Calls of the method `slow` wait in the app until the event is set."""
+    def test_a_timer_that_is_the_first_call_after_a_restart_comes(self):
+        self.start()
+        self.call()
+        self.restart()
+        self.assertEqual(self.ask("PUT", "x/timers/t", {"dueTime": "0s"}).status, 204)
+        self.wait(lambda: self.app.got("timer/t"), "the timer comes")
+        self.assertEqual([request.verb for request in self.app.requests], ["DELETE", "PUT"])
+
+    def hold_call(self, *more):
+        """Calls of the method `slow`, and requests with the methods `more`, wait in the app until the event is set."""
         release = threading.Event()
         self.addCleanup(release.set)
 
         def answer(request):
-            if request.path.endswith("/slow"):
+            if request.path.endswith("/slow") or request.verb in more:
                 release.wait()
             return 200, b""
         self.app.answer = answer
         return release
 
     def test_a_handler_that_outlives_the_timeout_keeps_its_turn_for_a_time_and_then_cannot_save(self):
-        self.start(timeout=1)
-        self.hold_call()
+        self.start(timeout=2)
+        self.wait(lambda: self.ask("PUT", "x/method/m").status == 200, "the actor answers")
+        release = self.hold_call("DELETE")
         self.assertEqual(self.ask("PUT", "x/method/slow").status, 500)
         self.assert_error(self.ask("PUT", "x/method/m"), 500, "ERR_ACTOR_INVOKE_METHOD", "waited for earlier requests")
         self.assertEqual(self.save(upsert("k", 1)).status, 204)
-        self.wait(lambda: self.app.got("DELETE"), "the actor is deactivated")
-        self.assertNotEqual(self.save(upsert("k", 2)).status, 204)
-        self.assertEqual(self.verbs_of_next_call(), ["PUT", "DELETE", "PUT"])
-
-    def test_a_call_cannot_register_a_reminder_after_its_actor_was_erased(self):
-        self.start()
-        release = self.hold_call()
-        caller = threading.Thread(target=self.ask, args=("PUT", "x/method/slow"))
-        caller.start()
-        self.wait(lambda: self.app.got("slow"), "the call runs")
-        self.assertEqual(self.host.get("/v1/state/dapr%2FT%2Fx?erase=true", method="POST").status, 204)
-        reminder = {"dueTime": "1h", "data": "erased"}
-        self.assert_error(self.ask("PUT", "x/reminders/r", reminder), 500, "ERR_ACTOR_REMINDER_CREATE", "erased")
+        wait_until(lambda: self.app.got("DELETE"), 2 * PATIENCE, "the actor is deactivated", [self.host.daemon])
+        self.assert_error(self.save(upsert("k", 2)), 500, "ERR_ACTOR_STATE_TRANSACTION_SAVE", "timed out")
         release.set()
-        caller.join()
-        self.assertEqual(self.verbs_of_next_call(), ["PUT", "DELETE", "PUT"])
-        self.assertEqual(self.ask("PUT", "x/reminders/r", reminder).status, 204)
+        self.assertEqual(self.verbs_of_next_call()[-3:], ["PUT", "DELETE", "PUT"])
+
+    def test_a_call_can_neither_save_nor_register_a_reminder_after_its_actor_was_erased(self):
+        self.start()
+        other = App(self)
+        other.config = {"entities": ["U"]}
+        of_other = self.start_second(other)
+        own = next(name for name in map(str, range(30)) if self.host.owner(f"dapr/T/{name}") == "a")
+        reminder = {"dueTime": "1h", "data": "erased"}
+        for name in own, of_other:
+            release = self.hold_call()
+            caller = threading.Thread(target=self.ask, args=("PUT", f"{name}/method/slow"))
+            caller.start()
+            self.wait(lambda: self.app.got(f"T/{name}/method/slow"), "the call runs")
+            self.assertEqual(self.host.get(f"/v1/state/dapr%2FT%2F{name}?erase=true", method="POST").status, 204)
+            self.assert_error(self.ask("PUT", f"{name}/reminders/r", reminder), 500, "ERR_ACTOR_REMINDER_CREATE", "erased")
+            self.assertEqual(self.ask("POST", f"{name}/state", [upsert("k", 1)]).status, 500)
+            release.set()
+            caller.join()
+            self.wait(lambda: self.ask("PUT", f"{name}/reminders/r", reminder).status == 204, "reminders are taken again")
+            self.assertTrue(self.app.got(f"DELETE /actors/T/{name}"))
 
     def start_second(self, app):
         self.cluster.start([self.add("b", app)])

@@ -135,6 +135,23 @@ class ValuesOutsideTheHeader(TwoHosts):
         self.assert_logs(host.daemon, "alarm_failed")
         self.assertNotIn("key=deleted", host.daemon.log())
 
+    def test_a_delete_removes_a_value_that_has_expired_during_a_turn(self):
+        def answer(_, headers, __):
+            wait_until(lambda: state(host, "k").status == 404, PATIENCE, "the value has expired")
+            state(host, "k", "DELETE")
+            return {"Ringside-State-TTL": "1h"}, b""
+
+        host = self.start_alone(answer)
+        state(host, "k", "PUT", b"cart", Ringside_State_TTL="1s")
+        host.get(route("k"), method="POST", timeout=PATIENCE)
+        self.assertEqual(state(host, "k").status, 404)
+
+    def test_a_delete_removes_an_alarm_without_a_value(self):
+        host = self.start_alone(lambda *_: ({"Ringside-Alarm": "1h"}, b""))
+        self.assertEqual(host.get(route("k"), method="POST", timeout=PATIENCE).status, 200)
+        self.assertEqual(state(host, "k", "DELETE").status, 204)
+        self.assertEqual(host.get("/v1/alarms").json(), {"alarms": []})
+
     def test_a_lifetime_alone_keeps_a_value_that_expires_during_the_turn(self):
         def answer(_, headers, __):
             wait_until(lambda: state(host, "k").status == 404, PATIENCE, "the value has expired")

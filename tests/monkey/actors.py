@@ -1,10 +1,12 @@
 """Dapr's API for actors: clients of listen.dapr, and the app's side of their calls, reminders and timers."""
 import asyncio
+import contextlib
 import json
 import random
 
 from choices import PLAIN
 from clients import talk
+from context import FORWARD_TIMEOUT
 from script import grpc_message, plain_script, random_script
 from wire import Message, perform
 
@@ -126,7 +128,10 @@ class Actors:
                           None if script.code in (204, 304) else "length", status=script.code,
                           head_only=script.code in (204, 304))
         if not await perform(channel, channel.pieces(message), script.app, script):
-            await channel.wait_for_end()
+            # ringside would wait ten times FORWARD_TIMEOUT, which is longer than a round.
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(channel.wait_for_end(), 2 * FORWARD_TIMEOUT)
+            return False
         return not is_last
 
     async def work(self, member, script, asked):

@@ -9,6 +9,7 @@ import time
 from choices import PLAIN
 
 LENGTHS = [0.05, 0.3, 1.5, 3.5]  # seconds; the last is longer than forward.timeout and drain.timeout
+FIRST_LOCK = 0.5  # seconds
 CALM_SHARE, LONGEST_WAIT_FOR_CALM = 0.4, 4
 
 
@@ -22,6 +23,10 @@ class Faults:
 
     async def play(self):
         began = time.monotonic()
+        if "lock" in self.context.choices.weights["fault"]:
+            # Only a silent store shows a response that leaves too early. The start of a round is not calm anyway.
+            with self.context.calm.fault():
+                await self.lock(None, FIRST_LOCK)
         while await self.pause(began):
             fault = self.context.choices.pick(self.rng, "fault")
             member, length = self.rng.choice(self.context.members), self.rng.choice(LENGTHS)

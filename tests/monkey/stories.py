@@ -70,6 +70,11 @@ class Story:
         has_status = self.script.is_grpc or self.answer.status == status
         self.expect(has_status and self.answer.error == code, f"{what} did not get {status} {code}")
 
+    def expect_refusal(self, what):
+        """A disturbed cluster may give another error, but never a success."""
+        self.context.check(not self.answer.is_ok, f"{what} has succeeded", self.script)
+        self.expect_error(502, "app_error", what)
+
     async def state_api(self, **fixed):
         return await self.send(route="state-api", path=f"/v1/state/{self.key}", **fixed)
 
@@ -111,7 +116,7 @@ async def unseen_value(story):
     seen = (await story.succeed(call=story.rng.choice([PLAIN, "read-state"]), chain="chain")).fields
     story.expect((seen["x-value"], seen["x-length"]) == ("none", str(len(value))), f"{len(value)} bytes were not announced")
     await story.post(state=story.rng.choice(["state", "state-empty"]), call=story.rng.choice([PLAIN, "read-state"]))
-    story.expect_error(502, "app_error", "a response that replaces an unseen value")
+    story.expect_refusal("a response that replaces an unseen value")
     await story.expect_value(value, "an unseen value was replaced")
     answer = await story.post(state="state", call="read-state", chain="chain")
     if answer.error == "app_error" and not story.script.call_succeeded:
@@ -125,7 +130,7 @@ async def two_fields(story):
     value = await story.set_value()
     group = story.rng.choice(["state", "ttl", "alarm"])
     await story.post(**{"state": "state", group: f"{group}-twice"})
-    story.expect_error(502, "app_error", "a response with two different fields of one name")
+    story.expect_refusal("a response with two different fields of one name")
     await story.expect_value(value, "a refused response has changed the state")
     story.expect(not await story.alarms(), "a refused response has set an alarm")
 

@@ -174,8 +174,8 @@ std::optional<state::Change> ActorCall::save_state(const state::Seen& seen) {
   });
   if (!builds_on)
     return fail(
-        "another member or an erasure has changed the actor's state, or an earlier save has failed; the "
-        "actor is activated anew");
+        "another member or an erasure has changed the actor's state, an earlier save has failed, or a call "
+        "has timed out; the actor is activated anew");
   return change;
 }
 

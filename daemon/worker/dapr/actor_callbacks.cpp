@@ -68,7 +68,10 @@ class ActorCallbacks::Call final : public Downstream {
   [[nodiscard]] const std::string& key() const { return key_; }
   [[nodiscard]] const std::string& target() const { return target_; }
   [[nodiscard]] const dapr::Actors::Due* due() const { return std::get_if<dapr::Actors::Due>(&what_); }
-  [[nodiscard]] bool cancelled() const { return cancelled_; }
+  [[nodiscard]] dapr::Actors::End end() const {
+    using End = dapr::Actors::End;
+    return must_repeat_ ? End::undelivered : cancelled_ ? End::cancelled : End::over;
+  }
 
   // After the app's answer to a reminder: stores when the next one is due. True: finish() is called again.
   [[nodiscard]] bool settle_reminder() {
@@ -157,7 +160,7 @@ class ActorCallbacks::Call final : public Downstream {
   std::size_t body_sent_ = 0;
   OwnResult result_;
   bool must_repeat_ =
-      false;  // the reminder has not reached the app, or its document could not be read or written
+      false;  // it has not reached the app, or a reminder's document could not be read or written
   bool cancelled_ = false;  // by the app
   std::optional<dapr::Reminder> reminder_;
   // Another reminder of the actor is due at the same time. The alarm of the row is unchanged then, so it is not announced.
@@ -220,7 +223,7 @@ void ActorCallbacks::end_calls() {
       obs::log(obs::Level::warn, "actor_callback_failed",
                {{"path", call->target()}, {"cause", call->result().cause}});
     if (const dapr::Actors::Due* const due = call->due()) {
-      service_.use([&](dapr::Actors& actors) { actors.ended(*due, call->cancelled(), now); });
+      service_.use([&](dapr::Actors& actors) { actors.ended(*due, call->end(), now); });
     } else {
       if (call->settle_reminder()) continue;
       reminders_.ended(call->key(),

@@ -11,6 +11,9 @@ namespace {
 
 // Members may have new names with each rollout, so the row expires unless it is written again.
 constexpr Millis lifetime = std::chrono::days(30), refresh_time = std::chrono::days(1);
+constexpr Millis dropped_pause = std::chrono::seconds(10);
+
+using History = dapr::Actors::History;
 
 }  // namespace
 
@@ -30,19 +33,20 @@ void AppHistory::write() {
         // A process that is not known may be any.
         const bool is_same = seen.value != nullptr && (seen.value->bytes == *process_ ||
                                                        seen.value->bytes.empty() || process_->empty());
-        context_.actors->use([is_same](dapr::Actors& actors) {
-          actors.set_history(is_same ? dapr::Actors::History::inherited : dapr::Actors::History::fresh);
-        });
+        if (history_ == History::unknown) history_ = is_same ? History::inherited : History::fresh;
         return state::Change{.value = std::make_shared<const state::Value>(
                                  state::Value{*process_, std::string(state::own_type)}),
                              .lifetime = lifetime};
       },
-      [this](ActorDocument::End end) {
-        const bool failed = end != ActorDocument::End::done;
-        again_.after(!failed                              ? refresh_time
-                     : end == ActorDocument::End::dropped ? Millis(std::chrono::minutes(1))
-                                                          : Millis(limits::store_pause));
-      });
+      [this](ActorDocument::End end) { written(end); });
+}
+
+// Calls wait until the row is stored, so that the next run finds it. A row that is locked or rejected must not close all actors.
+void AppHistory::written(ActorDocument::End end) {
+  using End = ActorDocument::End;
+  if (end != End::done && end != End::dropped) return again_.after(limits::store_pause);
+  context_.actors->use([this](dapr::Actors& actors) { actors.set_history(history_); });
+  again_.after(end == End::done ? refresh_time : dropped_pause);
 }
 
 }  // namespace ringside::worker

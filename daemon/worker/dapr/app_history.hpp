@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "daemon/dapr/actors.hpp"
 #include "daemon/net/timers.hpp"
 #include "daemon/worker/context.hpp"
 #include "daemon/worker/dapr/actor_document.hpp"
@@ -21,9 +22,11 @@ class AppHistory {
 
  private:
   void write();
+  void written(ActorDocument::End);
 
   Context& context_;
   std::optional<std::string> process_;  // dapr::AppConfig::process; none: the app has not been up yet
+  dapr::Actors::History history_ = dapr::Actors::History::unknown;  // by the first read of the row
   ActorDocument row_;
   net::Timer again_;
 };

@@ -64,9 +64,10 @@ bool HttpExchange::enter_actor(const state::Seen& seen) {
     case dapr::Actors::Entry::too_early: break;
   }
   leave_key_state();
-  failed(forward::Outcome::not_executed, entry == dapr::Actors::Entry::outdated
-                                             ? "the actor has an outdated state and is being deactivated"
-                                             : "the store has not said yet whether the app has older actors");
+  failed(forward::Outcome::not_executed,
+         entry == dapr::Actors::Entry::outdated
+             ? "the actor has an outdated state and is being deactivated"
+             : "the member is still recording its app's process in the store");
   return false;
 }
 

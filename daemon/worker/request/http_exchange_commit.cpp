@@ -252,7 +252,7 @@ void HttpExchange::state_has_changed(state::Fate fate) {
   failed(forward::Outcome::maybe_executed, "the key's state had changed");
 }
 
-// Another attempt would repeat the call, and end in the same way.
+// Another attempt would repeat the call, and probably end in the same way.
 void HttpExchange::refuse_own_conflict() {
   auto refusal = problem(Code::state_changed,
                          "the response sets the value, which a call of the same request has changed");

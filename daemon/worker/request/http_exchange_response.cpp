@@ -282,7 +282,7 @@ void HttpExchange::end_with_late_fields(const http::Trailers& trailers) {
       {{"grpc-status", "2"},
        {"grpc-message",
         "ringside: the state in the app's trailers was not stored, because the call had become a stream; "
-        "let the app send its head together with its message"}});
+        "let the app send the state in its head"}});
 }
 
 void HttpExchange::reply_broken() {

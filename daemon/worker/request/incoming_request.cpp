@@ -6,6 +6,8 @@
 #include "daemon/api/view.hpp"
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/dapr/actor_name.hpp"
+#include "daemon/worker/dapr/hosts.hpp"
 #include "daemon/worker/request/trace_context.hpp"
 #include "daemon/worker/state/state_client.hpp"
 
@@ -81,6 +83,10 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
     passport.keyless = true;
   }
   if (wanted.kind == Route::Kind::node) find_node(*context.view, wanted.node);
+  // An erasure has to reach the member whose app has the actor in memory.
+  if (wanted.of_state && wanted.kind == Route::Kind::key && request.method == "POST" && dapr::is_actor(key))
+    if (const auto host = host_of_actor(*context.view, key); host && !host->owns_key)
+      find_node(*context.view, host->member->name);
   if (wanted.kind == Route::Kind::session) find_session(context, client);
   if (route != nullptr) hide_marks(context.routes.back());
   target_ = wanted.target;

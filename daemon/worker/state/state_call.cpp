@@ -144,7 +144,8 @@ bool StateCall::allowed(const state::Seen& seen) const {
 void StateCall::state_is_here(state::Seen&& seen) {
   seen_ = std::move(seen);
   differs_ = writes() && !allowed(seen_);
-  changes_ = writes() && !differs_ && (method_ != Method::remove || seen_.value != nullptr);
+  const bool has_any = seen_.value != nullptr || seen_.has_expired || seen_.alarm != WallTime{};
+  changes_ = writes() && !differs_ && (method_ != Method::remove || has_any);
   if (writes() && !changes_ && !anew_) {
     context_.state->end(*this, key_);
     return run(true);

@@ -32,7 +32,7 @@ struct Host {
   Entry carry_out(const Actors::Due& due, std::uint64_t stamp = 0, std::optional<int> status = 200) {
     const Entry entry = actors.enter(due.key, due.number, stamp, type, now.steady);
     if (entry == Entry::goes) actors.leave(due.key, due.number, status, now.steady);
-    actors.ended(due, false, now);
+    actors.ended(due, Actors::End::over, now);
     return entry;
   }
   void set_timer(dapr::Times times) {
@@ -152,7 +152,7 @@ TEST_CASE("a deactivation that fails is tried again while the actor is outdated"
   host.actors.lose(a, host.now.steady);
   const auto due = host.actors.next(host.now);
   REQUIRE(due);
-  host.actors.ended(*due, false, host.now);  // it has not reached the app
+  host.actors.ended(*due, Actors::End::undelivered, host.now);  // it has not reached the app
   CHECK(host.actors.wake_at() == host.now.steady + 1s);
 }
 
@@ -202,6 +202,27 @@ TEST_CASE(
   host.call(0, "dapr/T/b");
 }
 
+TEST_CASE("a timer that has not reached the app comes again, unless its lifetime is over") {
+  const bool expires = GENERATE(false, true);
+  Host host;
+  host.set_timer({.ttl = expires ? "500ms" : ""});
+  host.actors.ended(host.actors.next(host.now).value(), Actors::End::undelivered, host.now);
+  CHECK_FALSE(host.actors.next(host.now));
+  host.pass(1s);
+  CHECK(host.actors.next(host.now).has_value() == !expires);
+}
+
+TEST_CASE("a deactivation counts if the app answers it after its timeout") {
+  Host host;
+  host.call();
+  host.pass(10s);
+  const auto due = host.deactivation();
+  REQUIRE(host.actors.enter(a, due.number, 0, host.type, host.now.steady) == Entry::goes);
+  host.actors.ended(due, Actors::End::over, host.now);
+  host.actors.leave(a, due.number, 200, host.now.steady);
+  CHECK_FALSE(host.actors.is_active(a));
+}
+
 TEST_CASE("no more than so many timers and deactivations are under way at the same time") {
   Host host;
   Actors few({.at_once = 1});
@@ -211,7 +232,7 @@ TEST_CASE("no more than so many timers and deactivations are under way at the sa
   REQUIRE(first);
   CHECK_FALSE(few.next(host.now));
   CHECK(few.wake_at() == never);
-  few.ended(*first, false, host.now);
+  few.ended(*first, Actors::End::over, host.now);
   CHECK(few.next(host.now));
 }
 
