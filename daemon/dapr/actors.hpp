@@ -27,6 +27,10 @@
 
 namespace ringside::dapr {
 
+// An actor saves by calls that do not name their turn, so a late save cannot be refused. Its turn lasts this many times
+// as long as another one (decisions/0082).
+inline constexpr int turn_factor = 10;
+
 class Actors {
  public:
   struct Limits {

@@ -23,7 +23,7 @@ struct Table::Traffic {
   struct Running {
     AccessId id;
     Version saw;
-    std::uint64_t ticket;
+    std::uint64_t ticket, turn;
     bool takes_turn, reads_only;
     RepeatId repeat;
     WallTime began;
@@ -84,16 +84,18 @@ struct Table::Traffic {
   std::string lock_cause;
   std::int64_t tenure_wanted = 0, tenure_reading = 0;
 
-  [[nodiscard]] bool runs_caller(std::string_view callers) const {
-    return !callers.empty() &&
-           std::ranges::any_of(running, [callers](const Running& run) { return run.is_among(callers); });
+  [[nodiscard]] const Running* find_caller(std::string_view callers) const {
+    if (callers.empty()) return nullptr;
+    const auto found =
+        std::ranges::find_if(running, [callers](const Running& run) { return run.is_among(callers); });
+    return found == running.end() ? nullptr : &*found;
   }
-  // The calls of a chain of actors share a ticket. One that outlasts its caller keeps the turn.
+  // A call that shares the turn of its caller, and outlasts it, keeps the turn.
   Running stop(std::vector<Running>::iterator at) {
     const Running run = *at;
     running.erase(at);
-    if (run.takes_turn && run.ticket != 0)
-      if (const auto heir = std::ranges::find(running, run.ticket, &Running::ticket); heir != running.end())
+    if (run.takes_turn && run.turn != 0)
+      if (const auto heir = std::ranges::find(running, run.turn, &Running::turn); heir != running.end())
         heir->takes_turn = true;
     return run;
   }
@@ -182,7 +184,9 @@ Begun Table::begin(std::string_view key, const Access& access, Now now, Seen& se
   Entry& entry = open(key);
   Traffic& traffic = *entry.traffic;
   Traffic::Waiting wish{access};
-  wish.takes_turn = access.takes_turn && !traffic.runs_caller(std::exchange(wish.callers, {}));
+  const Traffic::Running* const caller = traffic.find_caller(std::exchange(wish.callers, {}));
+  wish.takes_turn = access.takes_turn && caller == nullptr;
+  if (access.takes_turn) wish.turn = caller == nullptr ? access.ticket : caller->turn;
   const bool fresh = counts(entry, access);
   wish.unchecked = !fresh && cannot_read(now.steady);
   const bool needs_lookup = access.repeat && !traffic.answer_to(access.repeat);
@@ -232,8 +236,9 @@ void Table::run(Entry& entry, const Access& access, Now now, Seen& seen, bool un
                 KeptAnswerPtr answer) {
   seen = {entry.row.version, entry.row.value_at(now.wall), entry.row.alarm, unchecked, std::move(answer)};
   seen.has_expired = seen.value != entry.row.value;
-  entry.traffic->running.push_back({access.id, entry.row.version, access.ticket, access.takes_turn,
-                                    access.reads_only, access.repeat, now.wall, seen.answer != nullptr});
+  entry.traffic->running.push_back({access.id, entry.row.version, access.ticket, access.turn,
+                                    access.takes_turn, access.reads_only, access.repeat, now.wall,
+                                    seen.answer != nullptr});
 }
 
 // Those that wait for a read do not let others overtake them.
@@ -734,8 +739,9 @@ std::size_t Table::unstored() const {
 std::vector<std::string> Table::in_use(const std::function<bool(std::string_view)>& wanted) const {
   const auto is_used = [this](std::string_view key, const Entry& entry) {
     if (entry.has_unstored()) return true;
-    const bool runs =
-        std::ranges::any_of(entry.traffic->running, [](const auto& run) { return !run.reads_only; });
+    // The response to a GET can change the value, too. A long poll takes no turn, and would delay the new owner.
+    const bool runs = std::ranges::any_of(entry.traffic->running,
+                                          [](const auto& run) { return !run.reads_only || run.takes_turn; });
     return runs || (!entry.traffic->waiting.empty() && !is_elsewhere(key));
   };
   std::vector<std::string> keys;

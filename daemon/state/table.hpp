@@ -55,7 +55,8 @@ struct Access {
   // ticket. The view is read by begin() only.
   std::uint64_t ticket = 0;
   std::string_view callers{};
-  RepeatId repeat{};  // with a store only
+  RepeatId repeat{};       // with a store only
+  std::uint64_t turn = 0;  // set by begin(): the ticket of the access whose turn it has or shares; 0: none
 };
 
 // What a request gets to see.

@@ -59,7 +59,7 @@ struct Worker::State {
                              control.adopt_gossip(std::move(connection), std::move(remote));
                            }}),
         proxied(context, [this] { finish_draining(); }),
-        detached(context) {
+        detached(context, [this] { finish_draining(); }) {
     if (shared.state) {
       state_service = shared.state;
       state_client.emplace(context, *state_service, static_cast<std::size_t>(index));
@@ -219,7 +219,7 @@ struct Worker::State {
   // what ran.
   void finish_draining() {
     if (on_drained && clients.empty() && http2_clients.empty() && peers.empty() && proxied.idle() &&
-        relay.drained())
+        detached.idle() && relay.drained())
       std::exchange(on_drained, nullptr)();
   }
 

@@ -3,6 +3,7 @@ import base64
 import collections
 import http.server
 import json
+import signal
 import socket
 import socketserver
 import subprocess
@@ -415,6 +416,25 @@ class StaleInstances(Sidecar):
         self.assert_error(self.save(upsert("k", 2)), 500, "ERR_ACTOR_STATE_TRANSACTION_SAVE", "timed out")
         release.set()
         self.assertEqual(self.verbs_of_next_call()[-3:], ["PUT", "DELETE", "PUT"])
+
+    def test_a_reminder_whose_handler_outlives_the_timeout_runs_once(self):
+        self.start(timeout=2)
+        release = self.hold_call()
+        self.assertEqual(self.ask("PUT", "x/reminders/slow", {"dueTime": "0s"}).status, 204)
+        self.wait(lambda: self.app.got("slow"), "the reminder runs")
+        self.assertEqual(self.ask("PUT", "x/method/m").status, 500)  # this takes forward.timeout
+        release.set()
+        self.wait(lambda: self.ask("GET", "x/reminders/slow").body == b"{}", "the reminder is over")
+        self.assertEqual(len(self.app.got("slow")), 1)
+
+    def test_the_last_member_does_not_end_before_a_handler_that_has_outlived_its_caller(self):
+        self.start(timeout=2)
+        release = self.hold_call()
+        self.wait(lambda: self.ask("PUT", "x/method/slow") and self.app.got("slow"), "the caller has timed out")
+        self.host.daemon.kill(signal.SIGTERM)
+        self.assertRaises(subprocess.TimeoutExpired, self.host.daemon.wait, 3)
+        release.set()
+        self.assertEqual(self.host.daemon.wait(PATIENCE), 0)
 
     def test_a_call_can_neither_save_nor_register_a_reminder_after_its_actor_was_erased(self):
         self.start()

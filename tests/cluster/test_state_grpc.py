@@ -54,6 +54,11 @@ class Grpc(ClusterTest):
                     status, stored = "0", b"new"
                 self.assertEqual((result["status"], state(self.host, key).body), (status, stored))
 
+    def test_a_call_that_fails_long_after_its_head_can_be_repeated(self):
+        self.start()
+        results = [self.call(repeat="1", trailers={"grpc-status": "14"}, pause=pause) for pause in (3000, 0)]
+        self.assertEqual([(each["status"], each["head"].get("x-runs")) for each in results], [("14", "1"), ("14", "2")])
+
     def test_a_repeat_runs_again_after_an_error_and_gets_a_success_in_its_form(self):
         self.start()
         for only in (True, False):

@@ -52,8 +52,9 @@ FAULTS = {
         ("state/state_service.cpp", "table_.read(*rows, net::now());",
          "table_.read(PLANTED ? std::vector(rows->rbegin(), rows->rend()) : *rows, net::now());")],
     "a request that ends changes the table without the lock": [
-        ("state/state_service.cpp", "  table_.end(key, id, net::now());\n",
-         "  if (PLANTED) lock.unlock();\n  table_.end(key, id, net::now());\n  if (PLANTED) lock.lock();\n")],
+        ("state/state_service.cpp", "  Lock lock(mutex_);\n  table_.end(key, id, net::now());\n",
+         "  Lock lock(mutex_, std::defer_lock);\n  if (!PLANTED) lock.lock();\n  table_.end(key, id, net::now());\n"
+         "  if (PLANTED) lock.lock();\n")],
 }
 
 

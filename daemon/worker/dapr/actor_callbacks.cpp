@@ -126,7 +126,9 @@ class ActorCallbacks::Call final : public Downstream {
          .method = "PUT",
          .target = target_,
          .alarm = std::get<state::Alarm>(what_).due,
-         .pinned = host && !host->owns_key});
+         .pinned = host && !host->owns_key,
+         // It has the whole turn: after a timeout it would be repeated although its handler succeeds.
+         .timeout = dapr::turn_factor * all_.context_.config.forward.timeout});
   }
 
   void ask(OwnRequest request) {

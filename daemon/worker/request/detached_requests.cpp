@@ -15,7 +15,10 @@ void DetachedRequests::take(std::unique_ptr<HttpExchange> exchange) {
 }
 
 void DetachedRequests::ended(HttpExchange& exchange) {
-  if (auto found = all_.extract(&exchange)) context_.batch.delete_later(std::move(found.mapped()), nullptr);
+  auto found = all_.extract(&exchange);
+  if (!found) return;
+  context_.batch.delete_later(std::move(found.mapped()), nullptr);
+  if (idle()) on_idle_();
 }
 
 void DetachedRequests::cut(Cut what) {

@@ -2,8 +2,10 @@
 // stored. Nobody gets the response, so its body is not read. They still count in forward.in_flight.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <unordered_map>
+#include <utility>
 
 #include "daemon/worker/context.hpp"
 #include "daemon/worker/request/http_exchange.hpp"
@@ -12,12 +14,15 @@ namespace ringside::worker {
 
 class DetachedRequests final : public Downstream {
  public:
-  explicit DetachedRequests(Context& context) : context_(context) {}
+  // `on_idle` is called when the last one has ended.
+  DetachedRequests(Context& context, std::function<void()> on_idle)
+      : context_(context), on_idle_(std::move(on_idle)) {}
   ~DetachedRequests();
 
   void take(std::unique_ptr<HttpExchange>);
   void ended(HttpExchange&);  // it is destroyed at the end of the event loop's iteration
   void cut(Cut);
+  [[nodiscard]] bool idle() const { return all_.empty(); }
 
   void send_continue() override {}
   void send_interim(const http::ResponseHead&) override {}
@@ -30,6 +35,7 @@ class DetachedRequests final : public Downstream {
 
  private:
   Context& context_;
+  std::function<void()> on_idle_;
   std::unordered_map<HttpExchange*, std::unique_ptr<HttpExchange>> all_;
 };
 

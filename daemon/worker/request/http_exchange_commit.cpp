@@ -22,11 +22,11 @@ bool is_failure(const http::ResponseHead& head, const http::Trailers* trailers) 
   return trailers != nullptr && is_grpc(head.fields) && grpc_status_of(head, *trailers) != "0";
 }
 
-// A unary call may send its head long before its message, and fail afterwards. So a head that changes the state does not
-// begin a stream by itself.
-bool awaits_first_message(const http::ResponseHead& head, std::string_view body) {
+// A unary call may send its head long before its message, and fail afterwards. So a head does not begin a stream by itself
+// if that would store something: its fields, or the note that a request with an Idempotency-Key has run.
+bool awaits_first_message(const http::ResponseHead& head, std::string_view body, bool is_kept) {
   return body.empty() && is_grpc(head.fields) &&
-         std::ranges::any_of(head.fields, is_state_field, &http::Field::known);
+         (is_kept || std::ranges::any_of(head.fields, is_state_field, &http::Field::known));
 }
 
 }  // namespace
@@ -133,7 +133,7 @@ void HttpExchange::time_gathering() {
   Duration time = (end_of_turn(now) - now) / 2;  // the store needs some of it
   if (is_duplex)
     time = std::min<Duration>(time, limits::duplex_gather_time);
-  else if (!awaits_first_message(waiting_reply_->head.get(), waiting_reply_->body))
+  else if (!awaits_first_message(waiting_reply_->head.get(), waiting_reply_->body, bool(asked_.repeat)))
     time = std::min<Duration>(time, limits::answer_gather_time);
   waiting_reply_->gathering->at(now + time);
 }

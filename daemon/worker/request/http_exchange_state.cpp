@@ -6,6 +6,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/dapr/actor_name.hpp"
+#include "daemon/dapr/actors.hpp"
 #include "daemon/dapr/request.hpp"
 #include "daemon/worker/dapr/actor_call.hpp"
 #include "daemon/worker/request/exchange_handle.hpp"
@@ -16,10 +17,6 @@
 namespace ringside::worker {
 
 using api::Code;
-
-// An actor saves by calls that do not name their turn, so a late save cannot be refused. Its turn lasts this many times
-// as long as another one (decisions/0082).
-constexpr int actor_turn_factor = 10;
 
 // True: it has been refused.
 bool HttpExchange::key_is_too_long() {
@@ -168,7 +165,7 @@ bool HttpExchange::runs_in_turn() const {
 Instant HttpExchange::end_of_turn(Instant now) const {
   const Millis usual = context_.config.forward.timeout, own = asked_.response_time(context_);
   const Millis length = own < limits::timeout_max ? std::max(own, usual) : usual;
-  const Millis least = asked_.actor ? std::max(length, actor_turn_factor * usual) : length;
+  const Millis least = asked_.actor ? std::max(length, dapr::turn_factor * usual) : length;
   return std::max<Instant>(asked_app_ + least, std::min<Instant>(request_.deadline(), now + length));
 }
 

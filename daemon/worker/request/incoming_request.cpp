@@ -151,6 +151,7 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   passport.clear();
   passport.from = context.view->name;
   passport.of_state = request.of_state;
+  passport.patience = request.timeout;
   passport.repeatable = alarm.has_value() || request.of_state;
   make_request_id(context.rng, passport.request_id);
   if (!request.pinned && !request.of_state) overrides.place = forward::Place::local_only;

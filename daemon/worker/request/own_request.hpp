@@ -17,6 +17,7 @@ struct OwnRequest {
   std::optional<WallTime> alarm{};  // it is the alarm that is due then
   bool pinned = false;              // whoever owns the key
   std::uint64_t due = 0;            // dapr::Actors::Due that it carries out; 0: none
+  std::optional<Millis> timeout{};  // none: forward.timeout
   std::string_view chain{};         // Dapr-Reentrancy-Id; empty: none
   std::size_t body = 0;             // bytes that follow: JSON, or a message of gRPC
   bool is_grpc = false;

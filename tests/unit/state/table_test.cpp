@@ -343,12 +343,13 @@ TEST_CASE(
   CHECK(node.store["k"].value->bytes == "a");
 }
 
-TEST_CASE("a call of a chain that outlasts its caller keeps the turn") {
+TEST_CASE("a call that outlasts its caller keeps the turn") {
   Node node;
   REQUIRE(node.begin(1, "k", {.ticket = 0xabc}) == Begun::waits);
   node.read();
   REQUIRE(node.events() == "1 runs");
-  REQUIRE(node.begin(2, "k", {.ticket = 0xabc, .callers = "0000000000000abc"}) == Begun::runs);
+  REQUIRE(node.begin(2, "k", {.ticket = GENERATE(0xabcU, 0xdefU), .callers = "0000000000000abc"}) ==
+          Begun::runs);
   REQUIRE(node.begin(3) == Begun::waits);
   REQUIRE(node.unchanged(1) == Answered::stored);
   CHECK(node.events().empty());

@@ -37,6 +37,10 @@ TEST_CASE("whatever fails, no confirmed change is lost or counted twice, and eve
   for (const auto count : play_all(1, 2000)) CHECK(count > 0);
 }
 
+TEST_CASE("a read that changes the value while its key moves is seen by the new owner") {
+  CHECK(play(81462).violations.empty());
+}
+
 TEST_CASE("a seed gives the same run each time") {
   CHECK(play(7, true).trace == play(7, true).trace);
 }
