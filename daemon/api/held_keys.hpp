@@ -11,6 +11,8 @@
 namespace ringside::api {
 
 inline constexpr std::string_view held_keys_endpoint = "/held-keys";
+// The owner tells a member to give up keys that another one holds, too. The message is a HeldAnswer.
+inline constexpr std::string_view lost_keys_endpoint = "/lost-keys";
 
 // Both name the digest of the sender's ring: the answer counts only if it is the same one.
 struct HeldQuestion {

@@ -250,11 +250,16 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) override {
     if (state_) state_->set_in_use_elsewhere(std::move(keys), wait);
   }
-  void set_holders(const std::vector<api::HeldBy>& held) override {
-    held_keys_->replace_told(held, Clock::now());
+  std::vector<api::HeldBy> set_holders(const std::vector<api::HeldBy>& held) override {
+    auto losers = held_keys_->replace_told(held, Clock::now());
     // Rows that are read from now on do not count while their keys are held. These were read before.
     if (state_)
       for (const auto& each : held) state_->doubt(each.keys);
+    return losers;
+  }
+  void give_up_keys(const std::vector<std::string>& keys) override {
+    held_keys_->give_up(keys);
+    for (auto& worker : workers_) worker->end_moved();
   }
   void cut(bool all) override {
     for (auto& worker : workers_) worker->cut(all);

@@ -58,7 +58,9 @@ class Workers {
                                 std::function<void(api::HeldAnswer)>) = 0;
   // What GET /v1/stats counts, of all workers. The answer comes on any thread.
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
-  virtual void set_holders(const std::vector<api::HeldBy>&) = 0;  // of this node's keys
+  // Of this node's keys. Returns the claims that have lost, because another member holds the key, too.
+  virtual std::vector<api::HeldBy> set_holders(const std::vector<api::HeldBy>&) = 0;
+  virtual void give_up_keys(const std::vector<std::string>&) = 0;  // this node's claims have lost
   // This node's keys whose state other members still use: requests for them wait, or without `wait` read it anew each time.
   // Replaces what was set before.
   virtual void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) = 0;

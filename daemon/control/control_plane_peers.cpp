@@ -49,6 +49,7 @@ void ControlPlane::State::dispatch(net::IncomingCall call) {
   const bool is_trusted = call.secured || call.local || security.takes_plain;
   if (request.service == net::ringside_service && view && is_trusted) {
     if (request.arg1 == api::held_keys_endpoint) return holders.receive(call);
+    if (request.arg1 == api::lost_keys_endpoint) return holders.receive_loss(call);
     if (request.arg1 == api::report_endpoint) return receive_report_call(call);
   }
   call.responder.fail(tchannel::ErrorCode::bad_request, "no handler for service \"" + request.service +

@@ -6,6 +6,7 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/control/ask_each.hpp"
 #include "daemon/control/control_plane_state.hpp"
+#include "daemon/obs/log.hpp"
 #include "daemon/ring/ranges.hpp"
 
 namespace ringside::control {
@@ -103,11 +104,32 @@ void HolderQuery::go_on() {
     return;
   }
   round_->told = true;
-  plane_.workers.set_holders(round_->held);
+  for (auto& loser : plane_.workers.set_holders(round_->held)) tell_loser(std::move(loser));
   const auto ring = round_->ring;
   await_keys_in_use();
   plane_.view_maker.set_holders_known(ring);
   plane_.publish_soon();
+}
+
+// It is not repeated: if the member does not get it, the next round finds the conflict again.
+void HolderQuery::tell_loser(api::HeldBy loser) {
+  const auto member = std::ranges::find(round_->members, loser.member, &Member::name);
+  const std::string keys = api::to_text(api::HeldAnswer{round_->ring->digest(), std::move(loser.keys)});
+  plane_.peers->call(member->address, json_call(net::ringside_service, api::lost_keys_endpoint, keys),
+                     Clock::now() + limits::holders_ask_time,
+                     [name = loser.member](const net::CallResult& result) {
+                       if (!result || result->code != 0)
+                         obs::log(obs::Level::warn, "keys_held_twice",
+                                  {{"member", name}, {"remedy", "restart ringside at that member"}});
+                     });
+}
+
+void HolderQuery::receive_loss(const net::IncomingCall& call) const {
+  const auto lost = api::read_held_answer(call.request.arg3);
+  if (!lost) return call.responder.answer(1, rejection_body("ringside.bad-request", "no keys"));
+  // With another ring, another owner decides.
+  if (lost->ring == plane_.view->ring->digest()) plane_.workers.give_up_keys(lost->keys);
+  call.responder.answer(0, {});
 }
 
 // For a short time requests for these keys wait. A request that takes longer at the former owner may still change the

@@ -28,6 +28,7 @@ class HolderQuery {
   // The view is another one.
   void on_view();
   void receive(const net::IncomingCall&) const;
+  void receive_loss(const net::IncomingCall&) const;
 
  private:
   struct Member {
@@ -48,6 +49,7 @@ class HolderQuery {
   void ask();
   void on_answer(Member&, const net::CallResult&);
   void go_on();
+  void tell_loser(api::HeldBy);
   void await_keys_in_use();
 
   ControlPlane::State& plane_;

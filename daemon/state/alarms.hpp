@@ -41,7 +41,7 @@ class Alarms {
   enum class End : unsigned char {
     over,    // it was sent, cancelled or set to another time, or the key has another owner
     failed,  // the app has not taken it
-    again,   // it was not sent, and what was in its way has gone
+    again,   // it was not sent, because the key stayed at another member until now
   };
   void ended(std::string_view key, End, WallTime now);
 

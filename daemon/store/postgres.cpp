@@ -41,7 +41,7 @@ std::string keep_text(std::size_t first) {
 }
 
 // `with_answers`: behind the parameters of the rows there are four for the answers, as arrays. Those of refused rows are
-// not stored. `condition` is true. It is evaluated as a part of the first row, which costs a third of a WHERE clause.
+// not stored. `condition` must be true. It is evaluated in the first row, because a WHERE clause would take more time.
 std::string insert_text(std::size_t rows, bool with_answers, const std::string& condition) {
   std::string sql = with_answers ? "WITH stored AS (" : "";
   sql += "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm) VALUES ";

@@ -8,7 +8,7 @@
 namespace ringside::worker {
 
 bool HeldKeys::is_current(const Entry& entry, Instant now) {
-  return entry.open > 0 || entry.told || now - entry.used < limits::stay_idle;
+  return !entry.given_up && (entry.open > 0 || entry.told || now - entry.used < limits::stay_idle);
 }
 
 HeldKeys::Holder HeldKeys::find(std::string_view key, Instant now) {
@@ -16,7 +16,7 @@ HeldKeys::Holder HeldKeys::find(std::string_view key, Instant now) {
   const auto found = keys_.find(key);
   if (found == keys_.end()) return {};
   if (!is_current(found->second, now)) {
-    keys_.erase(found);
+    if (found->second.open == 0) keys_.erase(found);
     return {};
   }
   found->second.used = now;
@@ -36,7 +36,8 @@ HeldKeys::Entry& HeldKeys::entry(std::string_view key, Instant now) {
   if (found != keys_.end()) return found->second;
   was_used_.store(true, std::memory_order_release);
   if (keys_.size() >= sweep_at_) {
-    boost::unordered::erase_if(keys_, [now](const auto& each) { return !is_current(each.second, now); });
+    boost::unordered::erase_if(
+        keys_, [now](const auto& each) { return each.second.open == 0 && !is_current(each.second, now); });
     sweep_at_ = std::max<std::size_t>(1024, 2 * keys_.size());
   }
   return keys_[std::string(key)];
@@ -46,6 +47,7 @@ void HeldKeys::enter(std::string_view key, Instant now) {
   const std::lock_guard lock(mutex_);
   Entry& held = entry(key, now);
   if (!held.member.empty()) held = {};
+  held.given_up = false;
   ++held.open;
   held.used = now;
 }
@@ -86,17 +88,32 @@ void HeldKeys::forget(std::string_view key) {
   if (found != keys_.end() && found->second.open == 0) keys_.erase(found);
 }
 
-void HeldKeys::replace_told(const std::vector<api::HeldBy>& all, Instant now) {
+// Two members claim a key after they could not reach each other. The owner in the ring keeps it, or else the first one.
+std::vector<api::HeldBy> HeldKeys::replace_told(const std::vector<api::HeldBy>& all, Instant now) {
   const std::lock_guard lock(mutex_);
   boost::unordered::erase_if(keys_, [](const auto& each) { return each.second.told; });
+  std::vector<api::HeldBy> losers;
   for (const auto& [member, keys] : all) {
+    api::HeldBy lost{member, {}};
     for (const auto& key : keys) {
-      Entry& held = entry(key, now);
-      // Both claim the key after members could not reach each other. The owner in the ring keeps it.
-      const bool is_here = held.member.empty() && is_current(held, now);
-      if (!is_here) held = {.member = member, .told = true};
+      const auto found = keys_.find(key);
+      const Entry* const known = found == keys_.end() ? nullptr : &found->second;
+      if (known != nullptr &&
+          (known->told || known->open > 0 || (known->member.empty() && is_current(*known, now))))
+        lost.keys.push_back(key);
+      else
+        entry(key, now) = {.member = member, .told = true};
     }
+    if (!lost.keys.empty()) losers.push_back(std::move(lost));
   }
+  return losers;
+}
+
+void HeldKeys::give_up(const std::vector<std::string>& keys) {
+  const std::lock_guard lock(mutex_);
+  for (const auto& key : keys)
+    if (const auto found = keys_.find(key); found != keys_.end() && found->second.member.empty())
+      found->second.given_up = true;
 }
 
 std::size_t HeldKeys::size() const {

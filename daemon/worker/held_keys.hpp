@@ -56,7 +56,10 @@ class HeldKeys {
   void forget(std::string_view key);
 
   // The keys that this node owns and other members hold, as they all have said. Replaces what they said before.
-  void replace_told(const std::vector<api::HeldBy>&, Instant now);
+  // Returns the claims that have lost, because this node or another member holds the key, too.
+  [[nodiscard]] std::vector<api::HeldBy> replace_told(const std::vector<api::HeldBy>&, Instant now);
+  // This node's claim has lost. Requests that are open here still end with leave() or end_visit().
+  void give_up(const std::vector<std::string>& keys);
 
   // The keys that this node's app holds, as far as `wanted` takes them.
   [[nodiscard]] std::vector<std::string> held_here(Instant now,
@@ -69,6 +72,7 @@ class HeldKeys {
     std::string member{};    // empty: this node's app
     std::uint32_t open = 0;  // requests at this node's app, also visits
     bool told = false;       // by the member itself: holds until all are asked again
+    bool given_up = false;   // give_up(), until the next enter()
     Instant used{};
   };
   [[nodiscard]] static bool is_current(const Entry&, Instant now);

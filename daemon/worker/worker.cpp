@@ -408,6 +408,10 @@ void Worker::drain(std::function<void()> done) {
   });
 }
 
+void Worker::end_moved() {
+  boost::asio::post(state_->context.io, [state = state_.get()] { state->end_moved(); });
+}
+
 void Worker::cut(bool all) {
   boost::asio::post(state_->context.io,
                     [state = state_.get(), all] { state->cut(all ? Cut::all : Cut::at_app); });

@@ -72,6 +72,7 @@ class Worker {
   // Ends the requests that are at this node's app, or with `all` every one; with a reason where there is room
   // for it.
   void cut(bool all);
+  void end_moved();  // closes the tunnels and streams of keys that another member serves now
   void stop();
 
  private:

@@ -255,6 +255,24 @@ class StayWithState(ClusterTest):
         self.wait_for_alarm()
         self.assertEqual(self.alarms, [("b", self.room)])
 
+    def test_a_holder_that_was_taken_for_dead_gives_up_a_room_that_has_moved_on(self):
+        self.a.daemon.kill(signal.SIGSTOP)
+        wait_until(lambda: all(member["status"] == "faulty" for host in (self.b, self.c) for member in host.members() if member["name"] == "a"),
+                   3 * PATIENCE, "a counts as dead", [self.b.daemon])
+        self.assertEqual(self.ask(self.b, f"/{self.room}", "POST"), "b 2")
+        self.a.daemon.kill(signal.SIGCONT)
+        wait_until(lambda: self.ask(self.a, f"/{self.room}") == "b 2", PATIENCE, "a passes requests on to b", [self.a.daemon])
+
+    def test_an_alarm_that_the_row_in_memory_lacks_comes(self):
+        key = next(key for key in map(str, range(60)) if self.b.owner(key) == "b")
+        self.assertEqual(self.ask(self.b, f"/plain/{key}", "POST"), "b 1")
+        store = sqlite3.connect(self.folder / "state.db", timeout=PATIENCE)
+        self.addCleanup(store.close)
+        with store:  # as a former holder would
+            store.execute("UPDATE ringside_state SET alarm = 1, version = version + 16777216 WHERE key = ?", [key])
+        self.wait_for_alarm()
+        self.assertEqual(self.alarms, [("b", key)])
+
     def test_the_owner_gets_the_alarm_when_the_holder_has_died(self):
         self.set_alarm(self.b, "2s")
         self.a.daemon.kill(signal.SIGKILL)

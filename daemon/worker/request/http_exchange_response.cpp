@@ -133,6 +133,7 @@ void HttpExchange::pass_on(http::ResponseHead& head, const ReplyNotes& notes, bo
     return downstream_->send_reply(head, true);
   }
   context_.restart_queue->leave(*this);
+  visit_key(false);  // the turn is over
   const bool events = is_event_stream(content_type), grpc = is_grpc_type(content_type);
   const bool measured = head.framing.kind == http::BodyKind::length;
   ending_ = grpc ? Ending::grpc_status : events && !measured ? Ending::anywhere : Ending::none;

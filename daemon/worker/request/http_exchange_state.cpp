@@ -131,6 +131,8 @@ bool HttpExchange::take_state(state::Seen&& seen) {
     return false;
   }
   if (!asked_.alarm || *asked_.alarm == asked_.state->alarm) return true;
+  // If the store still has the alarm, the row in memory is stale, and the alarm's next attempt has to read it.
+  context_.state->service().doubt({asked_.key});
   answer(problem(Code::state_differs, "the key's alarm has been cancelled, or set to another time"));
   return false;
 }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/worker/held_keys.hpp"
 #include "daemon/worker/request/http_exchange.hpp"
 
 namespace ringside::worker {
@@ -111,7 +112,9 @@ void HttpExchange::half_ended() {
 // The client comes back, and finds the new owner.
 void HttpExchange::ring_moved() {
   // It is for that app, whoever owns what; a key that was made up has no owner.
-  if (!open_place_ || !asked_.follows_ring() || asked_.passport.keyless || asked_.stays()) return;
+  if (!open_place_ || !asked_.follows_ring() || asked_.passport.keyless) return;
+  const bool has_lost_key = holds_key_ && !context_.held_keys->peek(asked_.key, Clock::now()).here;
+  if (asked_.stays() && !has_lost_key) return;
   const auto& ring = *context_.view->ring;
   const auto owner = ring.owner(asked_.key);
   if (owner && ring.server(*owner).address == request_.routing().owner_address()) return;

@@ -92,9 +92,10 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
   if (!request.node.empty()) {
     add("Ringside-Node", request.node);
   } else {
-    // A member that is to pass the request on must not serve it.
+    // A member that is to pass the request on must not serve it, and a former holder has to refuse it.
     const bool unchecked = passport.check == config::ForwardCheck::none;
-    const auto check = detour && unchecked ? config::ForwardCheck::key : passport.check;
+    const auto check =
+        (detour || state.routing().to_holder()) && unchecked ? config::ForwardCheck::key : passport.check;
     if (check != config::ForwardCheck::key) {
       write_check(check, context.view->ring->digest(), check_);
       add("Ringside-Check", check_);

@@ -24,6 +24,7 @@ class AlarmCalls::Call final : public Downstream {
   void start(state::Alarm alarm) {
     alarm_ = std::move(alarm);
     result_ = {};
+    if (all_.is_elsewhere(alarm_.key)) return ask_holder();
     asks_holder_ = false;
     const auto& app = all_.context_.view->app_settings;
     const bool is_grpc = app.protocol == config::AppProtocol::h2c && is_grpc_method(app.alarm_path);
@@ -36,7 +37,7 @@ class AlarmCalls::Call final : public Downstream {
                                 .is_grpc = is_grpc});
     more_body();
   }
-  // Any visit does: if the holder refuses it, this node forgets the holder.
+  // Sends a HEAD of /v1/state. If the holder refuses it, this node forgets the holder.
   void ask_holder() {
     asks_holder_ = true;
     body_ = {};

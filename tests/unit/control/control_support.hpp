@@ -70,7 +70,8 @@ struct TestNode : Workers {
   void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)> answer) override {
     answer(std::make_shared<const api::Stats>());
   }
-  void set_holders(const std::vector<api::HeldBy>&) override {}
+  std::vector<api::HeldBy> set_holders(const std::vector<api::HeldBy>&) override { return {}; }
+  void give_up_keys(const std::vector<std::string>&) override {}
   void set_in_use_elsewhere(std::vector<std::string>, bool) override {}
   void cut(bool) override {}
   void depart(std::function<void()> done) override { boost::asio::post(io, std::move(done)); }

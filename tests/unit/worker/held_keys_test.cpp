@@ -65,15 +65,36 @@ TEST_CASE("what members say of this node's keys holds until they are asked again
   HeldKeys keys;
   keys.enter("mine", start);
   keys.leave("mine", start);
-  keys.replace_told({{"b", {"mine", "red"}}, {"c", {"blue"}}}, start);
+  const auto losers = keys.replace_told({{"b", {"mine", "red"}}, {"c", {"blue", "red"}}}, start);
+  REQUIRE(losers.size() == 2);
+  CHECK(losers[0].keys == std::vector<std::string>{"mine"});
+  CHECK(losers[1].keys == std::vector<std::string>{"red"});
   CHECK(keys.find("mine", start).here);
   CHECK(keys.find("red", start + 24h).member == "b");
   CHECK(keys.find("blue", start + 24h).member == "c");
-  keys.replace_told({{"b", {"blue"}}}, start + 24h);
+  CHECK(keys.replace_told({{"b", {"blue"}}}, start + 24h).empty());
   CHECK(keys.find("red", start + 24h).member.empty());
   CHECK(keys.find("blue", start + 24h).member == "b");
   keys.enter("blue", start + 24h);  // b died
   CHECK(keys.find("blue", start + 24h).here);
+}
+
+TEST_CASE("a machine that has just booted does not take other members' keys for its own") {
+  HeldKeys keys;
+  const Instant uptime{5s};
+  CHECK(keys.replace_told({{"b", {"red"}}}, uptime).empty());
+  CHECK(keys.find("red", uptime).member == "b");
+}
+
+TEST_CASE("a key that is given up is not held, although a request is still open") {
+  HeldKeys keys;
+  keys.enter("room", start);
+  keys.give_up({"room"});
+  CHECK_FALSE(keys.find("room", start).here);
+  keys.leave("room", start);
+  CHECK(keys.held_here(start, any).empty());
+  keys.enter("room", start);
+  CHECK(keys.find("room", start).here);
 }
 
 TEST_CASE("keys that are over take no memory for long") {
