@@ -36,6 +36,7 @@ struct HeldAnswer {
 struct HeldBy {
   std::string member;  // name
   std::vector<std::string> keys;
+  bool outranks_owner = false;  // it keeps a key that the owner holds, too
 };
 
 }  // namespace ringside::api

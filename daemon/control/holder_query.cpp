@@ -1,6 +1,7 @@
 #include "daemon/control/holder_query.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "daemon/base/limits.hpp"
@@ -28,6 +29,17 @@ std::optional<std::set<std::string>> former_owners(const api::View& view, const 
     all.merge(ring::former_owners(*ring, *view.ring, self));
   }
   return all;
+}
+
+// Two members claim a key after one of them was taken for dead, or its app was down. That one has returned with a new
+// incarnation, and its app lacks what has happened to the key meanwhile. So the oldest incarnation comes first.
+void rank_claims(std::vector<api::HeldBy>& claims, const api::View& view) {
+  const auto incarnation = [&view](std::string_view name) {
+    const api::MemberView* const member = api::find_member(view, name);
+    return member == nullptr ? std::numeric_limits<std::int64_t>::max() : member->incarnation;
+  };
+  std::ranges::stable_sort(claims, {}, [&](const api::HeldBy& claim) { return incarnation(claim.member); });
+  for (api::HeldBy& claim : claims) claim.outranks_owner = incarnation(claim.member) < incarnation(view.name);
 }
 
 }  // namespace
@@ -104,6 +116,7 @@ void HolderQuery::go_on() {
     return;
   }
   round_->told = true;
+  rank_claims(round_->held, *plane_.view);
   for (auto& loser : plane_.workers.set_holders(round_->held)) tell_loser(std::move(loser));
   const auto ring = round_->ring;
   await_keys_in_use();
@@ -113,6 +126,7 @@ void HolderQuery::go_on() {
 
 // It is not repeated: if the member does not get it, the next round finds the conflict again.
 void HolderQuery::tell_loser(api::HeldBy loser) {
+  if (loser.member.empty()) return plane_.workers.give_up_keys(loser.keys);
   const auto member = std::ranges::find(round_->members, loser.member, &Member::name);
   const std::string keys = api::to_text(api::HeldAnswer{round_->ring->digest(), std::move(loser.keys)});
   plane_.peers->call(member->address, json_call(net::ringside_service, api::lost_keys_endpoint, keys),

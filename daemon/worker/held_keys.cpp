@@ -46,10 +46,7 @@ HeldKeys::Entry& HeldKeys::entry(std::string_view key, Instant now) {
 void HeldKeys::enter(std::string_view key, Instant now) {
   const std::lock_guard lock(mutex_);
   Entry& held = entry(key, now);
-  if (!held.member.empty()) held = {};
-  held.given_up = false;
-  ++held.open;
-  held.used = now;
+  held = {.open = held.open + 1, .used = now};
 }
 
 void HeldKeys::leave(std::string_view key, Instant now) {
@@ -88,24 +85,28 @@ void HeldKeys::forget(std::string_view key) {
   if (found != keys_.end() && found->second.open == 0) keys_.erase(found);
 }
 
-// Two members claim a key after they could not reach each other. The owner in the ring keeps it, or else the first one.
 std::vector<api::HeldBy> HeldKeys::replace_told(const std::vector<api::HeldBy>& all, Instant now) {
   const std::lock_guard lock(mutex_);
-  boost::unordered::erase_if(keys_, [](const auto& each) { return each.second.told; });
-  std::vector<api::HeldBy> losers;
-  for (const auto& [member, keys] : all) {
-    api::HeldBy lost{member, {}};
-    for (const auto& key : keys) {
-      const auto found = keys_.find(key);
-      const Entry* const known = found == keys_.end() ? nullptr : &found->second;
-      if (known != nullptr &&
-          (known->told || known->open > 0 || (known->member.empty() && is_current(*known, now))))
-        lost.keys.push_back(key);
-      else
-        entry(key, now) = {.member = member, .told = true};
+  boost::unordered::erase_if(keys_,
+                             [](const auto& each) { return each.second.told && each.second.open == 0; });
+  for (auto& [key, held] : keys_)
+    if (held.told) held = {.open = held.open, .given_up = true};
+  std::vector<api::HeldBy> losers(1);
+  for (const api::HeldBy& claim : all) {
+    losers.push_back({claim.member, {}});
+    for (const auto& key : claim.keys) {
+      const bool is_new = !keys_.contains(key);
+      Entry& held = entry(key, now);
+      const bool is_here = !is_new && held.member.empty() && is_current(held, now);
+      if (held.told || (is_here && !claim.outranks_owner)) {
+        losers.back().keys.push_back(key);
+        continue;
+      }
+      if (is_here) losers.front().keys.push_back(key);
+      held = {.member = claim.member, .open = held.open, .told = true};
     }
-    if (!lost.keys.empty()) losers.push_back(std::move(lost));
   }
+  std::erase_if(losers, [](const api::HeldBy& each) { return each.keys.empty(); });
   return losers;
 }
 

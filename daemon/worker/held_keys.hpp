@@ -56,7 +56,7 @@ class HeldKeys {
   void forget(std::string_view key);
 
   // The keys that this node owns and other members hold, as they all have said. Replaces what they said before.
-  // Returns the claims that have lost, because this node or another member holds the key, too.
+  // Of several members that claim a key, the first one keeps it. Returns the claims that have lost; this node's have no name.
   [[nodiscard]] std::vector<api::HeldBy> replace_told(const std::vector<api::HeldBy>&, Instant now);
   // This node's claim has lost. Requests that are open here still end with leave() or end_visit().
   void give_up(const std::vector<std::string>& keys);

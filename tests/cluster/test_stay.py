@@ -231,6 +231,7 @@ class StayWithState(ClusterTest):
         def at_owner():
             return self.c.get(route(self.room), headers={"Ringside-Check": "none"}, timeout=PATIENCE).body.decode()
 
+        self.assertEqual(self.state(self.b), "1")  # it waits until b has asked the others; at_owner() does not
         self.assertEqual(at_owner(), "b 1")
         self.assertEqual(self.ask(self.a, f"/{self.room}", "POST"), "a 2")
         self.assertEqual(at_owner(), "b 2")
@@ -255,13 +256,17 @@ class StayWithState(ClusterTest):
         self.wait_for_alarm()
         self.assertEqual(self.alarms, [("b", self.room)])
 
-    def test_a_holder_that_was_taken_for_dead_gives_up_a_room_that_has_moved_on(self):
+    def test_a_holder_that_was_taken_for_dead_gives_up_the_rooms_that_have_moved_on(self):
+        rooms = {self.b.owner(room): room for room in ROOMS}.values()  # one for each owner
         self.a.daemon.kill(signal.SIGSTOP)
         wait_until(lambda: all(member["status"] == "faulty" for host in (self.b, self.c) for member in host.members() if member["name"] == "a"),
                    3 * PATIENCE, "a counts as dead", [self.b.daemon])
-        self.assertEqual(self.ask(self.b, f"/{self.room}", "POST"), "b 2")
+        moved = {room: self.ask(self.b, f"/{room}", "POST") for room in rooms}
+        self.assertLessEqual(set(moved.values()), {"b 2", "c 2"})
         self.a.daemon.kill(signal.SIGCONT)
-        wait_until(lambda: self.ask(self.a, f"/{self.room}") == "b 2", PATIENCE, "a passes requests on to b", [self.a.daemon])
+        self.cluster.wait_agreed()
+        wait_until(lambda: all(self.ask(host, f"/{room}") == answer for room, answer in moved.items() for host in self.hosts),
+                   PATIENCE, "each room has its new host alone", [self.a.daemon])
 
     def test_an_alarm_that_the_row_in_memory_lacks_comes(self):
         key = next(key for key in map(str, range(60)) if self.b.owner(key) == "b")

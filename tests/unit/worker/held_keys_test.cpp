@@ -79,6 +79,19 @@ TEST_CASE("what members say of this node's keys holds until they are asked again
   CHECK(keys.find("blue", start + 24h).here);
 }
 
+TEST_CASE("the owner loses a key to a member that outranks it, although a request is still open") {
+  HeldKeys keys;
+  keys.enter("room", start);
+  const auto losers = keys.replace_told({{"b", {"room"}, true}}, start);
+  REQUIRE(losers.size() == 1);
+  CHECK(losers[0].member.empty());
+  CHECK(keys.find("room", start).member == "b");
+  CHECK(keys.replace_told({}, start).empty());
+  CHECK(keys.find("room", start).member.empty());
+  keys.leave("room", start);
+  CHECK_FALSE(keys.find("room", start).here);
+}
+
 TEST_CASE("a machine that has just booted does not take other members' keys for its own") {
   HeldKeys keys;
   const Instant uptime{5s};
