@@ -38,7 +38,7 @@ void rank_claims(std::vector<api::HeldBy>& claims, const api::View& view) {
     const api::MemberView* const member = api::find_member(view, name);
     return member == nullptr ? std::numeric_limits<std::int64_t>::max() : member->incarnation;
   };
-  std::ranges::stable_sort(claims, {}, [&](const api::HeldBy& claim) { return incarnation(claim.member); });
+  std::ranges::sort(claims, {}, [&](const api::HeldBy& claim) { return incarnation(claim.member); });
   for (api::HeldBy& claim : claims) claim.outranks_owner = incarnation(claim.member) < incarnation(view.name);
 }
 
