@@ -37,6 +37,7 @@ struct HeldBy {
   std::string member;  // name
   std::vector<std::string> keys;
   bool outranks_owner = false;  // it keeps a key that the owner holds, too
+  bool has_answered = true;     // false: `keys` is empty, and what it has said before still holds
 };
 
 }  // namespace ringside::api

@@ -32,13 +32,16 @@ std::optional<std::set<std::string>> former_owners(const api::View& view, const 
 }
 
 // Two members claim a key after one of them was taken for dead, or its app was down. That one has returned with a new
-// incarnation, and its app lacks what has happened to the key meanwhile. So the oldest incarnation comes first.
+// incarnation, and its app lacks what has happened to the key meanwhile. So the oldest incarnation comes first. That is a heuristic:
+// after a partition both have new ones.
 void rank_claims(std::vector<api::HeldBy>& claims, const api::View& view) {
   const auto incarnation = [&view](std::string_view name) {
     const api::MemberView* const member = api::find_member(view, name);
     return member == nullptr ? std::numeric_limits<std::int64_t>::max() : member->incarnation;
   };
-  std::ranges::sort(claims, {}, [&](const api::HeldBy& claim) { return incarnation(claim.member); });
+  std::ranges::sort(claims, {}, [&](const api::HeldBy& claim) {
+    return std::pair(incarnation(claim.member), std::string_view(claim.member));
+  });
   for (api::HeldBy& claim : claims) claim.outranks_owner = incarnation(claim.member) < incarnation(view.name);
 }
 
@@ -48,7 +51,10 @@ void HolderQuery::on_view() {
   const api::View& view = *plane_.view;
   const auto& rings = view.holder_rings;
   const bool known = rings.empty() || (rings.size() == 1 && rings.front() == view.ring);
-  if (known || view.phase == api::Phase::joining || (round_ && round_->ring == view.ring)) return;
+  const std::int64_t incarnation = plane_.node->incarnation();
+  const bool is_asked = round_ && round_->ring == view.ring && round_->incarnation == incarnation;
+  if (known || view.phase == api::Phase::joining || is_asked) return;
+  again_.cancel();
   const Instant now = Clock::now();
   const bool stay = routes::have_keys_that_stay(*view.routes);
   auto former = stay ? std::nullopt : former_owners(view, plane_.self);
@@ -57,6 +63,7 @@ void HolderQuery::on_view() {
       if (!member.answered || !member.in_use.empty()) former->insert(member.address);
   round_ = std::make_shared<Round>(
       Round{.ring = view.ring,
+            .incarnation = incarnation,
             .until = now + (stay ? limits::holders_ask_time : limits::keys_in_use_time),
             .pause = stay ? limits::holders_ask_pause : limits::keys_in_use_pause,
             .in_use_until = now + limits::keys_in_use_time,
@@ -67,6 +74,11 @@ void HolderQuery::on_view() {
     if (may_hold_keys(member) && (!former || former->contains(member.address)))
       round_->members.push_back({.name = member.name, .address = member.address});
   ask();
+}
+
+void HolderQuery::ask_again() {
+  plane_.view_maker.ask_holders_again();
+  plane_.publish_soon();
 }
 
 // All that have not answered yet, as far as they are still there.
@@ -116,6 +128,11 @@ void HolderQuery::go_on() {
     return;
   }
   round_->told = true;
+  for (const Member& member : members) {
+    if (member.answered || !routes::have_keys_that_stay(*plane_.view->routes)) continue;
+    round_->held.push_back({.member = member.name, .keys = {}, .has_answered = false});
+    again_.after(limits::holders_ask_time);
+  }
   rank_claims(round_->held, *plane_.view);
   for (auto& loser : plane_.workers.set_holders(round_->held)) tell_loser(std::move(loser));
   const auto ring = round_->ring;
@@ -124,15 +141,16 @@ void HolderQuery::go_on() {
   plane_.publish_soon();
 }
 
-// It is not repeated: if the member does not get it, the next round finds the conflict again.
+// If the member does not get it, another round finds the conflict again.
 void HolderQuery::tell_loser(api::HeldBy loser) {
   if (loser.member.empty()) return plane_.workers.give_up_keys(loser.keys);
   const auto member = std::ranges::find(round_->members, loser.member, &Member::name);
   const std::string keys = api::to_text(api::HeldAnswer{round_->ring->digest(), std::move(loser.keys)});
   plane_.peers->call(member->address, json_call(net::ringside_service, api::lost_keys_endpoint, keys),
                      Clock::now() + limits::holders_ask_time,
-                     [name = loser.member](const net::CallResult& result) {
-                       if (!result || result->code != 0)
+                     [this, name = loser.member](const net::CallResult& result) {
+                       if (!result) return again_.after(limits::holders_ask_time);
+                       if (result->code != 0)
                          obs::log(obs::Level::warn, "keys_held_twice",
                                   {{"member", name}, {"remedy", "restart ringside at that member"}});
                      });

@@ -1,6 +1,7 @@
 // After each change of the ring, asks all members which of this node's keys they hold (api/held_keys.hpp).
 // Until all have answered with the same ring, a key that has just become this node's waits: a member that
 // does not know the change yet may still take requests for it (decisions/0067). Also answers the others.
+// With routes that have `stay`, it asks again after this node has refuted its death, and while a member has not answered.
 // Only with routes that have `stay`, or with state.store. Control thread.
 //
 // A member that says that it still uses the state of some keys is asked for these again, for a short time: their
@@ -23,7 +24,7 @@ namespace ringside::control {
 class HolderQuery {
  public:
   HolderQuery(ControlPlane::State& plane, net::Timers& timers)
-      : plane_(plane), pause_(timers, [this] { ask(); }) {}
+      : plane_(plane), pause_(timers, [this] { ask(); }), again_(timers, [this] { ask_again(); }) {}
 
   // The view is another one.
   void on_view();
@@ -39,6 +40,7 @@ class HolderQuery {
   };
   struct Round {
     ring::SnapshotPtr ring;
+    std::int64_t incarnation;  // of this node
     Instant until;
     Duration pause;  // before a member whose ring differs is asked again
     Instant in_use_until;
@@ -47,6 +49,7 @@ class HolderQuery {
     std::vector<api::HeldBy> held;
   };
   void ask();
+  void ask_again();
   void on_answer(Member&, const net::CallResult&);
   void go_on();
   void tell_loser(api::HeldBy);
@@ -54,7 +57,7 @@ class HolderQuery {
 
   ControlPlane::State& plane_;
   std::shared_ptr<Round> round_;  // the one under way
-  net::Timer pause_;
+  net::Timer pause_, again_;
 };
 
 }  // namespace ringside::control

@@ -143,7 +143,7 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
   if (std::exchange(incarnation_, node.incarnation()) != node.incarnation()) {
     alone_since_ = std::max(alone_since_ + 1, net::wall_now().time_since_epoch().count());
     // Others may have begun to hold its keys, although its own ring has not changed.
-    if (constant_.routes && routes::have_keys_that_stay(*constant_.routes)) holder_rings_ = {nullptr, ring_};
+    if (constant_.routes && routes::have_keys_that_stay(*constant_.routes)) ask_holders_again();
   }
   view->alone_since = is_in_touch(view->members) ? alone_since_ : 0;
   view->holder_rings = holder_rings_;

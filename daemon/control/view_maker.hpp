@@ -40,6 +40,10 @@ class ViewMaker {
   void set_holders_known(const ring::SnapshotPtr& ring) {
     if (ring == ring_) holder_rings_ = {ring};
   }
+  // Starts a round of HolderQuery for the same ring. Requests do not wait for it.
+  void ask_holders_again() {
+    if (holder_rings_.size() == 1) holder_rings_.push_back(ring_);
+  }
   void set_faults(FaultsPtr faults) { constant_.faults = std::move(faults); }
 
   struct Circumstances {

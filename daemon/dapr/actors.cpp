@@ -61,11 +61,20 @@ void Actors::erase(Record& record) {
     timer_bytes_ -= bytes_of(timer->what);
   }
   if (record.place) by_use_.erase(*record.place);
-  if (record.active) {
-    const auto count = counts_.find(type_part(*record.key));
-    if (--count->second == 0) counts_.erase(count);
-  }
+  deactivate(record);
   records_.erase(records_.find(*record.key));
+}
+
+void Actors::activate(Record& record, std::uint64_t stamp) {
+  if (std::exchange(record.active, true)) return;
+  record.stamp = record.stamp_before = stamp;
+  ++counts_[std::string(type_part(*record.key))];
+}
+
+void Actors::deactivate(Record& record) {
+  if (!std::exchange(record.active, false)) return;
+  const auto count = counts_.find(type_part(*record.key));
+  if (--count->second == 0) counts_.erase(count);
 }
 
 // Timers that were set before the first call do not belong to an inherited instance, so they stay.
@@ -74,8 +83,10 @@ void Actors::deactivated(Record& record) {
     if (cleared_.size() >= limits_.actors) cleared_.clear();  // this costs only further deactivations
     cleared_.insert(TextHash()(*record.key));
   }
-  if (!record.inherited || record.timers.empty()) return erase(record);
-  record.inherited = record.outdated = false;
+  if (record.cleanup == Cleanup::none || record.timers.empty()) return erase(record);
+  deactivate(record);
+  record.cleanup = Cleanup::none;
+  record.outdated = record.stale = record.erased = false;
   record.leaving = 0;
   queue_.cancel(record.deadline);
 }
@@ -117,7 +128,7 @@ std::optional<Actors::Due> Actors::next(Now now) {
     }
     record.leaving = ++last_;
     ++under_way_;
-    return Due{*record.key, record.leaving, {}};
+    return Due{*record.key, record.leaving, {}, record.cleanup == Cleanup::activate};
   }
   return std::nullopt;
 }
@@ -128,7 +139,7 @@ void Actors::ended(const Due& due, End end, Now now) {
   if (record == nullptr) return;
   if (due.timer) return timer_ended(*record, due, end, now);
   if (record->leaving == due.number) record->leaving = 0;
-  if (record->leaving != 0 || record->deadline.queued() || !(record->active || record->inherited)) return;
+  if (record->leaving != 0 || record->deadline.queued() || !(record->active || record->outdated)) return;
   // No call waits for an actor that is only idle, so an app that is down is not asked every second.
   const Millis pause =
       record->outdated ? undelivered_pause : std::max(undelivered_pause, record->idle_timeout);
@@ -150,7 +161,7 @@ void Actors::timer_ended(Record& record, const Due& due, End end, Now now) {
   }
   for (const auto& timer : record.timers)
     if (!timer->deadline.queued()) queue_.set(timer->deadline, steady(timer->schedule.due, now));
-  if (!record.active && !record.inherited && record.timers.empty()) erase(record);
+  if (!record.active && !record.outdated && record.timers.empty()) erase(record);
 }
 
 Instant Actors::wake_at() const {
@@ -188,6 +199,7 @@ Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64
   Record* record = find(key);
   const bool deactivates = due != 0 && record != nullptr && record->leaving == due;
   if (deactivates) {
+    activate(*record, stamp);
     record->leaving_at_app = due;
     ++record->calls;
     return Entry::goes;
@@ -202,14 +214,13 @@ Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64
     record = &open(key);
   }
   if (record->active && !record->stale && !builds_on(key, stamp)) lose(key, now);
-  if (!record->active && may_be_inherited(key) && !std::exchange(record->inherited, true))
+  if (!record->active && !record->outdated && may_be_inherited(key)) {
+    record->cleanup = Cleanup::activate;
     expire(*record, now);
+  }
   if (record->outdated) return Entry::outdated;
   if (record->calls >= type.stack_depth) return Entry::too_deep;
-  if (!std::exchange(record->active, true)) {
-    record->stamp = record->stamp_before = stamp;
-    ++counts_[std::string(type_part(key))];
-  }
+  activate(*record, stamp);
   record->leaving = 0;
   record->refusals = 0;
   record->idle_timeout = type.idle_timeout;
@@ -223,17 +234,24 @@ void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> s
   Record* const record = find(key);
   if (record == nullptr || record->calls == 0) return;  // the app is another process meanwhile
   --record->calls;
-  if (due != 0 && record->leaving_at_app == due) {
-    const bool is_answered = status && !is_unavailable(*status);
-    record->refusals = is_answered ? record->refusals + 1 : 0;
-    // The app seldom has an inherited instance, so an error is the usual response.
-    if (is_answered && (is_gone(*status) || record->inherited || record->refusals == refusals_max))
-      deactivated(*record);
-    return;  // ended() sets the deadline for a repeat
-  }
+  if (due != 0 && record->leaving_at_app == due) return own_call_ended(*record, status, now);
   record->used = now;
   if (!record->deadline.queued() && record->leaving == 0)
     queue_.set(record->deadline, now + record->idle_timeout);
+}
+
+// Of a deactivation, or of the activation before it.
+void Actors::own_call_ended(Record& record, std::optional<int> status, Instant now) {
+  const bool is_answered = status && !is_unavailable(*status);
+  if (is_answered && record.cleanup == Cleanup::activate) {
+    record.cleanup = Cleanup::deactivate;
+    record.leaving = 0;  // a repeat that waits for the turn is stale
+    return queue_.set(record.deadline, now);
+  }
+  record.refusals = is_answered ? record.refusals + 1 : 0;
+  if (is_answered && (is_gone(*status) || record.refusals == refusals_max)) return deactivated(record);
+  // Usually ended() sets the deadline for a repeat. It has run already if the response came after the timeout.
+  if (record.leaving == 0 && !record.deadline.queued()) queue_.set(record.deadline, now + undelivered_pause);
 }
 
 // --- the state
@@ -316,7 +334,7 @@ void Actors::remove_timer(std::string_view key, std::string_view name) {
   Record* const record = find(key);
   if (record == nullptr) return;
   drop_timer(*record, name);
-  if (!record->active && !record->inherited && record->timers.empty()) erase(*record);
+  if (!record->active && !record->outdated && record->timers.empty()) erase(*record);
 }
 
 // --- this node

@@ -54,6 +54,7 @@ class Actors {
       Registration registration{};
     };
     std::optional<Timer> timer{};  // none: the actor is deactivated
+    bool activates = false;        // without a timer: it is activated instead, so that it can be deactivated
   };
   [[nodiscard]] std::optional<Due> next(Now);  // nullopt: nothing is due, or as many are under way as may be
   enum class End : std::uint8_t {
@@ -102,7 +103,7 @@ class Actors {
   enum class History : std::uint8_t {
     unknown,
     fresh,      // the app has only the instances that were activated here
-    inherited,  // it may have any: each actor is deactivated once before its first call
+    inherited,  // it may have any: each actor is activated and deactivated once before its first call
   };
   void set_history(History);  // has no effect once it is known
   void forget_all();          // the app is another process
@@ -112,6 +113,9 @@ class Actors {
   [[nodiscard]] const Counts& count() const { return counts_; }  // active ones, by ActorType::keys
 
  private:
+  // The next step for an instance that the app may have from an earlier run. SDKs expect a deactivation only for an actor
+  // that they have, so the actor is activated first.
+  enum class Cleanup : std::uint8_t { none, activate, deactivate };
   struct Record;
   struct Timer;
   struct Deadline : DeadlineQueue::Entry {
@@ -131,10 +135,10 @@ class Actors {
     std::uint64_t leaving_at_app = 0;  // the same of one that the app has got; it may outlast its Due
     std::uint64_t timer_call = 0;      // Due::number of its timer in flight; 0: none
     bool active = false;
-    bool outdated = false;   // it is deactivated before its next call
-    bool stale = false;      // the app's instance differs from the store, so it may not save
-    bool erased = false;     // has_erased_instance()
-    bool inherited = false;  // it is not active, and is deactivated in case that the app has an instance
+    bool outdated = false;  // it is deactivated before its next call
+    bool stale = false;     // the app's instance differs from the store, so it may not save
+    bool erased = false;    // has_erased_instance()
+    Cleanup cleanup = Cleanup::none;
     int calls = 0;
     int refusals = 0;  // deactivations in a row that the app has answered with an error
     std::optional<std::list<Record*>::iterator> place{};  // in by_use_
@@ -150,6 +154,9 @@ class Actors {
   }
   Record& open(std::string_view key);
   void erase(Record&);
+  void activate(Record&, std::uint64_t stamp);
+  void deactivate(Record&);
+  void own_call_ended(Record&, std::optional<int> status, Instant now);
   void deactivated(Record&);
   [[nodiscard]] bool may_be_inherited(std::string_view key) const;
   void drop_timer(Record&, std::string_view name);

@@ -31,15 +31,17 @@ HeldKeys::Holder HeldKeys::peek(std::string_view key, Instant now) const {
   return {found->second.member.empty(), found->second.member};
 }
 
+void HeldKeys::sweep(Instant now) {
+  boost::unordered::erase_if(
+      keys_, [now](const auto& each) { return each.second.open == 0 && !is_current(each.second, now); });
+  sweep_at_ = std::max<std::size_t>(1024, 2 * keys_.size());
+}
+
 HeldKeys::Entry& HeldKeys::entry(std::string_view key, Instant now) {
   const auto found = keys_.find(key);
   if (found != keys_.end()) return found->second;
   was_used_.store(true, std::memory_order_release);
-  if (keys_.size() >= sweep_at_) {
-    boost::unordered::erase_if(
-        keys_, [now](const auto& each) { return each.second.open == 0 && !is_current(each.second, now); });
-    sweep_at_ = std::max<std::size_t>(1024, 2 * keys_.size());
-  }
+  if (keys_.size() >= sweep_at_) sweep(now);
   return keys_[std::string(key)];
 }
 
@@ -82,15 +84,22 @@ void HeldKeys::learn(std::string_view key, std::string_view member, Instant now)
 void HeldKeys::forget(std::string_view key) {
   const std::lock_guard lock(mutex_);
   const auto found = keys_.find(key);
-  if (found != keys_.end() && found->second.open == 0) keys_.erase(found);
+  if (found == keys_.end()) return;
+  Entry& held = found->second;
+  if (held.open == 0)
+    keys_.erase(found);
+  else if (!held.member.empty())
+    held = {.open = held.open, .given_up = true};
 }
 
 std::vector<api::HeldBy> HeldKeys::replace_told(const std::vector<api::HeldBy>& all, Instant now) {
   const std::lock_guard lock(mutex_);
-  boost::unordered::erase_if(keys_,
-                             [](const auto& each) { return each.second.told && each.second.open == 0; });
-  for (auto& [key, held] : keys_)
-    if (held.told) held = {.open = held.open, .given_up = true};
+  for (auto& [key, held] : keys_) {
+    if (!held.told) continue;
+    const auto claim = std::ranges::find(all, held.member, &api::HeldBy::member);
+    if (claim == all.end() || claim->has_answered) held = {.open = held.open, .given_up = true};
+  }
+  sweep(now);
   std::vector<api::HeldBy> losers(1);
   for (const api::HeldBy& claim : all) {
     losers.push_back({claim.member, {}});

@@ -56,7 +56,8 @@ class HeldKeys {
   void forget(std::string_view key);
 
   // The keys that this node owns and other members hold, as they all have said. Replaces what they said before.
-  // Of several members that claim a key, the first one keeps it. Returns the claims that have lost; this node's have no name.
+  // Of several claims to a key, this node's wins unless the other outranks it, and then the first one.
+  // Returns the claims that have lost. `member` is empty for this node's.
   [[nodiscard]] std::vector<api::HeldBy> replace_told(const std::vector<api::HeldBy>&, Instant now);
   // This node's claim has lost. Requests that are open here still end with leave() or end_visit().
   void give_up(const std::vector<std::string>& keys);
@@ -72,10 +73,11 @@ class HeldKeys {
     std::string member{};    // empty: this node's app
     std::uint32_t open = 0;  // requests at this node's app, also visits
     bool told = false;       // by the member itself: holds until all are asked again
-    bool given_up = false;   // give_up(), until the next enter()
+    bool given_up = false;   // it only counts `open`, until the next enter()
     Instant used{};
   };
   [[nodiscard]] static bool is_current(const Entry&, Instant now);
+  void sweep(Instant now);
   Entry& entry(std::string_view key, Instant now);
 
   std::atomic<bool> was_used_ = false;

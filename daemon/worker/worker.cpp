@@ -170,6 +170,7 @@ struct Worker::State {
   void drain(std::function<void()> done) {
     context.draining = true;
     on_drained = std::move(done);
+    if (callbacks) callbacks->drain([this] { finish_draining(); });
     for (const auto& acceptor : acceptors) acceptor->take_waiting();
     acceptors.clear();
     app.close_idle();
@@ -219,7 +220,7 @@ struct Worker::State {
   // what ran.
   void finish_draining() {
     if (on_drained && clients.empty() && http2_clients.empty() && peers.empty() && proxied.idle() &&
-        detached.idle() && relay.drained())
+        detached.idle() && (!callbacks || callbacks->idle()) && relay.drained())
       std::exchange(on_drained, nullptr)();
   }
 

@@ -371,10 +371,11 @@ class StaleInstances(Sidecar):
         self.start()
         self.activate_with_state()
         self.restart()
-        self.app.answer = lambda request: (500 if request.verb == "DELETE" else 200, b"")  # as SDKs do for an unknown actor
+        self.app.answer = lambda request: (500 if "ringside_activate" in request.path else 200, b"")  # as SDKs do
         self.call()
         self.call()
-        self.assertEqual([request.verb for request in self.app.requests], ["DELETE", "PUT", "PUT"])
+        self.assertEqual([(request.verb, request.path.rpartition("/")[2]) for request in self.app.requests],
+                         [("PUT", "ringside_activate"), ("DELETE", "x"), ("PUT", "m"), ("PUT", "m")])
         self.assertEqual([each["key"] for each in self.host.get("/v1/state").json()["keys"]], ["dapr/T/x"])
 
     def test_a_new_process_of_the_app_gets_no_deactivation_after_a_restart(self):
@@ -391,7 +392,7 @@ class StaleInstances(Sidecar):
         self.restart()
         self.assertEqual(self.ask("PUT", "x/timers/t", {"dueTime": "0s"}).status, 204)
         self.wait(lambda: self.app.got("timer/t"), "the timer comes")
-        self.assertEqual([request.verb for request in self.app.requests], ["DELETE", "PUT"])
+        self.assertEqual([request.verb for request in self.app.requests], ["PUT", "DELETE", "PUT"])
 
     def hold_call(self, *more):
         """Calls of the method `slow`, and requests with the methods `more`, wait in the app until the event is set."""
@@ -431,6 +432,16 @@ class StaleInstances(Sidecar):
         self.start(timeout=2)
         release = self.hold_call()
         self.wait(lambda: self.ask("PUT", "x/method/slow") and self.app.got("slow"), "the caller has timed out")
+        self.assert_ends_only_after(release)
+
+    def test_the_last_member_does_not_end_before_the_handler_of_a_timer(self):
+        self.start()
+        release = self.hold_call()
+        self.assertEqual(self.ask("PUT", "x/timers/slow", {"dueTime": "0s"}).status, 204)
+        self.wait(lambda: self.app.got("slow"), "the timer runs")
+        self.assert_ends_only_after(release)
+
+    def assert_ends_only_after(self, release):
         self.host.daemon.kill(signal.SIGTERM)
         self.assertRaises(subprocess.TimeoutExpired, self.host.daemon.wait, 3)
         release.set()

@@ -1,7 +1,9 @@
 """Keys with `stay: true` stay at the host that serves them, and have one host at a time, while others come and go."""
 import collections
+import contextlib
 import http.client
 import http.server
+import re
 import signal
 import sqlite3
 import threading
@@ -140,6 +142,13 @@ class Counter:
             wbufsize = 65536  # one write for each response
 
             def do_GET(self):
+                if self.path.endswith("?events"):  # they end with the connection
+                    self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\n")
+                    self.wfile.flush()
+                    self.close_connection = True
+                    with contextlib.suppress(OSError):
+                        self.rfile.read()
+                    return
                 count = int(self.headers.get("Ringside-State", 0)) + (self.command == "POST")
                 if self.path == "/alarm":
                     alarms.append((name, self.headers["Ringside-Key"]))
@@ -189,6 +198,11 @@ class StayWithState(ClusterTest):
 
     def ask(self, host, path, method="GET"):
         return fetch(host.ingress_port, path, method=method, timeout=PATIENCE).body.decode()
+
+    def open_stream(self, room):
+        connection = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.a.ingress_port, timeout=PATIENCE)))
+        connection.request("GET", f"/{room}?events", headers={"Accept": "text/event-stream"})
+        return connection.getresponse()
 
     def state(self, host):
         return host.get(f"/v1/state/{self.room}", timeout=PATIENCE).body.decode()
@@ -258,6 +272,7 @@ class StayWithState(ClusterTest):
 
     def test_a_holder_that_was_taken_for_dead_gives_up_the_rooms_that_have_moved_on(self):
         rooms = {self.b.owner(room): room for room in ROOMS}.values()  # one for each owner
+        streams = [self.open_stream(room) for room in rooms]
         self.a.daemon.kill(signal.SIGSTOP)
         wait_until(lambda: all(member["status"] == "faulty" for host in (self.b, self.c) for member in host.members() if member["name"] == "a"),
                    3 * PATIENCE, "a counts as dead", [self.b.daemon])
@@ -267,6 +282,34 @@ class StayWithState(ClusterTest):
         self.cluster.wait_agreed()
         wait_until(lambda: all(self.ask(host, f"/{room}") == answer for room, answer in moved.items() for host in self.hosts),
                    PATIENCE, "each room has its new host alone", [self.a.daemon])
+        self.assertEqual([stream.read() for stream in streams], [b""] * len(streams))
+
+    def test_a_holder_that_its_owner_could_not_reach_for_a_time_is_the_only_one_afterwards(self):
+        rooms = [room for room in ROOMS if self.b.owner(room) == "c"]
+        links = (self.a, self.b), (self.b, self.a)
+        for sender, receiver in links:
+            sender.get(f"/v1/faults/{receiver.peer}", method="PUT", body=b'{"drop": true}')
+        self.c.get("/v1/drain", method="POST")  # after this change of the ring, b asks a in vain
+        room = wait_until(lambda: next((room for room in rooms if self.b.owner(room) == "b"), None), PATIENCE, "b has keys of c")
+        wait_until(lambda: self.ask(self.b, f"/{room}") == "b 1", PATIENCE, "b serves the room, too", [self.b.daemon])
+        for sender, receiver in links:
+            sender.get(f"/v1/faults/{receiver.peer}", method="DELETE")
+        wait_until(lambda: {self.ask(host, f"/{room}") for host in (self.a, self.b)} in ({"a 1"}, {"b 1"}), PATIENCE, "the room has one host")
+
+    def test_a_request_that_cannot_reach_the_holder_takes_a_detour_and_makes_no_second_holder(self):
+        room = next(room for room in ROOMS if self.b.owner(room) == "c")
+        self.assertEqual(self.ask(self.b, f"/{room}"), "a 1")  # b learns the holder
+        for sender, receiver in (self.a, self.b), (self.b, self.a):
+            sender.get(f"/v1/faults/{receiver.peer}", method="PUT", body=b'{"drop": true}')
+        answer = wait_until(lambda: re.fullmatch(r". 1", self.ask(self.b, f"/{room}")), PATIENCE, "the room answers", [self.b.daemon])
+        self.assertEqual((answer[0], self.ask(self.c, f"/{room}")), ("a 1", "a 1"))
+
+    def test_the_owner_gets_the_alarm_when_the_holder_has_left(self):
+        self.a.daemon.kill(signal.SIGTERM)
+        self.a.daemon.wait(PATIENCE)
+        self.set_alarm(self.b, "1ms")
+        self.wait_for_alarm()
+        self.assertEqual(self.alarms, [("b", self.room)])
 
     def test_an_alarm_that_the_row_in_memory_lacks_comes(self):
         key = next(key for key in map(str, range(60)) if self.b.owner(key) == "b")

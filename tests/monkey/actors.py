@@ -109,6 +109,8 @@ class Actors:
         if target == "/dapr/config" or method != "PUT":
             return await respond(channel, 200, json.dumps(CONFIG).encode() if target == "/dapr/config" else b"")
         actor, _, call = target.removeprefix(f"/actors/{TYPE}/").partition("/method/")
+        if call == "ringside_activate":
+            return await respond(channel, 500, b"")
         if actor == CANARY:
             return await respond(channel, *await self.count(app.member))
         script = self.context.scripts.get(asked.get("x-request-id"))

@@ -22,12 +22,16 @@ class ActorCallbacks::Call final : public Downstream {
 
   void carry_out(dapr::Actors::Due due) {
     const dapr::ActorName actor = dapr::actor_of(due.key).value_or(dapr::ActorName());
-    const bool deactivates = !due.timer;
+    const bool deactivates = !due.timer && !due.activates;
     target_ = path_of(actor);
     body_.clear();
     if (due.timer) {
       target_ += "/method/timer/" + http::percent_encode(due.timer->name);
       body_ = timer_call(due.timer->registration);
+    } else if (due.activates) {
+      // An SDK makes the instance before it looks for the method.
+      target_ += "/method/ringside_activate";
+      body_ = "{}";
     }
     key_ = due.key;
     const std::uint64_t number = due.number;
@@ -204,6 +208,7 @@ ActorCallbacks::Call& ActorCallbacks::free_call() {
 }
 
 void ActorCallbacks::go_on() {
+  if (on_idle_) return;
   const Now now = net::now();
   while (auto alarm = reminders_.next(now.wall)) free_call().remind(std::move(*alarm));
   while (auto due = service_.use([now](dapr::Actors& actors) { return actors.next(now); }))
@@ -220,7 +225,9 @@ void ActorCallbacks::go_on() {
 void ActorCallbacks::end_calls() {
   const Now now = net::now();
   for (Call* const call : std::exchange(ended_, {})) {
-    const bool failed = call->result().end == OwnResult::End::failed;
+    // An activation gets an error by design, and what has not reached the app comes again.
+    const bool expects_error = call->due() != nullptr && (call->due()->activates || call->must_repeat());
+    const bool failed = call->result().end == OwnResult::End::failed && !expects_error;
     if (failed && failures_.due(Clock::now()))
       obs::log(obs::Level::warn, "actor_callback_failed",
                {{"path", call->target()}, {"cause", call->result().cause}});
@@ -234,6 +241,7 @@ void ActorCallbacks::end_calls() {
     }
     idle_.push_back(call);
   }
+  if (on_idle_ && idle()) on_idle_();
   go_on();
 }
 

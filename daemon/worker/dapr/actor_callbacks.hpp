@@ -2,7 +2,9 @@
 // or live elsewhere (DELETE). Each request waits for the actor's turn. One worker does it for the whole node.
 #pragma once
 
+#include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "daemon/net/timers.hpp"
@@ -24,6 +26,9 @@ class ActorCallbacks {
   [[nodiscard]] std::size_t reminders_known() const { return reminders_.size(); }
   void go_on();
   void cut(Cut);
+  // Begins no further request. `on_idle` is called when the last one has ended.
+  void drain(std::function<void()> on_idle) { on_idle_ = std::move(on_idle); }
+  [[nodiscard]] bool idle() const { return idle_.size() == calls_.size(); }
   void on_view() { history_.on_view(); }
 
  private:
@@ -38,6 +43,7 @@ class ActorCallbacks {
   state::Alarms reminders_;
   std::vector<std::unique_ptr<Call>> calls_;  // as many as were ever under way
   std::vector<Call*> idle_, ended_;
+  std::function<void()> on_idle_;  // null: it does not drain
   obs::LogPace failures_;
   net::Timer timer_;
 };

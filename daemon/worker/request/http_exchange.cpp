@@ -94,7 +94,8 @@ void HttpExchange::start(bool end) {
   auto begin = facts();
   begin.now = started_;
   if (asked_.passport.to_holder && !request_.routing().is_ours(begin.cluster)) {
-    context_.held_keys->forget(asked_.key);
+    // What this node knows of another holder stays true.
+    if (context_.held_keys->peek(asked_.key, started_).here) context_.held_keys->forget(asked_.key);
     return answer(problem(Code::not_owner, "the key is not in use at " + context_.view->name + " any more"));
   }
   act(request_.start(begin));

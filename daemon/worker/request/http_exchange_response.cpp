@@ -57,7 +57,7 @@ bool HttpExchange::takes_refusal(std::string_view error) {
                               ? is_look_again(code) && asked_.node.empty()
                               : ends_sessions(code);
   if (look_again) {
-    if (to_holder) context_.held_keys->forget(asked_.key);
+    if (to_holder && !detour_) context_.held_keys->forget(asked_.key);
     failed(forward::Outcome::ring_differs, refusal->name);
     return true;
   }

@@ -117,7 +117,7 @@ void HttpExchange::ring_moved() {
   if (asked_.stays() && !has_lost_key) return;
   const auto& ring = *context_.view->ring;
   const auto owner = ring.owner(asked_.key);
-  if (owner && ring.server(*owner).address == request_.routing().owner_address()) return;
+  if (!has_lost_key && owner && ring.server(*owner).address == request_.routing().owner_address()) return;
   // Without an owner the app goes on serving the key, unless this is the last member, and it leaves.
   if (!owner && context_.view->drain.state == api::DrainState::none) return;
   if (upgrade_ != nullptr) return close_upgrade(owner ? UpgradeEnd::moved : UpgradeEnd::draining);
@@ -128,7 +128,8 @@ void HttpExchange::ring_moved() {
     return answer(problem(api::Code::draining, context_.view->name + " is the last member, and it leaves"));
   // A browser gives an event stream up for ever if it gets an error. Nothing of this one has come, so it can begin anew.
   if (asked_.is_event_stream()) return act(request_.failed(facts(), forward::Outcome::not_executed));
-  answer(problem(api::Code::key_moved, "the key has moved to " + ring.server(*owner).name));
+  answer(problem(api::Code::key_moved,
+                 "the key has moved to " + (has_lost_key ? "another member" : ring.server(*owner).name)));
 }
 
 void HttpExchange::close_upgrade(UpgradeEnd why) {

@@ -9,6 +9,7 @@
 #include "daemon/dapr/actor_name.hpp"
 #include "daemon/ring/hash.hpp"
 #include "daemon/worker/held_keys.hpp"
+#include "daemon/worker/request/cluster.hpp"
 #include "daemon/worker/request/incoming_request.hpp"
 
 namespace ringside::worker {
@@ -117,6 +118,12 @@ void IncomingRequest::find_holder(const Context& context, Instant now, forward::
     cluster.holder = {member->name, member->address};
   else if (!serves && owner_address == view.address)
     cluster.holder_unknown = !knows_holder(view, key);
+}
+
+bool stays_elsewhere(const Context& context, std::string_view key) {
+  const std::string holder = context.held_keys->peek(key, Clock::now()).member;
+  const api::MemberView* const member = holder.empty() ? nullptr : api::find_member(*context.view, holder);
+  return member != nullptr && serves_what_it_has(*member, *context.view);
 }
 
 void IncomingRequest::find_former_owner(const Context& context, forward::Cluster& cluster) const {

@@ -78,9 +78,10 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
     if (!passport.alarm.empty())
       head_.fields.push_back({"Ringside-Alarm", passport.alarm, http::Name::ringside_alarm});
   }
-  if (request.stays()) add("Ringside-Stay", state.routing().to_holder() ? "held" : "1");
+  const bool to_holder = state.routing().to_holder() && !detour;  // a member on a detour is not the holder
+  if (request.stays()) add("Ringside-Stay", to_holder ? "held" : "1");
   // A field of its own: an earlier version then serves the visit as a request that stays, and does not refuse it.
-  if (!request.stays() && state.routing().to_holder()) {
+  if (!request.stays() && to_holder) {
     add("Ringside-Stay", "held");
     add("Ringside-Visit", "1");
   }

@@ -11,6 +11,7 @@
 #include "daemon/obs/log.hpp"
 #include "daemon/worker/dapr/actor_callbacks.hpp"
 #include "daemon/worker/held_keys.hpp"
+#include "daemon/worker/request/cluster.hpp"
 #include "daemon/worker/request/exchange_handle.hpp"
 #include "daemon/worker/request/grpc.hpp"
 
@@ -155,7 +156,7 @@ bool AlarmCalls::is_ours(std::string_view key) const {
 }
 
 bool AlarmCalls::is_elsewhere(std::string_view key) const {
-  return context_.held_keys->is_elsewhere(key, Clock::now());
+  return stays_elsewhere(context_, key);
 }
 
 // --- to the app

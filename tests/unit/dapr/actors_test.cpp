@@ -183,16 +183,19 @@ TEST_CASE(
   CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::too_early);
   host.actors.set_history(Actors::History::inherited);
   host.actors.set_history(Actors::History::fresh);  // a later read of the row finds this run's own entry
-  host.set_timer({.due_time = "1s"});
-  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::outdated);
-  CHECK_FALSE(host.actors.is_active(a));
-  host.carry_out(host.deactivation(), 0, 503);
-  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::outdated);
+  host.set_timer({.due_time = "2s"});
+  for (const auto& [activates, status] : {std::pair{true, 503}, {true, 500}, {false, 200}}) {
+    CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::outdated);
+    const auto due = host.deactivation();
+    CHECK(due.activates == activates);
+    host.carry_out(due, 0, status);
+    if (status == 503) host.pass(1s);
+  }
+  CHECK(host.actors.count().empty());
   host.pass(1s);
-  const auto first = host.actors.next(host.now), second = host.actors.next(host.now);
-  REQUIRE((first && second));
-  host.carry_out(first->timer ? *second : *first, 0, 500);
-  CHECK(host.carry_out(first->timer ? *first : *second) == Entry::goes);
+  const auto timer = host.actors.next(host.now);
+  REQUIRE((timer && timer->timer));
+  CHECK(host.carry_out(*timer) == Entry::goes);
   host.pass(10s);
   host.carry_out(host.deactivation());
   host.call();
@@ -219,8 +222,12 @@ TEST_CASE("a deactivation counts if the app answers it after its timeout") {
   const auto due = host.deactivation();
   REQUIRE(host.actors.enter(a, due.number, 0, host.type, host.now.steady) == Entry::goes);
   host.actors.ended(due, Actors::End::over, host.now);
-  host.actors.leave(a, due.number, 200, host.now.steady);
-  CHECK_FALSE(host.actors.is_active(a));
+  host.pass(10s);
+  CHECK_FALSE(host.actors.next(host.now));
+  const int status = GENERATE(200, 503);
+  host.actors.leave(a, due.number, status, host.now.steady);
+  CHECK(host.actors.is_active(a) == (status == 503));
+  CHECK((host.actors.wake_at() != never) == (status == 503));
 }
 
 TEST_CASE("no more than so many timers and deactivations are under way at the same time") {

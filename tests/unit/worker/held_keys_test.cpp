@@ -86,7 +86,14 @@ TEST_CASE("the owner loses a key to a member that outranks it, although a reques
   REQUIRE(losers.size() == 1);
   CHECK(losers[0].member.empty());
   CHECK(keys.find("room", start).member == "b");
-  CHECK(keys.replace_told({}, start).empty());
+  CHECK(keys.replace_told({{.member = "b", .keys = {}, .has_answered = false}}, start).empty());
+  CHECK(keys.find("room", start).member == "b");
+  SECTION("and the member says that it holds nothing") {
+    CHECK(keys.replace_told({}, start).empty());
+  }
+  SECTION("and the member refuses a request") {
+    keys.forget("room");
+  }
   CHECK(keys.find("room", start).member.empty());
   keys.leave("room", start);
   CHECK_FALSE(keys.find("room", start).here);
