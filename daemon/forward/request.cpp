@@ -211,6 +211,11 @@ Action Request::failed(const Facts& facts, Outcome outcome) {
   return follow(routing_.on_failure(facts.now, outcome, facts.replayable, facts.cluster));
 }
 
+Action Request::begin_anew(const Facts& facts) {
+  routing_.may_have_run();
+  return failed(facts, Outcome::not_executed);
+}
+
 // Linux drops connections while the accept queue is full, so an app that is up and silent is busy. Nothing of
 // the request has been sent.
 Action Request::app_unreachable(const Facts& facts, bool busy, bool may_wait) {

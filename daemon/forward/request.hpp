@@ -180,6 +180,8 @@ class Request {
   [[nodiscard]] bool body_arrived(Instant now);
   Action accepted(Instant now, bool body_ended);
   Action failed(const Facts&, Outcome);
+  // The attempt was given up because its key has moved. It goes to the new owner, although the app may have got it.
+  [[nodiscard]] Action begin_anew(const Facts&);
   // `busy`: the app is up and answers nobody who connects: its accept queue is full. `may_wait`: it restarts.
   Action app_unreachable(const Facts&, bool busy, bool may_wait);
   Action app_refused(const Facts&);

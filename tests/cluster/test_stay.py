@@ -193,7 +193,7 @@ class StayWithState(ClusterTest):
         host = self.cluster.add(name, app_address=Counter(self, name, self.alarms).address)
         host.ingress_port = free_port()
         host.flags += ["-c", self.settings, "--listen-ingress", f"127.0.0.1:{host.ingress_port}", "--workers", "2",
-                       "--state-store", f"file:{self.folder}/state.db", "--drain-timeout", "1s"]
+                       "--state-store", f"file:{self.folder}/state.db", "--drain-timeout", "1s", "--dev"]
         return host
 
     def ask(self, host, path, method="GET"):
@@ -203,6 +203,11 @@ class StayWithState(ClusterTest):
         connection = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.a.ingress_port, timeout=PATIENCE)))
         connection.request("GET", f"/{room}?events", headers={"Accept": "text/event-stream"})
         return connection.getresponse()
+
+    def link_a_and_b(self, cut):
+        for sender, receiver in (self.a, self.b), (self.b, self.a):
+            order = {"method": "PUT", "body": b'{"drop": true}'} if cut else {"method": "DELETE"}
+            self.assertLess(sender.get(f"/v1/faults/{receiver.peer}", **order).status, 300)
 
     def state(self, host):
         return host.get(f"/v1/state/{self.room}", timeout=PATIENCE).body.decode()
@@ -286,21 +291,17 @@ class StayWithState(ClusterTest):
 
     def test_a_holder_that_its_owner_could_not_reach_for_a_time_is_the_only_one_afterwards(self):
         rooms = [room for room in ROOMS if self.b.owner(room) == "c"]
-        links = (self.a, self.b), (self.b, self.a)
-        for sender, receiver in links:
-            sender.get(f"/v1/faults/{receiver.peer}", method="PUT", body=b'{"drop": true}')
+        self.link_a_and_b(cut=True)
         self.c.get("/v1/drain", method="POST")  # after this change of the ring, b asks a in vain
         room = wait_until(lambda: next((room for room in rooms if self.b.owner(room) == "b"), None), PATIENCE, "b has keys of c")
         wait_until(lambda: self.ask(self.b, f"/{room}") == "b 1", PATIENCE, "b serves the room, too", [self.b.daemon])
-        for sender, receiver in links:
-            sender.get(f"/v1/faults/{receiver.peer}", method="DELETE")
+        self.link_a_and_b(cut=False)
         wait_until(lambda: {self.ask(host, f"/{room}") for host in (self.a, self.b)} in ({"a 1"}, {"b 1"}), PATIENCE, "the room has one host")
 
     def test_a_request_that_cannot_reach_the_holder_takes_a_detour_and_makes_no_second_holder(self):
         room = next(room for room in ROOMS if self.b.owner(room) == "c")
         self.assertEqual(self.ask(self.b, f"/{room}"), "a 1")  # b learns the holder
-        for sender, receiver in (self.a, self.b), (self.b, self.a):
-            sender.get(f"/v1/faults/{receiver.peer}", method="PUT", body=b'{"drop": true}')
+        self.link_a_and_b(cut=True)
         answer = wait_until(lambda: re.fullmatch(r". 1", self.ask(self.b, f"/{room}")), PATIENCE, "the room answers", [self.b.daemon])
         self.assertEqual((answer[0], self.ask(self.c, f"/{room}")), ("a 1", "a 1"))
 

@@ -44,6 +44,22 @@ class Survival(TwoHosts):
                 self.assertTrue(reader.read().endswith(b"\r\n\r\n\x88\x00"))
         self.assertEqual(state(hosts[0], "room").body, b"20")
 
+    def test_an_event_stream_that_the_app_has_got_does_not_count_as_unexecuted_when_its_key_moves(self):
+        arrived, release = threading.Event(), threading.Event()
+        self.addCleanup(release.set)
+
+        def answer(*_):
+            arrived.set()
+            release.wait()
+            return {}, b""
+
+        self.start(answer)
+        owner, body = self.owner("k"), "x" * 500_000  # too large for another attempt
+        client = self.send_raw(owner, "k", f"Accept: text/event-stream\r\nContent-Length: {len(body)}\r\n\r\n{body}", "GET")
+        self.assertTrue(arrived.wait(PATIENCE))
+        owner.get("/v1/drain", method="POST")
+        self.assertIn(b"ringside-executed: maybe", client.recv(65536).lower())
+
     def test_a_head_that_waits_for_the_length_of_its_body_outlives_a_change_of_the_ring(self):
         """Only AddressSanitizer is sure to notice a read of the former view."""
         host = self.start_alone(lambda *_: ({}, b""))

@@ -56,7 +56,7 @@ def check_run(context, script, asked, body):
     script.runs += 1
     if body != script.request_body():
         context.fail(f"the app got a wrong body of {len(body)} bytes, with {asked}", script)
-    context.check(not script.refused, "the app ran a request whose client had got `executed: no`", script)
+    context.check(not script.refused, f"the app ran a request whose client had got {script.refused} with `executed: no`", script)
     first, settled_at = context.settled.get(identity(script), (None, None))
     if first and settled_at < script.sent_at:  # a former owner may run it once more, and its change is refused
         context.fail_if_calm(script.sent_at, "a repeat ran though the response to the first request was stored", first, script)
@@ -85,7 +85,7 @@ def check_error(context, script, answer):
     context.check(answer.fields.get("x-request-id", script.id) == script.id, f"the error of another request: {answer}", script)
     context.check(answer.error != "internal", f"an internal error: {answer}", script)
     if answer.fields.get("ringside-executed") == "no":
-        script.refused = True
+        script.refused = answer.error
         context.check(not script.runs, f"`executed: no`, but the app ran it: {answer}", script)
 
 

@@ -127,7 +127,7 @@ void HttpExchange::ring_moved() {
   if (!owner)
     return answer(problem(api::Code::draining, context_.view->name + " is the last member, and it leaves"));
   // A browser gives an event stream up for ever if it gets an error. Nothing of this one has come, so it can begin anew.
-  if (asked_.is_event_stream()) return act(request_.failed(facts(), forward::Outcome::not_executed));
+  if (asked_.is_event_stream() && body_.replayable()) return act(request_.begin_anew(facts()));
   answer(problem(api::Code::key_moved,
                  "the key has moved to " + (has_lost_key ? "another member" : ring.server(*owner).name)));
 }
