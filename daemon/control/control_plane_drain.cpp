@@ -122,6 +122,9 @@ Drain::Seen ControlPlane::State::drain_seen() const {
   const bool spread = node->status() == ringpop::Status::faulty ? evicted : node->pending_changes() == 0;
   seen.told = alone || spread;
   for (const auto& worker : all_metrics.workers) seen.at_app += worker->app_open.value();
+  if (!config.state.store.empty())
+    for (const auto& worker : all_metrics.workers)
+      seen.turns += worker->app_open.value() - worker->app_streams.value();
   seen.sessions = all_metrics.sessions.count(Clock::now());
   seen.app_ended = app->app().state != api::AppState::up;
   seen.last = !view || view->ring->servers().empty();

@@ -74,7 +74,9 @@ Drain::Step Drain::look(Instant now, const Seen& seen) {
 Drain::Step Drain::finish(Instant now, const Seen& seen) {
   const bool stays = leaving() && options_.app_first && !seen.app_ended;
   if (seen.at_app == 0 && seen.sessions == 0 && !stays) return go(DrainState::drained, Step::show);
-  if (leaving() && seen.last && !stays) return begin_to_depart(now);
+  // Requests keep coming to the last member until it closes its listeners. But handlers need these to save.
+  const bool saves = seen.turns > 0 && now < notice_until_ + options_.last_turns && now < deadline_;
+  if (leaving() && seen.last && !stays && !saves) return begin_to_depart(now);
   if (now < deadline_) return Step::none;
   if (gone_until_ == never) {
     gone_until_ = now + limits::drain_close_time;

@@ -26,9 +26,10 @@ class Drain {
  public:
   struct Options {
     Millis notice{1000};
-    Millis telling{2000};    // limit for telling the others
-    bool app_first = false;  // a leaving node stays until its app has ended
-    Millis prepare{0};       // limit for the app to get ready to lose its keys; 0: the app is not told
+    Millis telling{2000};     // limit for telling the others
+    bool app_first = false;   // a leaving node stays until its app has ended
+    Millis prepare{0};        // limit for the app to get ready to lose its keys; 0: the app is not told
+    Millis last_turns{5000};  // limit for Seen::turns to end, before the last member closes its listeners
   };
   // The present state of everything that the next step depends on.
   struct Seen {
@@ -36,6 +37,7 @@ class Drain {
     bool told = false;           // the other members know that we leave, or there are none
     std::int64_t at_app = 0;     // requests that have not ended
     std::int64_t sessions = 0;   // active ones: their next requests come here
+    std::int64_t turns = 0;      // those of `at_app` that may still change state by a call
     bool app_ended = false;      // nothing listens at its address
     bool last = false;           // no other member owns keys
     bool workers_empty = false;  // no connection is left; counts while departing

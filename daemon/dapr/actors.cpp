@@ -13,6 +13,7 @@ namespace {
 constexpr Millis undelivered_pause = std::chrono::seconds(1), refused_pause{100};
 // SDKs also answer 500 for an actor that they do not have, so endless repeats would close the actor for ever.
 constexpr int refusals_max = 3;
+constexpr int silences_max = 2;  // deactivations without a response, before the actor is activated first
 constexpr std::size_t timer_overhead = 400;  // bytes of a timer beside its texts
 
 // An Instant counts nanoseconds, so it overflows after 292 years.
@@ -79,11 +80,12 @@ void Actors::deactivate(Record& record) {
 
 // Timers that were set before the first call do not belong to an inherited instance, so they stay.
 void Actors::deactivated(Record& record) {
+  const bool keeps_timers = may_be_inherited(*record.key) && !record.timers.empty();
   if (history_ == History::inherited) {
     if (cleared_.size() >= limits_.actors) cleared_.clear();  // this costs only further deactivations
     cleared_.insert(TextHash()(*record.key));
   }
-  if (record.cleanup == Cleanup::none || record.timers.empty()) return erase(record);
+  if (!keeps_timers || record.cleanup == Cleanup::none) return erase(record);
   deactivate(record);
   record.cleanup = Cleanup::none;
   record.outdated = record.stale = record.erased = false;
@@ -245,8 +247,15 @@ void Actors::own_call_ended(Record& record, std::optional<int> status, Instant n
   const bool is_answered = status && !is_unavailable(*status);
   if (is_answered && record.cleanup == Cleanup::activate) {
     record.cleanup = Cleanup::deactivate;
+    record.silences = 0;
     record.leaving = 0;  // a repeat that waits for the turn is stale
     return queue_.set(record.deadline, now);
+  }
+  // The app may have been restarted unnoticed, and lack the actor.
+  record.silences = status ? 0 : record.silences + 1;
+  if (record.silences >= silences_max) {
+    record.cleanup = Cleanup::activate;
+    record.outdated = true;
   }
   record.refusals = is_answered ? record.refusals + 1 : 0;
   if (is_answered && (is_gone(*status) || record.refusals == refusals_max)) return deactivated(record);

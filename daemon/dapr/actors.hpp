@@ -141,6 +141,7 @@ class Actors {
     Cleanup cleanup = Cleanup::none;
     int calls = 0;
     int refusals = 0;  // deactivations in a row that the app has answered with an error
+    int silences = 0;  // the same without a response
     std::optional<std::list<Record*>::iterator> place{};  // in by_use_
     Instant used{};
     Millis idle_timeout{};

@@ -441,6 +441,15 @@ class StaleInstances(Sidecar):
         self.wait(lambda: self.app.got("slow"), "the timer runs")
         self.assert_ends_only_after(release)
 
+    def test_a_handler_can_save_while_the_last_member_leaves(self):
+        self.start()
+        self.hold_call()
+        self.assertEqual(self.ask("PUT", "x/timers/slow", {"dueTime": "0s"}).status, 204)
+        self.wait(lambda: self.app.got("slow"), "the timer runs")
+        self.host.daemon.kill(signal.SIGTERM)
+        self.wait(lambda: self.host.get("/v1/drain").json()["state"] == "finishing", "the member waits for the handler")
+        self.assertEqual(self.save(upsert("k", 1)).status, 204)
+
     def assert_ends_only_after(self, release):
         self.host.daemon.kill(signal.SIGTERM)
         self.assertRaises(subprocess.TimeoutExpired, self.host.daemon.wait, 3)

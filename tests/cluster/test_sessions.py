@@ -1,8 +1,10 @@
 """Sessions that an app creates stay at the host where they began, while other hosts join, leave and return."""
 import collections
+import contextlib
 import http.server
 import re
 import signal
+import socket
 import threading
 import unittest
 
@@ -23,10 +25,15 @@ class App:
     def __init__(self, test, name):
         self.sessions, self.asked, self.counts = set(), [], collections.Counter()
         self.busy, self.go_on = threading.Event(), threading.Event()
+        self.connections = []
         app = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
+
+            def setup(self):
+                super().setup()
+                app.connections.append(self.request)
 
             def do_GET(self):
                 app.asked.append(dict(self.headers))
@@ -75,6 +82,11 @@ class App:
         self.server.server_close()
         self.sessions.clear()
         self.counts.clear()
+
+    def disconnect(self):
+        for connection in self.connections:
+            with contextlib.suppress(OSError):  # it is closed already
+                connection.shutdown(socket.SHUT_RDWR)
 
 
 class Browser:
@@ -171,6 +183,21 @@ class Sessions(ClusterTest):
                 browser.cookies = dict(old)
                 homes.add(browser.visit(host)[1].split()[0])
             self.assertEqual(len(homes), 1, old)
+
+    def test_users_whose_app_is_down_find_a_new_host_also_through_its_own_ringside(self):
+        b = self.hosts[1]
+        b.kill()
+        b.flags += ["--app-grace", "0s"]
+        b.app_command = ["not started"]  # a host with an app of its own requires that app's health
+        b.start_daemon()
+        self.cluster.wait_ready(b)
+        self.cluster.wait_agreed()
+        browser = next(browser for browser, home in self.begin() if home == "b")
+        self.apps["b"].end()
+        self.apps["b"].disconnect()
+        wait_until(lambda: not any(member["in_ring"] for member in self.hosts[1].members() if member["name"] == "b"), 60,
+                   "b has left the ring", [self.hosts[1].daemon])
+        self.assertIn(browser.visit(self.hosts[1])[1].split()[0], ("a", "c"))
 
     def test_a_host_that_returns_without_its_sessions_takes_nobody_back(self):
         sessions = self.begin()

@@ -22,7 +22,8 @@ const api::SessionMark* find_session_mark(const api::View& view, std::string_vie
 
 // A member that leaves serves its sessions and the keys that it holds until it has drained.
 bool serves_what_it_has(const api::MemberView& member, const api::View& view) {
-  if (member.self) return !api::has_drained(view.drain);
+  if (member.self)
+    return !api::has_drained(view.drain) && !(view.app.required && view.app.state == api::AppState::down);
   const bool there = reachable(member.status);
   const bool leaves = member.status == ringpop::Status::leave && !member.silent &&
                       (member.app == api::MemberApp::up || member.app == api::MemberApp::unknown);

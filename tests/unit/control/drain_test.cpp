@@ -106,6 +106,16 @@ TEST_CASE("an app that wants to be told keeps its keys until it has answered, or
   CHECK(late.look(instant(3s), {}) == Step::announce);
 }
 
+TEST_CASE("the last member keeps its listeners for a time while handlers may still save") {
+  const Drain::Seen saving{.told = true, .at_app = 3, .turns = 1, .last = true};
+  Drain drain({.notice = 1s});
+  drain.leave(at(0s), 30s, false);
+  leaves_ring(drain);
+  REQUIRE(drain.look(instant(1s), saving) == Step::show);
+  CHECK(drain.look(instant(5999ms), saving) == Step::none);
+  CHECK(drain.look(instant(6s), saving) == Step::depart);
+}
+
 TEST_CASE("the last member to leave departs although requests go on coming") {
   const Drain::Seen busy{.told = true, .at_app = 3, .last = true};
   Drain drain({.notice = 1s});

@@ -215,6 +215,17 @@ TEST_CASE("a timer that has not reached the app comes again, unless its lifetime
   CHECK(host.actors.next(host.now).has_value() == !expires);
 }
 
+TEST_CASE("after two deactivations without a response, the actor is activated before the next one") {
+  Host host;
+  host.call();
+  for (const bool activates : {false, false, true, false}) {
+    host.pass(10s);
+    const auto due = host.deactivation();
+    CHECK(due.activates == activates);
+    host.carry_out(due, 0, activates ? std::optional(500) : std::nullopt);
+  }
+}
+
 TEST_CASE("a deactivation counts if the app answers it after its timeout") {
   Host host;
   host.call();
