@@ -28,7 +28,7 @@ void Drain::leave(Now now, Millis timeout, bool anew) {
 
 void Drain::cancel() {
   view_ = {};
-  gone_until_ = never;
+  gone_until_ = turns_until_ = never;
 }
 
 void Drain::hurry(Now now) {
@@ -75,8 +75,10 @@ Drain::Step Drain::finish(Instant now, const Seen& seen) {
   const bool stays = leaving() && options_.app_first && !seen.app_ended;
   if (seen.at_app == 0 && seen.sessions == 0 && !stays) return go(DrainState::drained, Step::show);
   // Requests keep coming to the last member until it closes its listeners. But handlers need these to save.
-  const bool saves = seen.turns > 0 && now < notice_until_ + options_.last_turns && now < deadline_;
-  if (leaving() && seen.last && !stays && !saves) return begin_to_depart(now);
+  if (leaving() && seen.last && !stays) {
+    turns_until_ = std::min({turns_until_, Instant(now + options_.last_turns), deadline_});
+    if (seen.turns == 0 || now >= turns_until_) return begin_to_depart(now);
+  }
   if (now < deadline_) return Step::none;
   if (gone_until_ == never) {
     gone_until_ = now + limits::drain_close_time;

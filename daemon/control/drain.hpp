@@ -8,8 +8,8 @@
 //               requests go out. Sessions (routes/session.hpp) are served until they end.
 //   drained     Nothing is at the app any more. This lasts until it is cancelled, or the node is told to leave.
 //   departing   Only when leaving: nothing new is taken, and connections end with their last request. If no other
-//               member owns keys, this follows the announcement at once, because requests would go on coming here and
-//               keep the last member for ever.
+//               member owns keys, this follows the announcement, after Options::last_turns at the latest, because
+//               requests would go on coming here and keep the last member for ever.
 //
 // At the deadline, requests still at the app are cut, with a reason where the protocol has room for one. Requests that
 // this node only passes on have a moment more.
@@ -37,7 +37,7 @@ class Drain {
     bool told = false;           // the other members know that we leave, or there are none
     std::int64_t at_app = 0;     // requests that have not ended
     std::int64_t sessions = 0;   // active ones: their next requests come here
-    std::int64_t turns = 0;      // those of `at_app` that may still change state by a call
+    std::int64_t turns = 0;      // with a store: `at_app` without streams. Their handlers may save
     bool app_ended = false;      // nothing listens at its address
     bool last = false;           // no other member owns keys
     bool workers_empty = false;  // no connection is left; counts while departing
@@ -87,7 +87,8 @@ class Drain {
   Instant prepare_until_{};                // latest end
   Instant notice_until_{}, told_until_{};  // earliest and latest end of the announcement
   Instant deadline_{};
-  Instant gone_until_ = never;  // time for cut requests to end
+  Instant turns_until_ = never;  // Options::last_turns ends
+  Instant gone_until_ = never;   // time for cut requests to end
 };
 
 }  // namespace ringside::control

@@ -175,10 +175,12 @@ void HolderQuery::await_keys_in_use() {
       keys.insert(keys.end(), member.in_use.begin(), member.in_use.end());
   const bool over = keys.empty();
   plane_.workers.set_in_use_elsewhere(std::move(keys), wait);
-  if (over)
+  if (over) {
     round_ = nullptr;
-  else if (std::ranges::none_of(round_->members, &Member::asked))
+    plane_.publish_soon();  // another round may be wanted by now
+  } else if (std::ranges::none_of(round_->members, &Member::asked)) {
     pause_.after(wait ? limits::keys_in_use_pause : limits::keys_doubted_pause);
+  }
 }
 
 void HolderQuery::receive(const net::IncomingCall& call) const {

@@ -13,7 +13,8 @@ namespace {
 constexpr Millis undelivered_pause = std::chrono::seconds(1), refused_pause{100};
 // SDKs also answer 500 for an actor that they do not have, so endless repeats would close the actor for ever.
 constexpr int refusals_max = 3;
-constexpr int silences_max = 2;  // deactivations without a response, before the actor is activated first
+constexpr int silences_max =
+    2;  // deactivations without a response, after which an activation precedes the next
 constexpr std::size_t timer_overhead = 400;  // bytes of a timer beside its texts
 
 // An Instant counts nanoseconds, so it overflows after 292 years.
@@ -224,7 +225,7 @@ Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64
   if (record->calls >= type.stack_depth) return Entry::too_deep;
   activate(*record, stamp);
   record->leaving = 0;
-  record->refusals = 0;
+  record->refusals = record->silences = record->cleanups = 0;
   record->idle_timeout = type.idle_timeout;
   note_use(*record, now);
   ++record->calls;
@@ -246,7 +247,10 @@ void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> s
 void Actors::own_call_ended(Record& record, std::optional<int> status, Instant now) {
   const bool is_answered = status && !is_unavailable(*status);
   if (is_answered && record.cleanup == Cleanup::activate) {
+    if (++record.cleanups > refusals_max) return deactivated(record);
     record.cleanup = Cleanup::deactivate;
+    // An inherited instance may save what it remembers when it is deactivated.
+    record.stale = record.stale || may_be_inherited(*record.key);
     record.silences = 0;
     record.leaving = 0;  // a repeat that waits for the turn is stale
     return queue_.set(record.deadline, now);
@@ -256,6 +260,7 @@ void Actors::own_call_ended(Record& record, std::optional<int> status, Instant n
   if (record.silences >= silences_max) {
     record.cleanup = Cleanup::activate;
     record.outdated = true;
+    record.leaving = 0;  // a deactivation that waits for the turn is stale
   }
   record.refusals = is_answered ? record.refusals + 1 : 0;
   if (is_answered && (is_gone(*status) || record.refusals == refusals_max)) return deactivated(record);

@@ -78,8 +78,8 @@ class Actors {
   // `due`: the Due that it carries out; 0: it is a call of others, or a reminder.
   [[nodiscard]] Entry enter(std::string_view key, std::uint64_t due, std::uint64_t stamp, const ActorType&,
                             Instant now);
-  // After Entry::goes. `status`: of the app's response; nullopt: there was none. A deactivation ends the actor only if the
-  // status shows that the app has dropped its instance, and is repeated otherwise.
+  // After Entry::goes. `status`: of the app's response; nullopt: the app may have got the call, and has not answered.
+  // A deactivation ends the actor only if the status shows that the app has dropped its instance, and is repeated otherwise.
   void leave(std::string_view key, std::uint64_t due, std::optional<int> status, Instant now);
 
   // --- the state
@@ -113,8 +113,8 @@ class Actors {
   [[nodiscard]] const Counts& count() const { return counts_; }  // active ones, by ActorType::keys
 
  private:
-  // The next step for an instance that the app may have from an earlier run. SDKs expect a deactivation only for an actor
-  // that they have, so the actor is activated first.
+  // The next step for an instance that the app may or may not have: after a restart of either. SDKs expect a
+  // deactivation only for an actor that they have, so the actor is activated first.
   enum class Cleanup : std::uint8_t { none, activate, deactivate };
   struct Record;
   struct Timer;
@@ -142,6 +142,7 @@ class Actors {
     int calls = 0;
     int refusals = 0;  // deactivations in a row that the app has answered with an error
     int silences = 0;  // the same without a response
+    int cleanups = 0;  // activations since its last call. After a few, it counts as gone
     std::optional<std::list<Record*>::iterator> place{};  // in by_use_
     Instant used{};
     Millis idle_timeout{};

@@ -63,6 +63,10 @@ bool HttpExchange::enter_actor(const state::Seen& seen) {
     case dapr::Actors::Entry::outdated:
     case dapr::Actors::Entry::too_early: break;
   }
+  if (context_.draining) {  // no deactivation begins any more
+    answer(problem(Code::draining, "this member leaves, and cannot activate the actor anew"));
+    return false;
+  }
   leave_key_state();
   failed(forward::Outcome::not_executed,
          entry == dapr::Actors::Entry::outdated
@@ -78,6 +82,7 @@ void HttpExchange::abandon_actor() {
 
 void HttpExchange::leave_actor(std::optional<int> status) {
   if (!std::exchange(at_actor_, false)) return;
+  if (!status && !request_.routing().executed_maybe()) status = 503;  // the SDK has not got it
   context_.actors->use(
       [&](dapr::Actors& actors) { actors.leave(asked_.key, asked_.due, status, Clock::now()); });
 }

@@ -188,6 +188,7 @@ TEST_CASE(
     CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::outdated);
     const auto due = host.deactivation();
     CHECK(due.activates == activates);
+    if (!activates) CHECK_FALSE(host.actors.builds_on(a, 0));
     host.carry_out(due, 0, status);
     if (status == 503) host.pass(1s);
   }
@@ -218,12 +219,14 @@ TEST_CASE("a timer that has not reached the app comes again, unless its lifetime
 TEST_CASE("after two deactivations without a response, the actor is activated before the next one") {
   Host host;
   host.call();
-  for (const bool activates : {false, false, true, false}) {
+  for (const bool activates :
+       {false, false, true, false, false, true, false, false, true, false, false, true}) {
     host.pass(10s);
     const auto due = host.deactivation();
     CHECK(due.activates == activates);
     host.carry_out(due, 0, activates ? std::optional(500) : std::nullopt);
   }
+  CHECK_FALSE(host.actors.is_active(a));
 }
 
 TEST_CASE("a deactivation counts if the app answers it after its timeout") {
