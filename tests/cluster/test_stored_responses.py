@@ -21,6 +21,18 @@ class Repeats(TwoHosts):
         reply = host.get(route("k") + path, method="POST", body=body, headers={"Idempotency-Key": name, **headers}, timeout=PATIENCE)
         return reply.status, reply.body, reply["Ringside-Repeat"] or reply["Ringside-Error"]
 
+    def test_a_response_is_stored_if_only_the_end_of_the_stream_comes_after_it(self):
+        host = self.start_alone(lambda *_: ({}, b"paid"))
+        size = 100_000  # so large that its turn begins before its end
+        script = """
+            const [url, path, size] = process.argv.slice(1);
+            const stream = require("http2").connect(url).request({":method": "POST", ":path": path, "idempotency-key": "1", "content-length": size});
+            stream.write(Buffer.alloc(Number(size), "x"), () => setTimeout(() => stream.end(), 200));
+            stream.on("response", (head) => process.stdout.write(head["ringside-repeat"] ?? "stored", () => process.exit()));"""
+        command = ["node", "-e", script, f"http://{host.api_address}", route("k"), str(size)]
+        notes = [subprocess.run(command, capture_output=True, timeout=PATIENCE, check=True).stdout for _ in range(2)]
+        self.assertEqual(notes, [b"stored", b"replayed"])
+
     def test_a_repeat_gets_the_first_answer_at_every_member_and_after_the_death_of_the_owner(self):
         runs = []
 

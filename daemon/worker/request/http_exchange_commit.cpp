@@ -138,9 +138,12 @@ void HttpExchange::time_gathering() {
   waiting_reply_->gathering->at(now + time);
 }
 
-// An app may answer a unary call before the end of its stream has come. A repeat is recognised by the whole body.
+// HTTP/2 may end a stream in a frame of its own. The app answers before that if it has a unary call's message, or all bytes
+// of Content-Length. A repeat is recognised by the whole body.
 void HttpExchange::gathered_all() {
-  if (asked_.repeat && !body_.ended() && is_grpc_call()) return time_gathering();
+  const auto& framing = asked_.http().framing;
+  const bool has_all = framing.kind == http::BodyKind::length && framing.length == body_.received();
+  if (asked_.repeat && !body_.ended() && (has_all || is_grpc_call())) return time_gathering();
   end_gathering(Kept::whole);
 }
 

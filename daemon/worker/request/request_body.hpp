@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -19,10 +20,12 @@ class RequestBody {
     kept_.clear();
     trailers_.clear();
     most_ = most;
+    received_ = 0;
     ended_ = ended;
     replayable_ = true;
   }
   void add(std::string_view data) {
+    received_ += data.size();
     if (!replayable_) return;
     if (kept_.size() + data.size() <= most_) {
       kept_.append(data);
@@ -46,7 +49,8 @@ class RequestBody {
   }
 
   [[nodiscard]] bool ended() const { return ended_; }
-  [[nodiscard]] bool replayable() const { return replayable_; }  // all that has come is still here
+  [[nodiscard]] std::uint64_t received() const { return received_; }  // bytes
+  [[nodiscard]] bool replayable() const { return replayable_; }       // all that has come is still here
   [[nodiscard]] bool empty() const { return ended_ && kept_.empty() && trailers_.get().empty(); }
   [[nodiscard]] std::size_t room() const { return most_ - std::min(most_, kept_.size()); }
   [[nodiscard]] std::size_t bytes() const {
@@ -64,6 +68,7 @@ class RequestBody {
   std::string kept_;
   http::OwnedTrailers trailers_;
   std::size_t most_ = 0;
+  std::uint64_t received_ = 0;
   bool ended_ = false, replayable_ = true;
 };
 
