@@ -371,11 +371,11 @@ class StaleInstances(Sidecar):
         self.start()
         self.activate_with_state()
         self.restart()
-        self.app.answer = lambda request: (500 if "ringside_activate" in request.path else 200, b"")  # as SDKs do
+        self.app.answer = lambda request: (500 if "RingsideActivate" in request.path else 200, b"")  # as SDKs do
         self.call()
         self.call()
         self.assertEqual([(request.verb, request.path.rpartition("/")[2]) for request in self.app.requests],
-                         [("PUT", "ringside_activate"), ("DELETE", "x"), ("PUT", "m"), ("PUT", "m")])
+                         [("PUT", "RingsideActivate"), ("DELETE", "x"), ("PUT", "m"), ("PUT", "m")])
         self.assertEqual([each["key"] for each in self.host.get("/v1/state").json()["keys"]], ["dapr/T/x"])
 
     def test_a_new_process_of_the_app_gets_no_deactivation_after_a_restart(self):

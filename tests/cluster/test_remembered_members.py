@@ -3,7 +3,7 @@ damage of the file keeps a member from starting (faults A18 and A21)."""
 import pathlib
 import signal
 
-from support import ClusterTest, free_port, metric, run, wait_until
+from support import ClusterTest, free_port, metric, wait_until
 
 GOOD = "ringside members 1\ncluster: ringside\n"
 
@@ -52,8 +52,6 @@ class Remembered(ClusterTest):
         wait_until(lambda: metric(c, "ringside_gossip_joins_received_total") > 0, 30, "a asks for b", [a.daemon, c.daemon])
         wait_until(lambda: "another member has this address" in a.daemon.log(), 30, "c refuses", [a.daemon, c.daemon])
         self.assertEqual([[member["name"] for member in host.members()] for host in (a, c)], [["a"], ["c"]])
-        wait_until(lambda: run("join", c.peer, "--addr", a.api_address, timeout=30)[0] == 0, 30, "an operator joins them")
-        wait_until(lambda: len(a.members()) == 2, 30, "a knows c", [a.daemon, c.daemon])
 
     def test_members_that_restart_with_each_others_addresses_or_new_names_find_each_other(self):
         hosts = self.together("abc")

@@ -109,7 +109,7 @@ class Actors:
         if target == "/dapr/config" or method != "PUT":
             return await respond(channel, 200, json.dumps(CONFIG).encode() if target == "/dapr/config" else b"")
         actor, _, call = target.removeprefix(f"/actors/{TYPE}/").partition("/method/")
-        if call == "ringside_activate":
+        if call == "RingsideActivate":
             return await respond(channel, 500, b"")
         if actor == CANARY:
             return await respond(channel, *await self.count(app.member))

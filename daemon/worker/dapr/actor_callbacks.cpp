@@ -30,7 +30,7 @@ class ActorCallbacks::Call final : public Downstream {
       body_ = timer_call(due.timer->registration);
     } else if (due.activates) {
       // An SDK makes the instance before it looks for the method.
-      target_ += "/method/ringside_activate";
+      target_ += "/method/RingsideActivate";
       body_ = "{}";
     }
     key_ = due.key;
