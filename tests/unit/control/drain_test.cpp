@@ -112,6 +112,7 @@ TEST_CASE("the last member keeps its listeners for a time while handlers may sti
   drain.leave(at(0s), 30s, false);
   leaves_ring(drain);
   REQUIRE(drain.look(instant(1s), saving) == Step::show);
+  CHECK(drain.look(instant(1s), saving) == Step::none);  // the time begins now
   CHECK(drain.look(instant(5999ms), saving) == Step::none);
   CHECK(drain.look(instant(6s), saving) == Step::depart);
 }
