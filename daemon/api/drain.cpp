@@ -42,7 +42,7 @@ std::string_view to_string(DrainState state) noexcept {
 }
 
 bool has_drained(const DrainView& drain) noexcept {
-  return drain.state == DrainState::drained || drain.state == DrainState::departing;
+  return drain.overdue || drain.state == DrainState::drained || drain.state == DrainState::departing;
 }
 
 Response drain_answer(const Context& context, int status) {

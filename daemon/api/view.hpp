@@ -48,6 +48,7 @@ struct DrainView;
 struct DrainView {
   DrainState state = DrainState::none;
   bool leaving = false;  // the process ends when it is drained
+  bool overdue = false;  // the deadline has passed: the app gets nothing new, while what was cut ends
   WallTime since{}, deadline{};
   std::int64_t cut = 0;  // so many requests had not ended by the deadline
 };

@@ -214,8 +214,12 @@ class Copy {
 
 int copy_store(Terminal& terminal, const Arguments& arguments, const std::string& from,
                const std::string& to) {
-  if (from == to) throw Stop(usage, "source and target are the same store");
   constexpr std::string_view file = "file:";
+  std::error_code missing;  // of either file: then they are not the same
+  const bool is_same_file =
+      from.starts_with(file) && to.starts_with(file) &&
+      std::filesystem::equivalent(from.substr(file.size()), to.substr(file.size()), missing);
+  if (from == to || is_same_file) throw Stop(usage, "source and target are the same store");
   if (from.starts_with(file) && !std::filesystem::exists(from.substr(file.size())))
     throw Stop(not_found, "the source " + from.substr(file.size()) + " does not exist");
   const auto source = open_store(from), target = open_store(to);

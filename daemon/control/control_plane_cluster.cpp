@@ -22,8 +22,7 @@ bool can_be_asked(const api::MemberView& member) {
 
 // Why swim::Node::heal() did not begin.
 api::Response heal_refused(const std::string& error) {
-  return api::render(
-      {.code = error == "not joined yet" ? Code::not_joined : Code::conflict, .detail = error});
+  return api::render({.code = Code::conflict, .detail = error});
 }
 
 // The first member is this one. `take` gets the body of each other one's answer.

@@ -164,7 +164,9 @@ void ControlPlane::State::take(Drain::Step step) {
       if (drain.view().state == api::DrainState::drained)
         obs::log(Level::info, "drained", {{"took_ms", (now().wall - drain.view().since).count()}});
       return publish_soon();
-    case Drain::Step::cut_at_app: return cut(false);
+    case Drain::Step::cut_at_app:
+      publish();  // first, so that no new request follows those that are cut
+      return cut(false);
     case Drain::Step::cut_all: return cut(true);
     case Drain::Step::depart:
       publish_soon();

@@ -83,6 +83,7 @@ Drain::Step Drain::finish(Instant now, const Seen& seen) {
   if (gone_until_ == never) {
     gone_until_ = now + limits::drain_close_time;
     view_.cut = seen.at_app;
+    view_.overdue = true;
     return Step::cut_at_app;
   }
   if (!leaving()) return now >= gone_until_ ? go(DrainState::drained, Step::show) : Step::none;

@@ -256,7 +256,8 @@ void Actors::own_call_ended(Record& record, std::optional<int> status, Instant n
     return queue_.set(record.deadline, now);
   }
   // The app may have been restarted unnoticed, and lack the actor.
-  record.silences = status ? 0 : record.silences + 1;
+  if (!status) ++record.silences;
+  if (is_answered) record.silences = 0;
   if (record.silences >= silences_max) {
     record.cleanup = Cleanup::activate;
     record.outdated = true;

@@ -207,7 +207,10 @@ Action Request::accepted(Instant now, bool body_ended) {
 
 Action Request::failed(const Facts& facts, Outcome outcome) {
   assert(allows(Event::failed));
-  if (!has_client_) return give_up(Failure::maybe_executed);
+  if (!has_client_) {
+    if (outcome == Outcome::maybe_executed) routing_.may_have_run();
+    return give_up(Failure::maybe_executed);
+  }
   return follow(routing_.on_failure(facts.now, outcome, facts.replayable, facts.cluster));
 }
 
@@ -405,7 +408,10 @@ Action Request::attempt_timeout(const Facts& facts, const Progress& progress) {
     return Nothing{};
   }
   if (!progress.sent) return give_up(Failure::no_connection);
-  if (facts.now >= deadline()) return give_up(Failure::no_answer);
+  if (facts.now >= deadline()) {
+    routing_.may_have_run();
+    return give_up(Failure::no_answer);
+  }
   wake_at_ = deadline();
   return Nothing{};
 }

@@ -54,13 +54,17 @@ void Joiner::offer(Instant now, std::string_view self, std::string_view address,
   Seed* seed = find(address);
   if (seed == nullptr) {
     if (seeds_.size() >= seeds_max) return;
-    seeds_.push_back({std::string(address), host_of(address) == host_of(self)});
-  } else if (seed->state == SeedState::joined) {
-    return;
-  } else {
-    seed->state = SeedState::untried;
+    seed = &seeds_.emplace_back(Seed{std::string(address), host_of(address) == host_of(self)});
   }
+  if (seed->state == SeedState::joined) return;
+  seed->state = SeedState::untried;
+  seed->offered = true;
   next_group_ = now;
+}
+
+bool Joiner::was_offered(std::string_view address) const {
+  return std::ranges::any_of(seeds_,
+                             [&](const Seed& seed) { return seed.offered && seed.address == address; });
 }
 
 std::vector<std::string> Joiner::take_group(Rng& rng) {

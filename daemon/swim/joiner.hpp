@@ -28,6 +28,9 @@ class Joiner {
   void set_seeds(Instant now, std::string_view self, std::span<const std::string> seeds);
   // A peer has called us while we wait for the next round: it is alive, so ask it at once.
   void offer(Instant now, std::string_view self, std::string_view address, std::size_t seeds_max);
+  // The members have become known in another way.
+  void stop() { phase_ = Phase::idle; }
+  [[nodiscard]] bool was_offered(std::string_view address) const;
 
   [[nodiscard]] bool active() const { return phase_ != Phase::idle; }
   [[nodiscard]] Instant next_deadline() const { return phase_ == Phase::waiting ? next_group_ : never; }
@@ -59,6 +62,7 @@ class Joiner {
     std::string address;
     bool same_host;
     SeedState state = SeedState::untried;
+    bool offered = false;
   };
   Step group_moved_on(Instant now, Rng& rng);
   void back_off(Instant now, Rng& rng);

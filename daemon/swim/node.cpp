@@ -267,8 +267,9 @@ void Node::State::send(Now now, Purpose purpose, const std::string& to, ringpop:
                        Outbox& out) {
   // Addresses are reused. Only the seeds say that whoever has an address now belongs to this cluster.
   const auto* heal = std::get_if<HealJoin>(&purpose);
-  const bool is_from_join = std::holds_alternative<JoinSeed>(purpose);
-  const bool to_seed = is_from_join || (heal != nullptr && heal->to_seed);
+  const bool joins = std::holds_alternative<JoinSeed>(purpose);
+  const bool is_from_join = joins && !joiner.was_offered(to);
+  const bool to_seed = joins || (heal != nullptr && heal->to_seed);
   const Member* known = to_seed ? nullptr : members.find(to);
   const std::string addressee(known == nullptr ? "" : label_of(known->labels, ringpop::identity_label));
   const CallId id{++calls.last};

@@ -62,7 +62,7 @@ struct Send {
   // The name of the member that is known at that address. Any other member must reject the call with
   // other_member_rejection (decision 0081). Empty: whoever listens there may answer.
   std::string addressee{};
-  bool is_from_join = false;  // `to` is one of the addresses that join() was given
+  bool is_from_join = false;  // `to` is one of the addresses that join() was given, and has not called us
 };
 inline constexpr std::string_view other_member_rejection = "ringside.other-member";  // a Rejection's type
 struct Reply {
@@ -154,7 +154,7 @@ class Node {  // not thread-safe, no hidden inputs, never calls out
   // Makes any other member a tombstone. If it is alive it will refute.
   void evict(Now, const std::string& address, Outbox&);
   // Looks for members of lost partitions at these addresses and merges the lists (spec H). HealDue asks for
-  // it from time to time.
+  // it from time to time. With a ticket it also joins a node whose seeds have not answered.
   void heal(Now, std::optional<TicketId>, std::span<const std::string> hosts, Outbox&);
   // Declares ourselves faulty and tells some of the members at once (spec I.2).
   void evict_self(Now, TicketId, Outbox&);

@@ -26,8 +26,8 @@ void Node::State::start_heal(Now now, std::optional<TicketId> ticket, std::span<
                              Outbox& out) {
   out.measures.push_back({Stat::heal_started});
   heals.clock.saw_hosts(hosts.size());
-  if (!ready || heals.running.size() >= heals_max) {
-    if (ticket) out.done.push_back({*ticket, {}, ready ? "too many heals are under way" : "not joined yet"});
+  if ((!ready && !ticket) || heals.running.size() >= heals_max) {
+    if (ticket) out.done.push_back({*ticket, {}, "too many heals are under way"});
     return;
   }
   std::vector<std::string> wanted(hosts.begin(), hosts.end());
@@ -67,6 +67,11 @@ void Node::State::on_answer(Now now, HealJoin& purpose, const Call& call, const 
   }
   note_dialect(call.to, *response, out);
   heal.reached(call.to, response->membership);
+  if (!ready) {  // no seed has answered, and an operator has named this member instead
+    take_first_list(now, call.to, *response, out);
+    joiner.stop();
+    become_ready(now, 1, out);
+  }
 
   std::vector<ringpop::Change> tell;
   const Repair first = repair(members, response->membership);

@@ -39,14 +39,7 @@ void Node::State::on_answer(Now now, JoinSeed&, const Call& call, const Answer& 
     error = seed + ": " + rejection->message;
   } else if (const auto* response = std::get_if<ringpop::JoinResponse>(&*answer)) {
     note_dialect(seed, *response, out);
-    if (!ready) {
-      past.damp_scores.push_back(
-          static_cast<int>(std::clamp<std::int64_t>(response->damp_score, 0, DampScore::most)));
-      past.was_faulty = past.was_faulty || std::ranges::any_of(response->membership, [&](const auto& row) {
-                          return row.address == members.self() && row.status == ringpop::Status::faulty;
-                        });
-    }
-    apply(now, response->membership, Learned::by_join, seed, out);
+    take_first_list(now, seed, *response, out);
   } else {
     error = seed + ": not an answer to a join";
   }
@@ -54,6 +47,18 @@ void Node::State::on_answer(Now now, JoinSeed&, const Call& call, const Answer& 
             is_ourselves ? joiner.on_own_address(now.steady, rng, seed)
                          : joiner.on_answer(now.steady, rng, seed, std::move(error), turned_away),
             out);
+}
+
+void Node::State::take_first_list(Now now, const std::string& peer, const ringpop::JoinResponse& response,
+                                  Outbox& out) {
+  if (!ready) {
+    past.damp_scores.push_back(
+        static_cast<int>(std::clamp<std::int64_t>(response.damp_score, 0, DampScore::most)));
+    past.was_faulty = past.was_faulty || std::ranges::any_of(response.membership, [&](const auto& row) {
+                        return row.address == members.self() && row.status == ringpop::Status::faulty;
+                      });
+  }
+  apply(now, response.membership, Learned::by_join, peer, out);
 }
 
 // Members with different checksum formats do agree, but every ping without news ends in a full sync (spec

@@ -174,6 +174,7 @@ struct Node::State {
   void offer_to_joiner(Now now, const std::string& peer);
   void on_answer(Now now, JoinSeed& purpose, const Call& call, const Answer& answer, Outbox& out);
   void take_step(Now now, const Joiner::Step& step, Outbox& out);
+  void take_first_list(Now now, const std::string& peer, const ringpop::JoinResponse& response, Outbox& out);
   void become_ready(Now now, int joined, Outbox& out);
   void catch_up_now(Now now, Outbox& out);
   void on_answer(Now now, CatchUpList& purpose, const Call& call, const Answer& answer, Outbox& out);

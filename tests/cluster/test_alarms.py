@@ -131,6 +131,12 @@ class Alarms(ClusterTest):
         self.addCleanup(copy.close)
         self.assertEqual(copy.execute("SELECT count(*) FROM ringside_state WHERE alarm > 0").fetchall(), [(1,)])
 
+    def test_a_store_is_not_copied_onto_itself_under_another_name(self):
+        self.post(self.start(), "k")
+        code, _, errors = run("state", "copy", "--replace", f"file:{self.folder}/state.db", f"file:{self.folder}/./state.db")
+        self.assertEqual(code, 2)
+        self.assertIn("the same store", errors)
+
     def test_an_alarm_that_fails_comes_again_and_changes_the_state_once(self):
         host = self.start()
         self.app.fail = [500, 302]

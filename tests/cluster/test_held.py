@@ -122,6 +122,14 @@ class Held(ClusterTest):
                 self.assertIn("Ringside-Error: key_moved", head)
         self.assertEqual(b.daemon.wait(), 0)
 
+    def test_a_poll_that_the_last_member_ends_may_have_been_executed(self):
+        a, = self.start("a")
+        waiting = Waiting(a.ingress_port, ["/room/poll"])
+        wait_until(lambda: a.held_by.held, PATIENCE, "it waits at the app", [a.daemon])
+        a.daemon.kill(signal.SIGTERM)
+        wait_until(lambda: waiting.ended, PATIENCE, "it has ended", [a.daemon])
+        self.assertIn("Ringside-Error: key_moved", waiting.ended[0][1])
+
     def test_an_event_stream_that_has_not_begun_is_asked_for_at_the_new_owner(self):
         """A browser that gets an error instead never asks again."""
         a, b = self.start("ab")

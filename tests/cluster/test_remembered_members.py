@@ -3,7 +3,7 @@ damage of the file keeps a member from starting (faults A18 and A21)."""
 import pathlib
 import signal
 
-from support import ClusterTest, free_port, metric, wait_until
+from support import ClusterTest, free_port, metric, run, wait_until
 
 GOOD = "ringside members 1\ncluster: ringside\n"
 
@@ -40,7 +40,8 @@ class Remembered(ClusterTest):
             self.cluster.wait_ready(host)
         self.cluster.wait_agreed(hosts=hosts)
 
-    def test_a_remembered_address_that_another_cluster_has_now_is_not_joined(self):
+    def meet_at_remembered_address(self):
+        """The member a remembers b, whose address the member c of another cluster has now. They stay apart."""
         a, b = self.together("ab")
         a.kill()
         b.kill()
@@ -52,6 +53,17 @@ class Remembered(ClusterTest):
         wait_until(lambda: metric(c, "ringside_gossip_joins_received_total") > 0, 30, "a asks for b", [a.daemon, c.daemon])
         wait_until(lambda: "another member has this address" in a.daemon.log(), 30, "c refuses", [a.daemon, c.daemon])
         self.assertEqual([[member["name"] for member in host.members()] for host in (a, c)], [["a"], ["c"]])
+        return a, c
+
+    def join(self, here, there):
+        self.assertEqual(run("join", there.peer, "--addr", here.api_address, timeout=30)[0], 0)
+        self.cluster.wait_agreed(hosts=[here, there])
+
+    def test_a_member_whose_remembered_members_are_gone_joins_when_an_operator_says_so(self):
+        self.join(*self.meet_at_remembered_address())
+
+    def test_a_member_whose_remembered_members_are_gone_is_joined_when_an_operator_says_so(self):
+        self.join(*reversed(self.meet_at_remembered_address()))
 
     def test_members_that_restart_with_each_others_addresses_or_new_names_find_each_other(self):
         hosts = self.together("abc")

@@ -387,6 +387,37 @@ class StateOnly(ClusterTest):
         self.assertLess(opened["true"], requests // 2)
 
 
+class LastMember(ClusterTest):
+    def test_a_handler_that_the_drain_of_the_only_member_waits_for_can_save(self):
+        began, drains = threading.Event(), threading.Event()
+
+        class App(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                began.set()
+                drains.wait(PATIENCE)
+                self.send_response(state(host, "k", method="PUT", body=b"saved").status)
+                self.end_headers()
+
+            def log_message(self, *_):
+                pass
+
+        host = self.cluster.add("a", app_address=serve(self, App), flags=["--state-store", f"file:{self.folder}/state.db"])
+        self.cluster.start()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            answer = pool.submit(host.get, route("k", "/"), method="POST", timeout=PATIENCE)
+            self.assertTrue(began.wait(PATIENCE))
+            self.assertEqual(host.get("/v1/drain", method="POST").status, 202)
+            wait_until(lambda: host.get("/v1/drain").json()["state"] == "finishing", PATIENCE, "a has left the ring", [host.daemon])
+            drains.set()
+            self.assertEqual(answer.result().status, 204)
+
+    def test_the_content_type_of_the_daemons_own_rows_is_refused(self):
+        host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", f"file:{self.folder}/state.db"])
+        self.cluster.start()
+        answer = host.get("/v1/state/k", method="PUT", body=b"1", headers={"Content-Type": "application/vnd.ringside.own"})
+        self.assertEqual((answer.status, state(host, "k").status), (400, 404))
+
+
 class FailingReads(ClusterTest):
     def test_a_member_serves_again_when_only_reads_had_failed(self):
         host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1"])

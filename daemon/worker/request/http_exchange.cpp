@@ -52,6 +52,7 @@ void HttpExchange::start_from_client(const http::RequestHead& head, const Route&
 void HttpExchange::start_from_peer(const http::RequestHead& head, bool end) {
   context_.metrics.requests_received.add();
   asked_.from_peer(head);
+  asked_.follow_detour(*context_.view);
   start(end || !asked_.http().upgrade.empty());
 }
 
@@ -185,6 +186,10 @@ bool HttpExchange::client_ended() {
 
 forward::Facts HttpExchange::facts() const {
   forward::Facts facts{Clock::now(), cluster_of(context_), body_.replayable()};
+  // The last member has no successor, and the handlers that its drain waits for may still read and save.
+  if (asked_.passport.of_state && context_.view->drain.state != api::DrainState::none &&
+      !api::has_drained(context_.view->drain))
+    facts.cluster.stands_in = true;
   if (asked_.stays() || asked_.visits(context_))
     asked_.find_holder(context_, facts.now, facts.cluster);
   else if (asked_.keeps_state(context_))
@@ -513,8 +518,8 @@ bool HttpExchange::may_run_twice() const {
 // alone cannot reach the owner. Empty: the owner's connections have failed again and again, and the request
 // waits for another one or has been answered.
 std::string HttpExchange::way_to(const std::string& owner) {
-  const bool may_go_round =
-      asked_.node.empty() && asked_.passport.hops + 2 <= context_.config.forward.max_hops;
+  const bool may_go_round = (asked_.node.empty() || !asked_.session_host.empty()) &&
+                            asked_.passport.hops + 2 <= context_.config.forward.max_hops;
   const auto way = context_.breakers->ask(owner, may_go_round);
   detour_ = way.verdict == Breakers::Verdict::detour;
   if (way.verdict == Breakers::Verdict::send) return owner;

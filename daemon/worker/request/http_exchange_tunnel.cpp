@@ -124,8 +124,11 @@ void HttpExchange::ring_moved() {
   if (request_.has_response()) return act(request_.cut());
   if (!request_.is<forward::Attempting>()) return;  // it waits, and goes to the new owner
   attempt_.cancel();
-  if (!owner)
-    return answer(problem(api::Code::draining, context_.view->name + " is the last member, and it leaves"));
+  if (!owner) {  // not `draining`, which says that no app has got the request
+    auto ended = problem(api::Code::key_moved, context_.view->name + " is the last member, and it leaves");
+    ended.remedy = "Send it again when a member has returned.";
+    return answer(ended);
+  }
   // A browser gives an event stream up for ever if it gets an error. Nothing of this one has come, so it can begin anew.
   if (asked_.is_event_stream() && body_.replayable()) return act(request_.begin_anew(facts()));
   answer(problem(api::Code::key_moved,

@@ -65,6 +65,8 @@ struct IncomingRequest {
   [[nodiscard]] bool is_of_session_here() const {
     return passport.session && (!session_host.empty() || !passport.node.empty());
   }
+  // From a peer that cannot reach the member of its session: the request goes on to that member.
+  void follow_detour(const api::View&);
   // The member of the session does not serve it any more: from now on the session's id is the key.
   void leave_session_host();
   // This node has just started and did not know the other members when the request came: it has to look for the

@@ -63,7 +63,9 @@ TEST_CASE("at the deadline of a drain the app's requests are cut, once, and give
   drain.start(at(0s), 10s);
   leaves_ring(drain);
   CHECK(drain.look(instant(2s), {.told = true, .at_app = 1}) == Step::show);
+  CHECK(!api::has_drained(drain.view()));
   CHECK(drain.look(instant(10s), {.told = true, .at_app = 1}) == Step::cut_at_app);
+  CHECK(api::has_drained(drain.view()));  // sessions and keys that stay go elsewhere from now on
   CHECK(drain.look(instant(10s), {.told = true, .at_app = 1}) == Step::none);
   CHECK(drain.look(instant(10s + grace), {.told = true, .at_app = 1}) == Step::show);
   CHECK(drain.view().state == DrainState::drained);

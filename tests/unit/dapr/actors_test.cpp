@@ -229,6 +229,17 @@ TEST_CASE("after two deactivations without a response, the actor is activated be
   CHECK_FALSE(host.actors.is_active(a));
 }
 
+TEST_CASE("a deactivation that is not delivered leaves the count of those without a response") {
+  Host host;
+  host.call();
+  for (const auto status : std::array<std::optional<int>, 3>{std::nullopt, 503, std::nullopt}) {
+    host.pass(10s);
+    host.carry_out(host.deactivation(), 0, status);
+  }
+  host.pass(10s);
+  CHECK(host.deactivation().activates);
+}
+
 TEST_CASE("a deactivation counts if the app answers it after its timeout") {
   Host host;
   host.call();

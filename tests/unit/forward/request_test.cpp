@@ -289,7 +289,7 @@ TEST_CASE("a request without a client has its own time, and no further attempt")
   CHECK(std::holds_alternative<GiveUp>(Request(request).failed(at(2s), Outcome::maybe_executed)));
   CHECK(std::holds_alternative<GiveUp>(Request(request).stale_connection()));
   CHECK(std::holds_alternative<GiveUp>(Request(request).app_refused(at(2s))));
-  CHECK(request.timeout(at(30s), {.sent = true}) == Action(GiveUp{Failure::no_answer, false}));
+  CHECK(request.timeout(at(30s), {.sent = true}) == Action(GiveUp{Failure::no_answer, true}));
 }
 
 TEST_CASE("a request whose time ends while its key is handed over says so") {
@@ -365,7 +365,7 @@ TEST_CASE("time counts from the last piece of the body, unless the caller has se
     const Instant due = request.wake_at();
     const Facts late{due, {*usual_ring()}, true};
     CHECK(request.timeout(late, {.client_is_slow = true, .sent = true}) ==
-          (limited ? Action(GiveUp{Failure::no_answer, false}) : Action(Nothing{})));
+          (limited ? Action(GiveUp{Failure::no_answer, true}) : Action(Nothing{})));
   }
 }
 

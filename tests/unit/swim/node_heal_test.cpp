@@ -125,19 +125,27 @@ TEST_CASE("targets that cannot be reached are tried up to the limit, and the loo
   CHECK(ended[0].last_error.find("10.0.1.") == 0);
 }
 
-TEST_CASE("a heal has nothing to do when every host is reachable, and cannot start before we have joined") {
+TEST_CASE("a heal has nothing to do when every host is reachable") {
   Halves bench;
   bench.heal({me, friendly});
   REQUIRE(bench.out.done.size() == 1);
   CHECK(bench.out.done[0].targets.empty());
   CHECK(bench.out.done[0].error.empty());
   CHECK(bench.out.sends.empty());
+}
 
+TEST_CASE("only an operator's heal joins a node whose seeds have not answered") {
   Bench joining;
   joining.join({friendly});
-  joining.node.heal(joining.now, TicketId{2}, std::vector<std::string>{lost}, joining.fresh());
-  REQUIRE(joining.out.done.size() == 1);
-  CHECK(joining.out.done[0].error == "not joined yet");
+  const std::vector<std::string> hosts{lost};
+  joining.node.heal(joining.now, std::nullopt, hosts, joining.fresh());
+  CHECK(joining.out.sends.empty());
+  joining.node.heal(joining.now, TicketId{2}, hosts, joining.fresh());
+  REQUIRE(joining.out.sends.size() == 1);
+  CHECK(!joining.node.ready());
+  const Send join = joining.out.sends[0];
+  joining.answer(join, ringpop::JoinResponse{"ringside", lost, {say(lost, Status::alive, then)}, 0});
+  CHECK(joining.node.ready());
 }
 
 TEST_CASE("looks are due with the probability that makes a cluster of any size look equally often") {
