@@ -73,7 +73,8 @@ Drain::Step Drain::look(Instant now, const Seen& seen) {
 
 Drain::Step Drain::finish(Instant now, const Seen& seen) {
   const bool stays = leaving() && options_.app_first && !seen.app_ended;
-  if (seen.at_app == 0 && seen.sessions == 0 && !stays) return go(DrainState::drained, Step::show);
+  const bool has_sessions = seen.sessions > 0 && !view_.overdue;
+  if (seen.at_app == 0 && !has_sessions && !stays) return go(DrainState::drained, Step::show);
   // Requests keep coming to the last member until it closes its listeners. But handlers need these to save.
   if (leaving() && seen.last && !stays) {
     turns_until_ = std::min({turns_until_, Instant(now + options_.last_turns), deadline_});

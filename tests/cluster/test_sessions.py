@@ -193,20 +193,11 @@ class Sessions(ClusterTest):
         self.cluster.wait_ready(b)
         self.cluster.wait_agreed()
         browser = next(browser for browser, home in self.begin() if home == "b")
-        cookies = dict(browser.cookies)
         self.apps["b"].end()
         self.apps["b"].disconnect()
         wait_until(lambda: not any(member["in_ring"] for member in self.hosts[1].members() if member["name"] == "b"), 60,
                    "b has left the ring", [self.hosts[1].daemon])
         self.assertIn(browser.visit(b)[1].split()[0], ("a", "c"))
-        b.kill()  # now its app has never been up
-        b.start_daemon()
-
-        def is_served():
-            browser.cookies = dict(cookies)
-            with contextlib.suppress(ConnectionRefusedError):  # b does not listen yet
-                return browser.visit(b)[0] == 200
-        wait_until(is_served, PATIENCE, "the session has a new host", [b.daemon])
 
     def test_a_request_that_cannot_reach_the_host_of_its_session_takes_a_detour(self):
         a, b, _ = self.hosts
@@ -215,6 +206,9 @@ class Sessions(ClusterTest):
             self.assertLess(sender.get(f"/v1/faults/{receiver.peer}", method="PUT", body=b'{"drop": true}').status, 300)
         self.check(sessions, self.hosts)
         self.assertGreater(metric(b, "ringside_request_detours_total"), 0)
+        a.kill()  # b cannot notice that by itself, and c refuses the detour
+        self.assertEqual({browser.visit(b)[0] for browser, _ in sessions}, {200})
+
     def test_a_host_that_returns_without_its_sessions_takes_nobody_back(self):
         sessions = self.begin()
         dead = self.hosts[1]

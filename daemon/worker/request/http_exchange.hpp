@@ -256,7 +256,7 @@ class HttpExchange final : public RingWaiter,
   [[nodiscard]] std::string_view why_no_state() const;
   void end_with_late_fields(const http::Trailers&);
   void pass_on(http::ResponseHead&, const ReplyNotes&, bool end);
-  [[nodiscard]] bool takes_refusal(std::string_view error);
+  [[nodiscard]] bool takes_refusal(const ReplyNotes&);
   void add_fields(http::ResponseHead&, const ReplyNotes&, Instant now, LinkStore&, routes::Store&);
   void add_routing_fields(http::ResponseHead&);
   void write_server_timing(Instant now);

@@ -48,10 +48,16 @@ void HttpExchange::interim(http::ResponseHead& head) {
 
 // Whether another ringside has refused the request, and the refusal is not for the client: then the request
 // has gone on, or has been answered.
-bool HttpExchange::takes_refusal(std::string_view error) {
-  const api::CodeRow* refusal = error.empty() ? nullptr : api::find_row(error);
+bool HttpExchange::takes_refusal(const ReplyNotes& notes) {
+  const api::CodeRow* refusal = notes.error.empty() ? nullptr : api::find_row(notes.error);
   if (refusal == nullptr) return false;
   const Code code = refusal->code;
+  // The member on a detour does not speak for the session's host.
+  if (detour_ && !asked_.session_host.empty() && notes.served_by != asked_.session_host &&
+      !refusal->executed_maybe) {
+    failed(forward::Outcome::not_executed, refusal->name);
+    return true;
+  }
   const bool to_holder = request_.routing().to_holder();
   const bool look_again = asked_.session_host.empty() && !to_holder
                               ? is_look_again(code) && asked_.node.empty()
@@ -78,7 +84,7 @@ void HttpExchange::reply(http::ResponseHead& head, bool end) {
   if (uses_state()) return settle(head, end);
   warn_of_fields(head.fields, why_no_state());
   const ReplyNotes notes = take_reply(head);
-  if (!request_.at_app() && takes_refusal(notes.error)) return;
+  if (!request_.at_app() && takes_refusal(notes)) return;
   pass_on(head, notes, end);
 }
 

@@ -20,15 +20,10 @@ const api::SessionMark* find_session_mark(const api::View& view, std::string_vie
   return found != view.session_marks.end() && found->mark == mark ? &*found : nullptr;
 }
 
-// An app that has not been probed yet may be there, with its sessions: ringside may have restarted alone.
-bool is_missing(const api::AppView& app) {
-  return app.required &&
-         (app.state == api::AppState::down || (app.state == api::AppState::starting && !app.reason.empty()));
-}
-
 // A member that leaves serves its sessions and the keys that it holds until it has drained.
 bool serves_what_it_has(const api::MemberView& member, const api::View& view) {
-  if (member.self) return !api::has_drained(view.drain) && !is_missing(view.app);
+  if (member.self)
+    return !api::has_drained(view.drain) && !(view.app.required && view.app.state == api::AppState::down);
   const bool there = reachable(member.status);
   const bool leaves = member.status == ringpop::Status::leave && !member.silent &&
                       (member.app == api::MemberApp::up || member.app == api::MemberApp::unknown);
@@ -97,7 +92,9 @@ bool IncomingRequest::find_session_host_again(const api::View& view) {
 }
 
 void IncomingRequest::follow_detour(const api::View& view) {
-  if (passport.session && !passport.node.empty() && passport.hops == 1) find_node(view, passport.node);
+  if (!passport.session || passport.node.empty() || passport.hops != 1) return;
+  const api::MemberView* const host = api::find_member(view, passport.node);
+  if (host != nullptr && serves_what_it_has(*host, view)) find_node(view, host->name);
 }
 
 void IncomingRequest::leave_session_host() {

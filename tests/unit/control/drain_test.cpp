@@ -74,6 +74,18 @@ TEST_CASE("at the deadline of a drain the app's requests are cut, once, and give
   CHECK(drain.view().cut == 0);
 }
 
+TEST_CASE("a new deadline does not bring back the sessions that an overdue drain has given up") {
+  Drain drain({.notice = 1s});
+  drain.start(at(0s), 10s);
+  leaves_ring(drain);
+  const Drain::Seen in_use{.told = true, .sessions = 1};
+  CHECK(drain.look(instant(2s), in_use) == Step::show);
+  CHECK(drain.look(instant(10s), in_use) == Step::cut_at_app);
+  drain.start(at(10s), 60s);
+  CHECK(drain.look(instant(10s), in_use) == Step::show);
+  CHECK(drain.view().state == DrainState::drained);
+}
+
 TEST_CASE("who leaves departs when the app has nothing to do, and ends when no connection is left") {
   Drain drain({.notice = 1s});
   drain.leave(at(0s), 30s, false);
