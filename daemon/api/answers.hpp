@@ -1,5 +1,4 @@
-// What admin commands are answered with (admin.hpp), except for drains (api.hpp) and cluster keys
-// (keyring.hpp).
+// Responses to admin commands (admin.hpp), except for drains (api.hpp) and cluster keys (keyring.hpp).
 #pragma once
 
 #include <cstddef>
@@ -25,42 +24,42 @@ namespace ringside::api {
 [[nodiscard]] Response healed_answer(std::span<const std::string> reached);
 
 struct JoinedPeer {
-  std::string peer;   // an address, or the seed that gave none
-  std::string error;  // empty: it is a member that we reach
+  std::string peer;   // an address, or the seed that did not resolve
+  std::string error;  // empty: the peer is a reachable member
 };
 // 503 when no peer was reached.
 [[nodiscard]] Response joined_answer(std::span<const JoinedPeer>);
 
 struct AskedMember {
   std::string name, address;
-  std::optional<std::uint32_t> checksum;  // of its membership; none: it did not answer
+  std::optional<std::uint32_t> checksum;  // of its membership; nullopt: no response
 };
 // Members of equal checksums see the same cluster. The largest group comes first.
 [[nodiscard]] Response partitions_answer(std::span<const AskedMember>);
-// From a Ringpop's answer to /admin/stats.
+// Extracts the checksum from a Ringpop response to /admin/stats.
 [[nodiscard]] std::optional<std::uint32_t> membership_checksum_in(std::string_view stats);
 
-// GET /v1/owners/{key} asks each member for the owner of a key, over /admin/lookup as Ringpop's tools do, so
-// that Ringpop nodes answer too. This is the body of that call. None: JSON cannot hold the key, which is not
-// UTF-8.
+// GET /v1/owners/{key} asks each member for the owner of a key. It uses /admin/lookup, as Ringpop's tools do,
+// so that Ringpop nodes respond too. Returns the body of that call, or nullopt if the key is not UTF-8 and
+// JSON cannot hold it.
 [[nodiscard]] std::optional<std::string> owners_question(std::string_view key);
 struct ToldOwner {
   std::string name, address;          // of the member that was asked
-  std::optional<std::string> answer;  // the body of its answer, an error too; none: it did not answer
+  std::optional<std::string> answer;  // its response body, which may be an error; nullopt: no response
 };
-// Whether the members that answered agree, and a row for each. The view names the owners.
+// Reports whether the responding members agree, with a row for each. Owner names come from the view.
 [[nodiscard]] Response owners_answer(const View&, std::string_view key, std::span<const ToldOwner>);
 
 // --- this node, its app and its configuration (self.cpp)
 
-// What a node tells the others of itself: the operator's labels, sorted by key, and its weight.
+// What a node advertises about itself: the operator's labels, sorted by key, and its weight.
 struct Words {
   ringpop::Labels labels;
   int weight = 1;
   friend bool operator==(const Words&, const Words&) = default;
 };
-// The words after the patch, or the refusal: 409 if they do not fit this node or its present members, 422 if
-// there are too many labels.
+// Applies the patch. Fails with 409 if the result is incompatible with this node or the current members, and
+// with 422 if there are too many labels.
 [[nodiscard]] Result<Words, Response> patched(const View&, const Words&, const SelfPatch&);
 [[nodiscard]] Response self_answer(const Context&);  // as GET /v1/self
 
@@ -71,11 +70,11 @@ struct Words {
 
 struct SettingChange {
   std::string option, from, to;
-  std::string origin;  // where the new value stands
+  std::string origin;  // where the new value is set
 };
 [[nodiscard]] Response reloaded_answer(std::span<const SettingChange> applied,
                                        std::span<const SettingChange> needs_restart);
-// Each error is one line with its place.
+// Each error is one line and includes its location.
 [[nodiscard]] Response not_reloaded_answer(std::vector<std::string> errors);
 [[nodiscard]] Response log_level_answer(obs::Level level, obs::Level before);
 

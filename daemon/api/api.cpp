@@ -1,4 +1,4 @@
-// The table of routes and the way to their pages. Health, metrics and the front page are here too.
+// The route table and request dispatch. Also serves health, metrics and the front page.
 #include "daemon/api/api.hpp"
 
 #include <algorithm>
@@ -61,7 +61,7 @@ Response ready_page(const Call& call) {
   return reasons.empty() ? no_content() : not_ready(view, std::move(reasons));
 }
 
-// Whether the app can send requests through this node. A leaving node still forwards those of its own app.
+// Whether the app can send requests through this node. A leaving node still forwards its own app's requests.
 Response outbound_page(const Call& call) {
   const View& view = call.context.view;
   return view.phase == Phase::joining ? not_ready(view, {phase_reason(view)}) : no_content();
@@ -82,7 +82,7 @@ Response openapi_page(const Call&) {
   return response;
 }
 
-// The page is public and has no data: its script asks the API, with the token that its reader gives it.
+// The page is public and contains no data: its script calls the API with a token that the user enters.
 Response ui_page(const Call&) {
   Response response;
   response.content_type = "text/html; charset=utf-8";
@@ -143,10 +143,10 @@ struct Route {
   Page put = nullptr;
   Page patch = nullptr;
   Role to_read = Role::read;
-  Role to_write = Role::ops;   // by any other method
+  Role to_write = Role::ops;   // for any other method
   bool takes_secrets = false;  // in the body of a POST
-  bool telemetry = false;      // it is on listen.telemetry as well
-  bool polled = false;         // its GET carries Ringside-Index, and waits for another one with ?index=
+  bool telemetry = false;      // also served on listen.telemetry
+  bool polled = false;         // GET returns Ringside-Index, and with ?index= waits for it to change
 };
 constexpr std::array routes{
     Route{.path = "/v1/lookup/", .get = lookup_by_path, .polled = true},
@@ -207,9 +207,9 @@ bool matches(const Route& route, std::string_view path) {
   return route.path.ends_with('/') ? path.starts_with(route.path) : path == route.path;
 }
 
-// Consul's convention: ?index= is what the caller knows already. Any other index than ours is answered at
-// once, a greater one too: it comes from another node, or from before a restart with a faster clock. Nothing:
-// answer now.
+// Follows Consul's convention: ?index= is the last index that the client saw. Any index other than this
+// node's gets an immediate response, even a greater one: that comes from another node, or from before a
+// restart with a faster clock. Returns nullopt to respond now.
 std::optional<Response> long_poll(const Context& context, const Query& query) {
   const auto known = query.get("index");
   if (!known) return std::nullopt;

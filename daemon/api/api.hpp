@@ -27,9 +27,9 @@ struct Scatter;  // scatter.hpp
 class Admin;     // admin.hpp
 struct Response;
 
-// Takes the response to an admin command. Called once, on the control thread.
+// Receives the response to an admin command. Called once, on the control thread.
 using Reply = std::function<void(Response)>;
-// An admin command: what the control thread is to do for a request, and how it replies, at once or later.
+// An admin command: a request's work on the control thread. It may reply immediately or later.
 using Command = std::function<void(Admin&, const Reply&)>;
 
 struct Request {
@@ -40,13 +40,13 @@ struct Request {
   std::string_view last_event_id = {};  // the field Last-Event-ID; empty: none
 };
 
-// What handle() leaves to its caller, who has clock and connection.
+// Work that handle() defers to its caller, which owns the clock and the connection.
 enum class Later : std::uint8_t {
-  no,      // the answer is whole
-  poll,    // nothing has changed yet: ask again when the view's index has moved, or the wait is over
-  stream,  // the body has no end: the subscription gives it
-  stats,   // ask again with Context::stats
-  logs,    // the body has no end: the lines of the log from Response::log_level on
+  no,      // the response is complete
+  poll,    // no change yet: call again when the view's index changes or the wait times out
+  stream,  // endless body, produced by the subscription
+  stats,   // call again with Context::stats
+  logs,    // endless body: log lines at Response::log_level and above
 };
 
 struct Response {
@@ -55,11 +55,11 @@ struct Response {
   std::string body;
   std::vector<std::pair<std::string, std::string>> headers{};  // besides Content-Type and Content-Length
   Later later = Later::no;
-  Later full = Later::no;                         // refused, because the worker takes no more of these
+  Later full = Later::no;                         // the kind of request whose limit caused the rejection
   Millis wait{};                                  // with Later::poll
   std::optional<Subscription> subscription = {};  // with Later::stream
   obs::Level log_level{};                         // with Later::logs
-  // If there is one of these, the other fields mean nothing.
+  // If one of these is set, the other fields are ignored.
   Command command{};                         // the control thread replies
   std::shared_ptr<const Scatter> scatter{};  // many apps reply
 };
@@ -68,37 +68,37 @@ struct Context {
   const View& view;
   const obs::Metrics& metrics;
   WallTime now;
-  bool waited = false;                              // the wait is over: answer with what there is
-  bool polls_full = false;                          // no more long polls are taken
-  bool streams_full = false;                        // no more subscriptions are taken
+  bool waited = false;                              // the wait timed out: respond with the current state
+  bool polls_full = false;                          // the limit of long polls is reached
+  bool streams_full = false;                        // the limit of subscriptions is reached
   const Stats* stats = nullptr;                     // gathered from all workers for GET /v1/stats
-  bool logs_full = false;                           // no more readers of the log are taken
+  bool logs_full = false;                           // the limit of log readers is reached
   std::string (*recent_log)(obs::Level) = nullptr;  // the last lines of the log; null: there are none
-  // The name of the member where the key stays (decisions/0067); empty: none is known.
+  // Returns the name of the member that holds the key (decisions/0067); empty: unknown.
   std::function<std::string(std::string_view key)> holder_of{};
 };
 
-// The pages of proto/openapi.yaml. Anything else: 404 not_found with a hint, or 405 with Allow. A page that
-// carries Ringside-Index waits for another one when it is asked with ?index=. HEAD is answered like GET, body
-// included: the caller sends its length and not the body. A 204 has neither content type nor body.
+// Serves the endpoints of proto/openapi.yaml. Other requests get 404 not_found with a hint, or 405 with
+// Allow. With ?index=, an endpoint that returns Ringside-Index waits for the index to change. HEAD is handled
+// like GET, body included: the caller sends only its length. A 204 has neither content type nor body.
 Response handle(const Context&, const Request&);
 
-// The role that a request needs; the table of routes has it beside each route. For an unknown path: read, so
-// that the answer is 404.
+// The role that a request needs, from the route table. An unknown path needs `read`, so that the response is
+// 404.
 Role role_needed(std::string_view method, std::string_view path) noexcept;
 
 // Whether this page is on listen.telemetry as well: health and metrics, without a token.
 bool is_telemetry(std::string_view path) noexcept;
 
-// Whether the body of such a request is a secret. It is then taken from this machine only, so that nobody can
-// read it on its way.
+// Whether the request's body is a secret. Such a request is accepted only from this machine, so that it
+// cannot be read in transit.
 bool takes_secrets(std::string_view method, std::string_view path) noexcept;
 
-// How far this node is with leaving the ring: GET /v1/drain, and the answer to the commands that change it.
+// This node's drain progress: the response to GET /v1/drain and to the commands that change it.
 Response drain_answer(const Context&, int status);
-// What the app is told before its node drains (drain.app_path), as JSON. `keys`: as they stand in
-// Ringside-Key; `complete`: the app has served no others. It keeps them until it has answered, at the latest
-// `until`.
+// The JSON notice sent to the app before its node drains (drain.app_path). `keys` are encoded as in
+// Ringside-Key. `complete`: the app has served no other keys. The app keeps its keys until it responds, but
+// no longer than `until`.
 std::string drain_notice(const View&, const std::vector<std::string>& keys, bool complete, WallTime until);
 Response no_content();  // 204
 

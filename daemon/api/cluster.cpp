@@ -1,4 +1,4 @@
-// Admin commands for the cluster as a whole: forget a member, bring partitions together, ask every member.
+// Cluster-wide admin commands: evict a member, heal partitions, query every member.
 #include <algorithm>
 #include <map>
 #include <nlohmann/json.hpp>
@@ -37,7 +37,7 @@ std::string text_in(const Json& json, const char* name) {
   return at != json.end() && at->is_string() ? at->get<std::string>() : "";
 }
 
-// A member's answer as a row without its name: {"owner", ...} or {"error"}.
+// Converts a member's response to a row without its name: {"owner", ...} or {"error"}.
 Json row_of(const View& view, const ToldOwner& told) {
   if (!told.answer) return {{"error", "no answer within " + print_duration(limits::member_ask_time)}};
   const Json answer = nests_too_deep(*told.answer) ? Json() : Json::parse(*told.answer, nullptr, false);
@@ -58,7 +58,7 @@ Json row_of(const View& view, const ToldOwner& told) {
 
 }  // namespace
 
-// A member that is alive would come back, so evicting it takes ?force=true.
+// A live member would rejoin, so evicting it requires ?force=true.
 Response evict_member(const Call& call) {
   const auto found = member_in_path(call.context.view, call.rest);
   if (!found) return found.error();

@@ -1,4 +1,4 @@
-// Leaving the ring on purpose: the commands for it, and how far it is.
+// Draining and leaving: the commands and their progress.
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
@@ -62,7 +62,7 @@ Response drain_answer(const Context& context, int status) {
   body["sessions"] = context.metrics.sessions.count(Clock::now());
   const auto server = server_at(*context.view.ring, context.view.address);
   body["share"] =
-      server ? context.view.ring->share_ppm(*server) / 1e6 : 0.0;  // of the keys, that is still here
+      server ? context.view.ring->share_ppm(*server) / 1e6 : 0.0;  // fraction of the keys still owned here
   Response response = json_answer(context, body.dump());
   response.status = status;
   return response;

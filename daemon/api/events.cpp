@@ -1,5 +1,5 @@
-// Events out of two views, and the log of them. What is shown of a member here is what gossip says of it:
-// state_json() and the member events hold the same fields, so that the one and the others add up.
+// Computes events from two views and keeps their log. A member is shown here as gossip describes it.
+// state_json() and the member events have the same fields, so that a client can apply events to the state.
 #include "daemon/api/events.hpp"
 
 #include <algorithm>
@@ -67,11 +67,11 @@ EventType type_of(const MemberView* before, const MemberView& after) {
   return EventType::member_update;
 }
 
-// Whom this node has given up, and who is left.
+// Counts of the other members: faulty and reachable.
 struct Count {
   std::size_t faulty = 0, living = 0;
-  // It is likelier that this node is cut off, or a part of the cluster, than that so many have died. One
-  // that is gone is no partition: in a cluster of two that is all there is.
+  // A partition is more likely than so many simultaneous failures. A single faulty member is not a partition,
+  // although in a cluster of two it is the only other member.
   [[nodiscard]] bool partition() const { return faulty >= 2 && faulty > living; }
 };
 Count count(const View& view) {
@@ -112,7 +112,7 @@ class Differ {
     add(type_of(before, after), std::move(body));
   }
 
-  // Its tombstone has told of its end already.
+  // Skips a tombstone, whose removal has already been reported.
   void forgotten(const MemberView& before) {
     if (shown_status(before) == Status::tombstone) return;
     Json body = member_event_json(before);
@@ -129,7 +129,7 @@ class Differ {
       for (; old != before_.members.end() && old->address < member.address; ++old) forgotten(*old);
       const bool known = old != before_.members.end() && old->address == member.address;
       const bool news = shown_status(member) != Status::tombstone ||
-                        (known && shown_status(*old) != Status::tombstone);  // it is told of once
+                        (known && shown_status(*old) != Status::tombstone);  // report a tombstone once
       if (news && !(known && told_alike(*old, member))) changed(known ? &*old : nullptr, member);
       if (known) ++old;
     }
@@ -164,8 +164,8 @@ class Differ {
     list.push_back(std::move(one));
   }
 
-  // Who came, who went and who weighs more or less than before, which is why the ring is another one. Both
-  // lists are sorted by address; who has another name is another server.
+  // The causes of a ring change: servers that were added, removed or reweighted. Both lists are sorted by
+  // address. A server with a new name is treated as a different server.
   Json causes() const {
     Json list = Json::array();
     const auto old = before_.ring->servers();

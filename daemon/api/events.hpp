@@ -1,8 +1,8 @@
-// What happens to the members, the ring and the app as events: the difference of two views, kept in a log. A
-// log is an immutable value that hangs on the view to which its last event led; who has the view has both,
-// and who holds the state of one number and all events behind it knows the state of the last.
+// Events about the members, the ring and the app. They are computed from the difference of two views and kept
+// in a log. A log is immutable and is attached to the view that its last event produced. The state at one
+// event number, plus all later events, gives the current state.
 //
-// Made on the control thread, read by everybody.
+// Created on the control thread; any thread may read it.
 #pragma once
 
 #include <cstddef>
@@ -25,8 +25,7 @@ struct News {
   std::string data;  // JSON, one line
 };
 
-// What led from one view to the next, in this order: members by address, a partition, the app, the
-// ring, draining.
+// The events between two views, in this order: members by address, partition, app, ring, draining.
 [[nodiscard]] std::vector<News> what_happened(const View& before, const View& after, WallTime now);
 
 // Whether the two differ in anything that a read of the API shows.
@@ -41,12 +40,12 @@ using EventPtr = std::shared_ptr<const Event>;
 
 class EventLog {
  public:
-  // The same and what has happened since; the oldest make room (limits::events_kept, events_kept_bytes).
+  // Returns a copy with the events appended. Drops the oldest (limits::events_kept, events_kept_bytes).
   [[nodiscard]] std::shared_ptr<const EventLog> with(std::vector<News>) const;
 
   [[nodiscard]] std::uint64_t last() const noexcept { return last_; }              // 0: nothing has happened
   [[nodiscard]] std::span<const EventPtr> kept() const noexcept { return kept_; }  // oldest first
-  // Those behind a number. Nothing: some of them are not kept any more, or no event has had that number.
+  // The events after a number. nullopt: some of them were dropped, or the number is not assigned yet.
   [[nodiscard]] std::optional<std::span<const EventPtr>> after(std::uint64_t number) const noexcept;
 
  private:
@@ -55,13 +54,13 @@ class EventLog {
   std::size_t bytes_ = 0;
 };
 
-// The names of events outside: "{boot id}-{number}", so that one of an earlier life is known as such.
+// The external id of an event: "{boot id}-{number}". The boot id exposes ids of an earlier process.
 [[nodiscard]] std::string event_id(const View&, std::uint64_t number);
-// Nothing: it is none of this life's.
+// nullopt: the id is not from this process.
 [[nodiscard]] std::optional<std::uint64_t> event_number(const View&, std::string_view id);
 
-// Everything that events tell the changes of, as JSON: for who cannot know what happened before. `reason`:
-// why it is told.
+// The full state that events describe changes to, as JSON, for a client that lacks the earlier events.
+// `reason` says why it is sent.
 [[nodiscard]] std::string state_json(const View&, std::string_view reason, WallTime now);
 
 }  // namespace ringside::api

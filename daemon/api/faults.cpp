@@ -1,5 +1,5 @@
-// /v1/faults: requests and gossip that are lost or delayed on purpose, for tests. Only a daemon that was
-// started with --dev has these pages; any other answers 403.
+// /v1/faults: drops or delays requests and gossip on purpose, for tests. These endpoints require --dev;
+// otherwise they return 403.
 #include <nlohmann/json.hpp>
 #include <optional>
 
@@ -20,7 +20,7 @@ std::optional<Response> refused_without_dev(const Call& call) {
   return problem(Code::forbidden, "this node was not started with --dev, so nothing is broken on purpose");
 }
 
-// The address of the member that the path names, or * for all. The error is the answer.
+// The address of the member that the path names, or * for all. The error is the response to send.
 Result<std::string, Response> peer_in(const Call& call) {
   if (call.rest == "*" || call.rest == "%2A" || call.rest == "%2a") return std::string("*");
   const auto member = member_in_path(call.context.view, call.rest);

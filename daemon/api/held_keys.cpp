@@ -1,5 +1,5 @@
-// Question: `RING OWNER`. Answer: `RING `, then each key as `LENGTH:KEY`, and if there are keys in use, `;` and these
-// keys in the same way. Numbers are decimal.
+// Question: `RING OWNER`. Answer: `RING `, then each key as `LENGTH:KEY`. If there are keys in use, `;` and
+// these keys follow in the same format. Numbers are decimal.
 #include "daemon/api/held_keys.hpp"
 
 #include <charconv>
@@ -7,7 +7,7 @@
 namespace ringside::api {
 namespace {
 
-// The number before the sign, which is removed with it.
+// Parses the number before the separator `sign`, and removes both from the text.
 std::optional<std::uint32_t> take_number(std::string_view& text, char sign) {
   std::uint32_t number = 0;
   const char* const end = text.data() + text.size();

@@ -1,5 +1,5 @@
-// What ringsides tell each other of keys that stay (decisions/0067) and of keys with state (0069): the owner of a key
-// in the ring asks all members which of its keys they hold or still use. Calls of the service `ringside` (proto/README.md). Pure.
+// Messages about keys that stay (decisions/0067) and keys with state (0069). The ring owner asks all members
+// which of its keys they hold or still use. Calls of the service `ringside` (proto/README.md). Pure.
 #pragma once
 
 #include <cstdint>
@@ -11,10 +11,10 @@
 namespace ringside::api {
 
 inline constexpr std::string_view held_keys_endpoint = "/held-keys";
-// The owner tells a member to give up keys that another one holds, too. The message is a HeldAnswer.
+// The owner tells a member to release keys that another member also holds. The message is a HeldAnswer.
 inline constexpr std::string_view lost_keys_endpoint = "/lost-keys";
 
-// Both name the digest of the sender's ring: the answer counts only if it is the same one.
+// Both messages carry the digest of the sender's ring. A response is valid only if the digests match.
 struct HeldQuestion {
   std::uint32_t ring = 0;
   std::string owner;  // address of the member that asks
@@ -23,7 +23,7 @@ struct HeldQuestion {
 struct HeldAnswer {
   std::uint32_t ring = 0;
   std::vector<std::string> keys;  // any bytes
-  // Of a member that keeps state: keys that a request is still using there, or whose last change is not stored yet.
+  // Only from a member with state: keys that a request still uses there, or whose last change is not stored.
   std::vector<std::string> in_use{};
   friend bool operator==(const HeldAnswer&, const HeldAnswer&) = default;
 };
@@ -36,8 +36,8 @@ struct HeldAnswer {
 struct HeldBy {
   std::string member;  // name
   std::vector<std::string> keys;
-  bool outranks_owner = false;  // it keeps a key that the owner holds, too
-  bool has_answered = true;     // false: `keys` is empty, and what it has said before still holds
+  bool outranks_owner = false;  // it wins a key that the owner also holds
+  bool has_answered = true;     // false: `keys` is empty, and its previous response is still valid
 };
 
 }  // namespace ringside::api

@@ -1,4 +1,4 @@
-// JSON in bodies: read from a request, written into an answer. Inside api/ only.
+// Reads JSON from request bodies and writes it to responses. Inside api/ only.
 #pragma once
 
 #include <nlohmann/json.hpp>
@@ -14,7 +14,7 @@
 
 namespace ringside::api {
 
-// JSON allows these characters in strings, but some clients take them for the end of a line (findings/).
+// JSON allows these characters in strings, but some clients treat them as line ends (findings/).
 [[nodiscard]] inline std::string escape_line_ends(std::string json) {
   for (const auto& [character, escaped] : {std::pair<std::string_view, std::string_view>{"\u2028", "\\u2028"},
                                            {"\u2029", "\\u2029"},
@@ -24,12 +24,12 @@ namespace ringside::api {
   return json;
 }
 
-// In one line. Names, labels and keys may hold any bytes: those that are not UTF-8 are replaced.
+// Serializes to one line. Names, labels and keys may hold any bytes: invalid UTF-8 is replaced.
 template <class Json>
 [[nodiscard]] std::string dump(const Json& json) {
   return escape_line_ends(json.dump(-1, ' ', false, Json::error_handler_t::replace));
 }
-[[nodiscard]] inline std::string dump(const nlohmann::ordered_json& json) {  // also of a list in braces
+[[nodiscard]] inline std::string dump(const nlohmann::ordered_json& json) {  // accepts a braced list
   return dump<nlohmann::ordered_json>(json);
 }
 
@@ -48,9 +48,9 @@ inline void put_key(nlohmann::ordered_json& json, std::string_view key) {
   return response;
 }
 
-// The body of a request. Text that is not JSON, or nests too deep, becomes a value that is neither object nor
-// list (is_discarded, is_null); the page then says what it expects. The error is the answer to a body over
-// the limit; `holds` says what belongs in it.
+// Parses a request body. Invalid or too deeply nested JSON yields a value that is neither object nor array
+// (is_discarded, is_null); the handler then reports what it expects. The error is the response to an
+// oversized body; `holds` describes the expected content.
 [[nodiscard]] inline Result<nlohmann::ordered_json, Response> json_body(const Call& call,
                                                                         std::string_view holds) {
   using Json = nlohmann::ordered_json;

@@ -1,5 +1,5 @@
-// How deep JSON from outside may nest. The library reads any depth, but copies and prints values by
-// recursion, a stack frame or more a level: what is too deep is refused before it is read.
+// The nesting limit for external JSON. The library parses any depth, but copies and prints values
+// recursively, with at least one stack frame per level. Deeper input is therefore rejected before parsing.
 #pragma once
 
 #include <cstddef>
@@ -9,7 +9,7 @@ namespace ringside::api {
 
 inline constexpr std::size_t json_depth_max = 16;
 
-// Brackets are counted outside of texts; what is no JSON at all is for the reader to refuse.
+// Counts brackets outside of strings. Invalid JSON is left for the parser to reject.
 [[nodiscard]] constexpr bool nests_too_deep(std::string_view json) noexcept {
   std::size_t depth = 0;
   bool in_text = false;

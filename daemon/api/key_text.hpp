@@ -1,6 +1,5 @@
-// Keys as JSON can hold them. A key is any 1 to 4096 bytes; JSON strings are UTF-8. A key that is not is
-// shown percent-encoded, and "key_encoding": "percent" stands next to it, so that no two keys ever look the
-// same.
+// The JSON representation of keys. A key is any 1 to 4096 bytes, but JSON strings are UTF-8. A key that is
+// not UTF-8 is percent-encoded and marked with "key_encoding": "percent", so that no two keys look the same.
 #pragma once
 
 #include <string>

@@ -47,7 +47,7 @@ Response bad_id(std::string_view found) {
                                         "' is no id of a key: 8 hex digits, as `ringside keys list` shows");
 }
 
-// The only text in a body like {"key": "..."}. Errors repeat nothing of the body: it may hold a key.
+// Returns the only string of a body like {"key": "..."}. Errors never quote the body: it may hold a key.
 Result<std::string, Response> only_text(const Call& call, const char* name, std::string_view like) {
   auto read = json_body(call, "one key, or its id");
   if (!read) return std::move(read).error();

@@ -1,4 +1,4 @@
-// GET /v1/logs: the last lines of the log, and with ?follow=true those that come.
+// GET /v1/logs: the most recent log lines, and with ?follow=true new lines as they are written.
 #include "daemon/api/reads.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/obs/log_tap.hpp"
@@ -19,7 +19,7 @@ Response logs_page(const Call& call) {
   response.headers.emplace_back("Cache-Control", "no-store");
   if (follow == "false") {
     if (call.context.recent_log != nullptr) response.body = call.context.recent_log(*level);
-    if (response.body.empty()) response.body = "\n";  // an answer with a type has a body
+    if (response.body.empty()) response.body = "\n";  // a response with a content type needs a body
     return response;
   }
   if (call.context.logs_full)

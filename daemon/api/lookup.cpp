@@ -1,4 +1,4 @@
-// Who owns a key. One key by path or query with `n` owners and `explain`; many keys by POST, grouped by
+// Owner lookups: one key by path or query, with `n` owners and `explain`; many keys by POST, grouped by
 // owner.
 #include <algorithm>
 #include <charconv>
@@ -18,7 +18,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-// What is wrong with a key, or nothing.
+// Returns an error message if the key is invalid.
 std::optional<std::string> key_fault(std::string_view key) {
   if (key.empty()) return "the key is empty";
   if (key.size() > limits::key_bytes)
@@ -27,7 +27,7 @@ std::optional<std::string> key_fault(std::string_view key) {
   return std::nullopt;
 }
 
-// Why this node cannot name an owner now, or nothing.
+// Returns an error response if this node cannot name an owner now.
 std::optional<Response> not_serving(const View& view, std::string_view key) {
   if (view.phase == Phase::joining)
     return problem(Code::not_joined,
@@ -68,7 +68,7 @@ Json point_json(const ring::Snapshot& ring, std::size_t position) {
   return {{"position", position}, {"hash", hex32(point.hash)}, {"member", ring.server(point.server).name}};
 }
 
-// Two points before the key's and two behind it, as far as there are that many.
+// The key's point with up to two points before and two after it.
 Json around_json(const ring::Snapshot& ring, std::size_t position) {
   const std::size_t count = ring.points().size();
   const std::size_t shown = std::min<std::size_t>(count, 5);
@@ -78,7 +78,7 @@ Json around_json(const ring::Snapshot& ring, std::size_t position) {
   return around;
 }
 
-// From the key on, the point at which each further server is met first.
+// Walks the ring from the key and lists the first point of each distinct server.
 Json walk_json(const ring::Snapshot& ring, std::size_t position, std::size_t servers) {
   const std::size_t count = ring.points().size();
   std::vector<bool> met(ring.servers().size());
@@ -190,7 +190,7 @@ Result<std::size_t, std::string> batch_count(const Json& body) {
   return parse_count(dump(body["n"]), limits::lookup_many_owners);
 }
 
-// One key of the list: its bytes, or what is wrong with it.
+// Decodes and validates one key of the list.
 Result<std::string, Response> batch_key(const Json& item, std::size_t index, bool percent) {
   const std::string where = "keys[" + std::to_string(index) + "]";
   if (!item.is_string()) return problem(Code::bad_request, where + " is not a string");

@@ -194,7 +194,7 @@ std::string to_json(const Problem& problem) {
   body["executed"] = r.executed_maybe ? "maybe" : "no";
   if (!problem.request_id.empty()) body["request_id"] = problem.request_id;
   body["remedy"] = problem.remedy.empty() ? r.remedy : problem.remedy;
-  // Other texts than the key may quote bytes of the client too: what is not UTF-8 becomes U+FFFD.
+  // Fields other than the key may also quote client bytes: invalid UTF-8 becomes U+FFFD.
   return dump(body) + "\n";
 }
 

@@ -1,6 +1,6 @@
-// Every answer that ringside makes itself instead of an app: one table of codes, rendered as
-// application/problem+json (RFC 9457). Says whether an app may have run the request (`executed`) and what to
-// do.
+// The error responses that ringside itself generates: one table of codes, rendered as
+// application/problem+json (RFC 9457). Each says whether an app may have run the request (`executed`) and
+// what to do.
 #pragma once
 
 #include <cstdint>
@@ -65,7 +65,7 @@ struct CodeRow {
   int status;
   std::string_view title;
   std::string_view remedy;  // what the caller or operator can do, one sentence
-  bool executed_maybe;      // false: surely no app ran the request
+  bool executed_maybe;      // false: it is certain that no app ran the request
   int retry_after_s;        // 0: no Retry-After
 };
 const CodeRow& row(Code) noexcept;
@@ -78,7 +78,7 @@ struct Problem {
   std::string owner{};   // name of the owner, when known
   int attempts = 0;
   std::string request_id{};
-  std::vector<std::string> errors{};   // each with its place, where there is more than the detail
+  std::vector<std::string> errors{};   // further errors besides the detail, each with its location
   std::optional<int> status{};         // overrides the row's (parser refusals: 400, 413, 414, ...)
   std::optional<int> retry_after_s{};  // overrides the row's
   std::string_view remedy{};           // overrides the row's, unless empty; a literal

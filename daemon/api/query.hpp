@@ -1,5 +1,4 @@
-// The query of a request, taken apart and percent-decoded. '+' stays '+': these are URI queries, not HTML
-// forms.
+// A request's query, split and percent-decoded. '+' stays '+': these are URI queries, not HTML forms.
 #pragma once
 
 #include <optional>
@@ -19,7 +18,7 @@ class Query {
 
   [[nodiscard]] std::optional<std::string_view> get(std::string_view name) const;  // the first one
   [[nodiscard]] std::vector<std::string_view> all(std::string_view name) const;
-  // A flag: absent no, `explain`, `explain=1` and `explain=true` yes, anything else no.
+  // True for `explain`, `explain=1` and `explain=true`. False if absent or with any other value.
   [[nodiscard]] bool flag(std::string_view name) const;
 
  private:

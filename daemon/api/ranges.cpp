@@ -1,4 +1,4 @@
-// Which hashes a member owns, and what would move if others were in the ring.
+// The hash ranges that a member owns, and plans of what would move if the ring's members changed.
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <optional>
@@ -23,7 +23,7 @@ struct Wish {
   std::vector<MemberId> removed;
 };
 
-// One entry of "add", or what is wrong with it.
+// Parses and validates one entry of "add".
 Result<ring::Server, std::string> read_newcomer(const View& view, const Json& entry,
                                                 const std::string& where) {
   if (!entry.is_object()) return where + R"( is not like {"name": "d", "weight": 2})";
@@ -48,7 +48,7 @@ Result<ring::Server, std::string> read_newcomer(const View& view, const Json& en
   if (name.empty()) return where + " has no name";
   if (name.size() > limits::host_name_bytes || address.size() > limits::host_name_bytes)
     return where + ": a name or address has at most " + std::to_string(limits::host_name_bytes) + " bytes";
-  if (view.identity == "address") address = name;  // what is hashed is the address, as it stands
+  if (view.identity == "address") address = name;  // the ring hashes the address verbatim
   if (view.ring->find_name(name)) return where + ": '" + name + "' is in the ring already";
   return newcomer;
 }

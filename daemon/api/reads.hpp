@@ -15,7 +15,7 @@
 
 namespace ringside::api {
 
-// `rest` is the part of the path behind the route's own, raw; empty if the route takes none.
+// `rest` is the raw path after the route's prefix; empty if the route is not a prefix.
 struct Call {
   const Context& context;
   const Request& request;
@@ -63,20 +63,20 @@ Response remove_key(const Call&);    // DELETE /v1/keyring/{id}
 Response scatter_page(const Call&);  // POST {"path": "/online"}
 Response patch_self(const Call&);    // PATCH {"labels": {"zone": "eu"}, "weight": 2}
 
-// The answer of a page whose work is done on the control thread.
+// The result of a handler whose work is done on the control thread.
 inline Response by_control(Command command) {
   Response response;
   response.command = std::move(command);
   return response;
 }
 
-// By its name or address, percent-encoded. The error is the answer.
+// Finds a member by its percent-encoded name or address. The error is the response to send.
 [[nodiscard]] Result<const MemberView*, Response> member_in_path(const View&, std::string_view raw);
 
-// A read's answer: JSON with Ringside-Index, so that a client can tell whether anything changed.
+// The response to a read: JSON with Ringside-Index, so that a client can tell whether anything changed.
 Response json_answer(const Context&, std::string body);
 Response problem(Code, std::string detail, std::string_view key = {});
-// The worker takes no more requests of this kind.
+// The response when the worker has reached its limit for this kind of request.
 Response no_room(Later, std::string detail);
 
 [[nodiscard]] std::string hex32(std::uint32_t);  // "0x0000002a"
@@ -92,7 +92,7 @@ template <class Json>
 }
 // The ring's entry of a member.
 [[nodiscard]] std::optional<MemberId> server_at(const ring::Snapshot&, std::string_view address) noexcept;
-// As this node has counted the member's returns; 0 for an unknown address.
+// This node's flap score for the member; 0 for an unknown address.
 [[nodiscard]] int damp_score(const View&, std::string_view address) noexcept;
 
 }  // namespace ringside::api

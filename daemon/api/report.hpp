@@ -1,5 +1,5 @@
-// GET /v1/cluster: the members with what each says of itself. The member that is asked asks the others by calls of the
-// service `ringside` (proto/README.md). Pure.
+// GET /v1/cluster: the members, each with its own report. The member that receives the request calls the
+// others over the service `ringside` (proto/README.md). Pure.
 #pragma once
 
 #include <optional>
@@ -19,9 +19,9 @@ inline constexpr std::string_view report_endpoint = "/report";
 
 struct Reported {
   std::string address;
-  std::optional<std::string> report{};  // none: it did not answer
+  std::optional<std::string> report{};  // nullopt: no response
 };
-// All members of the view. `reports`: of those that were asked.
+// Lists all members of the view. `reports` covers those that were queried.
 [[nodiscard]] Response cluster_answer(const View&, std::span<const Reported> reports);
 
 }  // namespace ringside::api

@@ -18,7 +18,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 using Complaint = std::string;  // one sentence; empty: none
 
-// --- what is asked
+// --- the request
 
 Complaint read_path(const Json& value, Scatter& ask) {
   if (value.is_string()) ask.path = value.get<std::string>();
@@ -142,12 +142,12 @@ Json line_of(const Asked& asked) {
   return line;
 }
 
-// How many bytes at the end may be the beginning of a character.
+// The number of trailing bytes that may be an incomplete UTF-8 character.
 std::size_t bytes_of_cut_character(std::string_view text) {
   for (std::size_t back = 1; back <= std::min<std::size_t>(3, text.size()); ++back) {
     const auto byte = static_cast<unsigned char>(text[text.size() - back]);
     if (byte < 0x80) return 0;
-    if (byte < 0xC0) continue;  // not its first byte
+    if (byte < 0xC0) continue;  // continuation byte
     const std::size_t length = byte >= 0xF0 ? 4 : byte >= 0xE0 ? 3 : 2;
     return length > back ? back : 0;
   }

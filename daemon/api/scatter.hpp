@@ -1,4 +1,4 @@
-// POST /v1/scatter: one request for many apps. What is asked, and the lines of JSON that the answers become.
+// POST /v1/scatter: one request for many apps. Parses the call and renders the responses as JSON lines.
 #pragma once
 
 #include <cstddef>
@@ -18,7 +18,7 @@ struct Scatter {
   std::string method = "GET", path, body;
   std::vector<std::pair<std::string, std::string>> headers;
   Millis timeout = limits::scatter_time;
-  std::size_t min_coverage = 0;      // so many apps have to answer
+  std::size_t min_coverage = 0;      // the minimum number of apps that must respond
   bool by_key = false;               // `targets` are keys; otherwise names of members
   std::vector<std::string> targets;  // one app each, in this order
 };
@@ -26,15 +26,15 @@ struct Scatter {
 // `json` is the body of the call. The error is one sentence, which names the field.
 [[nodiscard]] Result<Scatter, std::string> parse_scatter(std::string_view json, const View&);
 
-// Who a line is about. `key` is empty if members were asked, `member` if no owner of the key is known.
+// The subject of a line. `key` is empty if members were targeted, `member` if the key's owner is unknown.
 struct Asked {
   std::string_view member, key;
 };
 
-// Whether a body is written as text. Without a type its first bytes decide; they may end within a character.
+// Whether a body is written as text. Without a type, its first bytes decide; they may end mid-character.
 [[nodiscard]] bool is_text(std::string_view content_type, std::string_view first_bytes);
 
-// The line of one answer. The body comes in pieces of any length.
+// Writes the line for one response. The body arrives in pieces of any length.
 class AnswerLine {
  public:
   enum class Form : unsigned char {
@@ -44,19 +44,19 @@ class AnswerLine {
   // All functions append to `out`.
   AnswerLine(const Asked&, int status, std::string_view content_type, Form, std::string& out);
   void add(std::string_view piece, std::string& out);
-  void end(bool cut, std::string& out);  // `cut`: more of the body was to come
+  void end(bool cut, std::string& out);  // `cut`: the body is truncated
 
  private:
   void write(std::string_view, std::string& out) const;
 
   Form form_;
-  std::string held_;  // the beginning of a character, or of three bytes
+  std::string held_;  // an incomplete character, or an incomplete three-byte base64 group
 };
 
-// The line of an app that has not answered. `code` is one of ringside's errors, `problem` its document; may be empty.
+// The line for an app that did not respond. `code`: a ringside error; `problem`: its document, may be empty.
 [[nodiscard]] std::string failure_line(const Asked&, std::string_view code, std::string_view problem);
 
 [[nodiscard]] std::string coverage(std::size_t answered, std::size_t asked);       // 47/50
-[[nodiscard]] std::string coverage_line(std::size_t answered, std::size_t asked);  // the last one
+[[nodiscard]] std::string coverage_line(std::size_t answered, std::size_t asked);  // the last line
 
 }  // namespace ringside::api

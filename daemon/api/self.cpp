@@ -15,7 +15,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-// --- the body of PATCH /v1/self. The functions return what is wrong; empty: nothing.
+// --- the body of PATCH /v1/self. The functions return an error message; empty: success.
 
 std::string read_labels(const Json& labels, SelfPatch& patch) {
   if (labels.is_null()) {
@@ -48,8 +48,8 @@ std::string read_weight(const Json& weight, SelfPatch& patch) {
   return "";
 }
 
-// --- the body of PUT /v1/app. Its fields are options of the configuration under other names; their values
-// are checked where those of the options are.
+// --- the body of PUT /v1/app. Its fields are configuration options under other names, and their values are
+// validated by the same code.
 
 enum class Is { text, number, flag };
 struct Field {
@@ -113,8 +113,8 @@ Json change_list(std::span<const SettingChange> changes) {
 
 // --- labels and weight
 
-// A merge patch (RFC 7396): what it does not name stays, null removes. The control thread applies it to the
-// present values, so that of two patches at the same time both count.
+// A merge patch (RFC 7396): omitted fields are unchanged, null removes. The control thread applies it to the
+// current values, so that two concurrent patches both take effect.
 Response patch_self(const Call& call) {
   auto read = json_body(call, "a few labels");
   if (!read) return std::move(read).error();

@@ -195,7 +195,7 @@ Response members_page(const Call& call) {
   return json_answer(call.context, dump(body));
 }
 
-// A name may stand twice while its member moves to another address: the one that is in the ring comes first.
+// A name may appear twice while its member moves to another address. The one in the ring is preferred.
 Result<const MemberView*, Response> member_in_path(const View& view, std::string_view raw) {
   const auto name = http::percent_decode(raw);
   if (!name) return problem(Code::bad_request, "in the path, a % stands without two hex digits");

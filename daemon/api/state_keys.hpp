@@ -10,11 +10,11 @@
 
 namespace ringside::api {
 
-// `limit`: of the request. With so many keys there may be more, and the page has the address of the next one.
+// `limit`: the request's limit. A full page may have a successor, so it includes the next page's URL.
 [[nodiscard]] std::string state_keys(const std::vector<store::Listed>&, std::string_view prefix, int limit);
 
 [[nodiscard]] std::string state_alarms(const std::vector<state::Alarm>&, int limit);
-// The alarm that the `after` of such an address names; nullopt: it names none.
+// Parses the `after` parameter of such a URL; nullopt: invalid.
 [[nodiscard]] std::optional<state::Alarm> parse_after(std::string_view);
 
 }  // namespace ringside::api

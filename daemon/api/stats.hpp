@@ -1,5 +1,5 @@
-// What GET /v1/stats shows: for whom requests were, and which keys are hot. Each worker counts for itself;
-// asked, they are added up.
+// The data of GET /v1/stats: requests per owner, and hot keys. Each worker counts separately; the counts are
+// summed on request.
 #pragma once
 
 #include <cstdint>
@@ -12,16 +12,16 @@ namespace ringside::api {
 struct HotKey {
   std::string key;          // its first bytes, at most limits::hot_key_bytes
   std::uint64_t bytes = 0;  // of the whole key
-  std::uint64_t count = 0;  // at most so many of the requests looked at had it,
-  std::uint64_t error = 0;  // and at least so many fewer
+  std::uint64_t count = 0;  // upper bound of the sampled requests with this key
+  std::uint64_t error = 0;  // count - error is the lower bound
 };
 struct Stats {
-  std::map<std::string, std::uint64_t> owners;  // by address: requests given to its app or its ringside
-  std::vector<HotKey> hot_keys;                 // in no order
-  std::uint64_t counted = 0;                    // requests looked at for them
+  std::map<std::string, std::uint64_t> owners;  // by address: requests sent to its app or its ringside
+  std::vector<HotKey> hot_keys;                 // unordered
+  std::uint64_t counted = 0;                    // requests sampled for hot_keys
 };
 
-// Adds one worker's to those of others.
+// Adds one worker's statistics to the sum.
 void add(Stats& sum, const Stats& one);
 
 }  // namespace ringside::api

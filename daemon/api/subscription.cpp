@@ -6,9 +6,9 @@
 namespace ringside::api {
 namespace {
 
-constexpr std::string_view beginning = "start";      // it named no event
-constexpr std::string_view stranger = "unknown_id";  // this life has no such event
-constexpr std::string_view missed = "too_old";       // the log does not reach back so far
+constexpr std::string_view beginning = "start";      // the client sent no event id
+constexpr std::string_view stranger = "unknown_id";  // this process has no such event
+constexpr std::string_view missed = "too_old";       // the event is no longer in the log
 
 void append(std::string& out, const std::string& id, std::string_view type, std::string_view data) {
   out += "id: " + id + "\nevent: ";
@@ -85,7 +85,7 @@ Response events_page(const Call& call) {
   for (auto piece = kept.next(view, call.context.now, limits::events_kept_bytes); !piece.text.empty();
        piece = kept.next(view, call.context.now, limits::events_kept_bytes))
     response.body += piece.text;
-  if (response.body.empty()) response.body = kept.comment(view);  // an answer with a type has a body
+  if (response.body.empty()) response.body = kept.comment(view);  // a content type requires a body
   return response;
 }
 

@@ -1,7 +1,7 @@
-// One subscriber's place in the log of events, and what it is to be written next, as server-sent events
-// (WHATWG HTML 9.2). A value without clock and connection: who holds it asks as often as there is room. It
-// holds nothing of what it has not written yet: one that is slow comes back to the log, and is told the whole
-// state when the log has moved on without it.
+// One subscriber's position in the event log. Produces the next output as server-sent events (WHATWG HTML
+// 9.2). It has no clock or connection: the caller polls it whenever there is buffer space. It buffers
+// nothing: a slow subscriber reads from the log, and receives the full state if its next event has been
+// dropped.
 #pragma once
 
 #include <cstddef>
@@ -16,25 +16,25 @@ namespace ringside::api {
 
 class Subscription {
  public:
-  // Goes on behind the event `last_id`. An empty one, or one that is none of this life's: with the state.
+  // Resumes after the event `last_id`. Starts with the full state if the id is empty or unknown.
   Subscription(EventFilter, const View&, std::string_view last_id);
-  // The same from the oldest event that is kept.
+  // Starts at the oldest event in the log.
   [[nodiscard]] static Subscription from_the_oldest(EventFilter, const View&);
 
   struct Piece {
     std::string text;    // whole events; empty: there is no more
-    bool reset = false;  // among them the state, because of what was missed
+    bool reset = false;  // includes the full state, because events were missed
   };
-  // What comes next, until it has `room` bytes or a little more.
+  // Returns the next output. Stops after the event that reaches `room` bytes.
   [[nodiscard]] Piece next(const View&, WallTime now, std::size_t room);
-  // To be written after a silence. It carries the number of what did not pass the filter, so that a
-  // subscriber who comes back is not taken for one who missed it.
+  // The keepalive for an idle stream. It carries the id of the last event, even a filtered one, so that a
+  // reconnecting subscriber is not treated as having missed it.
   [[nodiscard]] std::string comment(const View&) const;
 
  private:
   EventFilter filter_;
-  std::optional<std::uint64_t> seen_;  // nothing: the state has to be told
-  std::string_view reason_;            // of that
+  std::optional<std::uint64_t> seen_;  // nullopt: the full state must be sent
+  std::string_view reason_;            // why the full state is sent
 };
 
 }  // namespace ringside::api

@@ -29,28 +29,28 @@ namespace ringside::api {
 enum class Phase : std::uint8_t {
   joining,  // no join round has ended yet: nothing is promised, requests get 503 not_joined
   ready,
-  draining,  // leaving; requests already here are finished
+  draining,  // leaving; requests in flight are completed
 };
 
-// How far this node is with leaving the ring on purpose (control/drain.hpp).
+// The progress of this node's drain (control/drain.hpp).
 enum class DrainState : std::uint8_t {
   none,
-  preparing,   // the app is told that it is to lose its keys, and has them until it has answered
-  announcing,  // the others are being told; everything is served as before
-  finishing,   // out of the ring; what is at the app ends
-  drained,     // nothing is at the app any more
-  departing,   // nothing new is taken; the process ends when the last request has
+  preparing,   // the app is notified that it will lose its keys; it keeps them until it responds
+  announcing,  // the other members are being notified; requests are served as before
+  finishing,   // out of the ring; requests in flight at the app complete
+  drained,     // no requests are in flight at the app
+  departing,   // new requests are rejected; the process exits after the last request
 };
 [[nodiscard]] std::string_view to_string(DrainState) noexcept;
-// Nothing is left for this node to do, and sessions go elsewhere.
+// Whether this node has no work left, so that sessions go elsewhere.
 struct DrainView;
 [[nodiscard]] bool has_drained(const DrainView&) noexcept;
 struct DrainView {
   DrainState state = DrainState::none;
   bool leaving = false;  // the process ends when it is drained
-  bool overdue = false;  // the deadline has passed: the app gets nothing new, while what was cut ends
+  bool overdue = false;  // past the deadline: the app gets no new requests while the aborted ones end
   WallTime since{}, deadline{};
-  std::int64_t cut = 0;  // so many requests had not ended by the deadline
+  std::int64_t cut = 0;  // requests still in flight at the deadline
 };
 
 // The app beside this node (control/app/app_health.hpp).
@@ -61,11 +61,11 @@ struct AppView {
   std::string reason;    // why the last probe failed; empty when up
   bool required = true;  // the node is in the ring only while the app is there
   std::uint64_t answers =
-      0;  // rises with every change of the state, and when a refused request was looked into
+      0;  // incremented on every state change, and after a check caused by a refused request
 };
 [[nodiscard]] std::string_view to_string(AppState) noexcept;
 
-// What is known of a member's app: only those that are in the ring, or out of it for want of an app, say so.
+// The state of a member's app. Known only for members in the ring, or out of it because they have no app.
 enum class MemberApp : std::uint8_t { unknown, up, down, none };
 [[nodiscard]] std::string_view to_string(MemberApp) noexcept;
 
@@ -78,32 +78,32 @@ struct MemberView {
   bool self = false;
   PeerKind kind = PeerKind::unknown;
   MemberApp app = MemberApp::unknown;
-  bool silent = false;        // out of the ring for want of an app, and does not answer pings either
-  bool damped = false;        // out of the ring for a while: it came and went too often
-  bool unreachable = false;   // out of the ring: nobody can connect to its address, as it says itself
-  int weight = 1;             // times the ring's points
-  std::string app_life{};     // another text after each restart of its app; empty: not known
-  std::string version{};      // of its ringside, as it introduced itself; empty: not met yet, or no ringside
-  std::string actor_types{};  // of Dapr, that its app has (dapr/app_config.hpp)
+  bool silent = false;        // out of the ring because it has no app, and not responding to pings
+  bool damped = false;        // temporarily out of the ring because it flapped
+  bool unreachable = false;   // out of the ring: it reports that nobody can connect to its address
+  int weight = 1;             // multiplies its number of ring points
+  std::string app_life{};     // changes with each restart of its app; empty: unknown
+  std::string version{};      // from its handshake; empty: not contacted yet, or not a ringside
+  std::string actor_types{};  // the Dapr actor types of its app (dapr/app_config.hpp)
   friend bool operator==(const MemberView&, const MemberView&) = default;
 };
-// What is measured of a member moves all the time, and is no change of what is shown.
+// Measurements of a member. They change constantly, so they are not treated as a change of the view.
 struct Measured {
-  std::optional<Duration> rtt{};  // of our direct pings, smoothed
-  int damp_score = 0;             // for its returns to the ring, as this node has counted them
+  std::optional<Duration> rtt{};  // of this node's direct pings, smoothed
+  int damp_score = 0;             // flap score, from its returns to the ring as seen by this node
 };
-// What people see: one that is out of the ring for want of an app lives, though gossip says `leave` of it.
+// The status shown to users. A member that left the ring for lack of an app is alive; gossip says `leave`.
 [[nodiscard]] ringpop::Status shown_status(const MemberView&) noexcept;
 
 // A mark in the id of a session (routes/session.hpp) and the member that it names.
 struct SessionMark {
   std::string mark;
   std::string name;
-  bool current = false;  // for new ids; others are of cluster keys that are still accepted
+  bool current = false;  // used for new ids; the others belong to cluster keys that are still accepted
   friend bool operator==(const SessionMark&, const SessionMark&) = default;
 };
 
-// Something an operator should change, that this node can work with for now.
+// A problem that an operator should fix, but that this node tolerates for now.
 struct Warning {
   std::string code;    // "ringpop_node_peer"; the same as in the log
   std::string detail;  // what is wrong, what it means, what to do
@@ -121,54 +121,54 @@ struct Process {
   std::string boot_id;   // 8 hex digits, new at each start; prefixes Ringside-Version
   std::string identity;  // "name" or "address": what the ring hashes
   int points = 100;
-  int local_health_max = 0;  // 0: it is not kept
+  int local_health_max = 0;  // 0: local health is not tracked
   std::vector<std::string> api_listeners;
-  std::string io = "epoll";  // or "uring": what net.io has led to
+  std::string io = "epoll";  // or "uring": the effective value of net.io
   WallTime started{};
   std::int64_t pid = 0;
-  bool dev = false;             // takes commands that break things
+  bool dev = false;             // accepts fault injection commands
   routes::Callbacks callbacks;  // paths of the app that only ringside calls
 };
 
 struct View : Process {
   ring::SnapshotPtr ring;    // never null; empty before joining
   std::string ring_version;  // its version, with boot_id before it: the field Ringside-Version
-  // Since when this node owns what it owns of it; never null.
+  // Since when this node has owned each of its ranges; never null.
   ring::TenurePtr tenure = std::make_shared<const ring::Tenure>();
-  // Since when nobody else can have served this node's keys, on the clock of `tenure`, apart from changes of the ring: since
-  // a server last came into it, or since others last took this node for dead. 0: this node is not in touch with most of the
-  // members, which may have given its keys to others.
+  // Since when no other node can have served this node's keys, ring changes aside, on the clock of `tenure`.
+  // It is the last time that a server joined the ring or that others declared this node dead. 0: this node
+  // cannot reach a majority of the members, which may have reassigned its keys.
   std::int64_t alone_since = 0;
   std::vector<MemberView> members;                        // sorted by address, self included
   std::map<std::string, Measured, std::less<>> measured;  // of members, by address
   std::vector<SessionMark> session_marks;                 // sorted by mark; none without routes of sessions
-  // For keys that stay (worker/held_keys.hpp): the last ring for which all members have said which keys they
-  // hold, and those after it. Null at first. Empty without routes that have `stay`.
+  // For keys that stay (worker/held_keys.hpp): the last ring for which all members reported their held keys,
+  // followed by the later rings. Null at first. Empty without routes that have `stay`.
   std::vector<ring::SnapshotPtr> holder_rings;
   int local_health = 0;  // Lifeguard's score of this node; 0 is healthy
   std::uint32_t membership_checksum = 0;
-  // Rises with every change of what is shown of all this, also over restarts as far as the clock does.
+  // Increases with every visible change of the view, and across restarts if the clock does.
   std::uint64_t index = 1;
-  std::shared_ptr<const EventLog> events;  // how it came to be so; the last one led to this view
+  std::shared_ptr<const EventLog> events;  // the history; the last event produced this view
   Phase phase = Phase::joining;
   AppView app;
   std::string app_id;                // as it was registered; empty: as it was configured
   config::AppSettings app_settings;  // its address empty: no app
-  // Where the app is dialled: literals and unix sockets, the one that answered last first. None: there is no
-  // app, or its name has not been found yet.
+  // The app's addresses: IP literals and unix sockets, starting with the last one that responded. Empty:
+  // there is no app, or its name is not resolved yet.
   std::vector<Address> app_at;
-  std::shared_ptr<const dapr::AppConfig> actors;  // that the app has; null: not known, or no listen.dapr
-  FaultsPtr faults;                               // what goes wrong on purpose; null: nothing
+  std::shared_ptr<const dapr::AppConfig> actors;  // the app's; null: unknown, or no listen.dapr
+  FaultsPtr faults;                               // injected faults; null: none
   DrainView drain;
   struct ShownConfig {
     std::string json;    // the configuration in force, without secrets
-    std::string digest;  // of that of it which all members should have in common
-    std::vector<std::pair<std::string, std::string>> features;  // what is on, and how
+    std::string digest;  // of the settings that all members should share
+    std::vector<std::pair<std::string, std::string>> features;  // the enabled features and their modes
   };
-  std::shared_ptr<const ShownConfig> settings;  // null before there are any
-  std::shared_ptr<const routes::Rules> routes;  // of listen.ingress, in force; null as long as `settings`
+  std::shared_ptr<const ShownConfig> settings;  // null until settings are published
+  std::shared_ptr<const routes::Rules> routes;  // of listen.ingress, in force; null while `settings` is
   std::string phase_reason;  // why not ready, one sentence with the remedy; empty when ready
-  // Another live member uses this node's name, and this one has left the ring for it: the same, or empty.
+  // Like phase_reason. Set if this node left the ring because another live member uses its name.
   std::string name_conflict;
   std::vector<Warning> warnings;
   std::string cluster_app;  // app.id of the cluster's members, once one is known
@@ -176,21 +176,21 @@ struct View : Process {
 
 using ViewPtr = std::shared_ptr<const View>;
 
-// What callers may call this node's app by; empty: nothing.
+// The id by which clients may address this node's app; empty: none.
 [[nodiscard]] std::string_view app_id_of(const View&) noexcept;
 
-// For new session ids of that member's app; empty: it has none.
+// The mark for new session ids of that member's app; empty: it has none.
 [[nodiscard]] std::string_view session_mark_of(const View&, std::string_view name) noexcept;
 
-// The member of that name or address, or null. A name may stand twice while its member moves to another
-// address: the one that is in the ring comes first.
+// The member with that name or address, or null. A name may appear twice while its member moves to another
+// address. The one in the ring is preferred.
 [[nodiscard]] const MemberView* find_member(const View&, std::string_view name) noexcept;
 // The member at that address, or null. Takes log(members).
 [[nodiscard]] const MemberView* member_at(const View&, std::string_view address) noexcept;
 // A member in the ring that runs Ringpop, or null.
 [[nodiscard]] const MemberView* ringpop_member(const View&) noexcept;
 
-// What answers at that member's address; unknown when it is no member.
+// The kind of peer at that address; unknown if it is not a member.
 [[nodiscard]] PeerKind kind_of(const View&, std::string_view address) noexcept;
 
 }  // namespace ringside::api

@@ -1,6 +1,6 @@
-// What one webhook is told next (events.webhooks): the state at first, then every event that it wants, in
-// order, each again until it has been taken. The queue is the log of events itself, so it has room for as
-// many as that keeps; who falls behind further is told the state again. A value without clock and connection.
+// Selects the next post for one webhook (events.webhooks): first the full state, then each matching event in
+// order, repeated until it is accepted. The queue is the event log itself and has its capacity. A webhook
+// that falls further behind receives the full state again. Has no clock or connection.
 #pragma once
 
 #include <cstdint>
@@ -20,20 +20,20 @@ class WebhookQueue {
     std::string id;         // "{boot id}-{number}"
     std::string_view type;  // "ring-changed", or "reset"
     std::string body;       // {"id","type","node","data"}
-    bool missed = false;    // a reset, because more happened than is kept
+    bool missed = false;    // a reset, because events were dropped from the log
   };
-  // Nothing: it has been told all. The same again until done().
+  // Returns nullopt if the webhook is up to date. Returns the same event until done() is called.
   [[nodiscard]] std::optional<Post> next(const View&, WallTime now);
-  // What next() gave has been taken, or never will be.
+  // Marks the post from next() as delivered or abandoned.
   void done() { seen_ = under_way_; }
 
  private:
   EventFilter filter_;
-  std::optional<std::uint64_t> seen_;       // nothing: the state has to be told
-  std::optional<std::uint64_t> under_way_;  // the number of what next() gave
+  std::optional<std::uint64_t> seen_;       // nullopt: the full state must be sent
+  std::optional<std::uint64_t> under_way_;  // the event number of the post in flight
 };
 
-// "t=1700000000,v1=..." without the digest: what is signed is the text of the seconds, a dot and the body.
+// The signature field is "t=1700000000,v1=...". The signed text is the seconds, a dot and the body.
 [[nodiscard]] std::string signed_text(WallTime now, std::string_view body);
 [[nodiscard]] std::string signature_field(WallTime now, std::string_view hex_digest);
 

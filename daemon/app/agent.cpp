@@ -55,7 +55,7 @@ std::string status_line(const api::View& view) {
   return "";
 }
 
-// `file` is one for all ringsides of this machine and cluster.
+// `file` is one database shared by all ringsides of this machine and cluster.
 std::string store_of(const config::Config& config) {
   if (config.state.store != "file") return config.state.store;
   const auto folder = run::group_folder(config::environment(::environ), config.cluster);
@@ -157,7 +157,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
     return {};
   }
 
-  // Until the node has left. False: it could not join.
+  // Runs until the node has left. Returns false if it could not join.
   bool serve() {
     wait_for_signal();
     control_->start();  // publishes the first view, which makes the workers
@@ -252,7 +252,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   }
   std::vector<api::HeldBy> set_holders(const std::vector<api::HeldBy>& held) override {
     auto losers = held_keys_->replace_told(held, Clock::now());
-    // Rows that are read from now on do not count while their keys are held. These were read before.
+    // Rows read from now on are not trusted while their keys are held. This covers rows read earlier.
     if (state_)
       for (const auto& each : held) state_->doubt(each.keys);
     return losers;
@@ -337,7 +337,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
           urings_.empty() ? nullptr : std::move(urings_[i]));
   }
 
-  // The sum goes from worker to worker, and each adds its own part: no thread waits and nothing is locked.
+  // The sum is passed from worker to worker, and each adds its part: no thread waits and nothing is locked.
   void add_stats_of(std::size_t index, std::shared_ptr<api::Stats> sum,
                     std::function<void(std::shared_ptr<const api::Stats>)> answer) {
     if (index == workers_.size()) return answer(std::move(sum));
@@ -345,7 +345,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
       add_stats_of(index + 1, std::move(sum), std::move(answer));
     });
   }
-  // `done`, on the control thread, when each worker has taken all that it was given before.
+  // Calls `done` on the control thread once every worker has processed everything posted to it before.
   void after_all_workers(std::size_t index, std::function<void()> done) {
     if (index == workers_.size()) return boost::asio::post(io_, std::move(done));
     workers_[index]->after_all(
@@ -362,7 +362,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
     });
   }
 
-  // --- signals and the end
+  // --- signals and shutdown
 
   void wait_for_signal() {
     signals_.async_wait([this](boost::system::error_code error, int number) {
@@ -375,7 +375,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
     });
   }
 
-  // A second SIGTERM changes nothing, because drain.timeout limits the time to leave already. A second SIGINT
+  // A second SIGTERM has no effect, because drain.timeout already limits the time to leave. A second SIGINT
   // (Ctrl-C) ends the wait.
   void leave(int signal_number) {
     const bool again = signal_number == SIGINT && std::exchange(interrupted_, true);
@@ -400,7 +400,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
 
   boost::asio::io_context io_{1};
   RunningConfig settings_;
-  const config::Config config_;  // of the start: all threads read it, so it never changes
+  const config::Config config_;  // as at startup: all threads read it, so it never changes
   boost::asio::signal_set signals_;
   ServiceManager service_manager_;
   obs::Metrics metrics_;

@@ -28,8 +28,8 @@ double limit_of_v1(const fs::path& group) {
   return read && quota > 0 && period > 0 ? quota / period : unlimited;
 }
 
-// Of the group and of all groups that it is in. A container sees its own group as `top`, but may read its path on the
-// host: what does not exist has no limit.
+// The lowest limit of the group and its ancestors. A container sees its own group as `top`, but may read the
+// host's path for it. A group that does not exist has no limit.
 double lowest(const fs::path& top, fs::path group, double (*limit)(const fs::path&)) {
   double found = limit(top);
   for (; group.has_relative_path(); group = group.parent_path())

@@ -1,5 +1,5 @@
-// The folder of this member alone, node.data_dir: made when it is not there, and locked, so that no two
-// daemons write into one (a cloned volume, a copied unit). Main thread.
+// This member's private folder, node.data_dir. It is created if missing and locked, so that two daemons never
+// write to the same one (a cloned volume, a copied unit). Main thread.
 #pragma once
 
 #include <string>
@@ -10,13 +10,13 @@ namespace ringside::app {
 
 class DataFolder {
  public:
-  DataFolder() = default;  // none
+  DataFolder() = default;  // no folder
   ~DataFolder();
   DataFolder(const DataFolder&) = delete;
   DataFolder& operator=(const DataFolder&) = delete;
 
-  // The error is one sentence with the folder, the cause and the remedy. Its lock goes with this object, or
-  // with the process.
+  // The error is one sentence with the folder, the cause and the remedy. The lock is released when this
+  // object is destroyed or the process exits.
   [[nodiscard]] Result<void, std::string> open(const std::string& path);
 
  private:

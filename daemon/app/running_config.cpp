@@ -18,7 +18,7 @@ namespace {
 
 using obs::Level;
 
-// The host name as a node name: only what the ring's names may hold.
+// The host name as a node name, restricted to the characters that ring names allow.
 std::string host_name() {
   char buffer[256] = {};
   if (::gethostname(buffer, sizeof buffer - 1) != 0 || buffer[0] == 0) return "node";
@@ -29,7 +29,7 @@ std::string host_name() {
   return name;
 }
 
-// `tell` logs the change while the lower of the two levels is in force, so that it shows in any case.
+// `tell` logs the change while the lower of the two levels is in force, so that either level shows it.
 template <class Tell>
 void change_level(Level level, Tell&& tell) {
   obs::set_log_level(std::min(level, obs::log_level()));

@@ -1,7 +1,7 @@
-// The configuration of a running daemon: options and secrets in force, and how a reload changes them. A
-// reload reads file, environment and flags as the start did, and is refused as a whole if anything is wrong.
-// Options that the table calls live are applied at once; the rest waits for a restart. Main thread, except
-// that files are read on another one: they may be pipes or on a slow disk.
+// The configuration of a running daemon: the options and secrets in force, and their reload. A reload reads
+// file, environment and flags as at startup, and is rejected as a whole on any error. Options that the table
+// marks as live apply at once; the others need a restart. Main thread, except that files are read on another
+// thread: they may be pipes or on a slow disk.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -39,13 +39,13 @@ class RunningConfig final : public api::Configuration {
     config::Environment environment;
     config::FileReader read_file;
   };
-  // A node without a name gets the one of the host.
+  // The node name defaults to the host name.
   RunningConfig(boost::asio::io_context&, Sources, config::Loaded at_start, ConfigUser&);
 
-  // Reads the secrets for the start, and blocks until it has them. The error is one sentence.
+  // Reads the secrets at startup; blocks. The error is one sentence.
   [[nodiscard]] Result<void, std::string> open_secrets();
 
-  // Also opens the log files again: they may have been moved away.
+  // Also reopens the log files, which may have been rotated.
   void reload(std::string by, api::Reply) override;
   [[nodiscard]] api::Response set_log_level(obs::Level) override;
   [[nodiscard]] Result<config::AppSettings, std::vector<std::string>> read_app(
@@ -61,14 +61,14 @@ class RunningConfig final : public api::Configuration {
     std::string ringpop_member;
   };
   struct Read {
-    config::Loaded wanted;  // by file, environment and flags
-    config::Loaded mix;     // the same, but options that need a restart are as in force
+    config::Loaded wanted;  // from file, environment and flags
+    config::Loaded mix;     // the same, but options that need a restart keep their current values
     Secrets secrets;
   };
   // On any thread.
   [[nodiscard]] static Result<Read, std::vector<std::string>> read(const Sources&, const Circumstances&,
                                                                    std::string_view by);
-  // What does not fit the present members; empty: everything does.
+  // Returns an error if `wanted` is incompatible with the current members; empty: compatible.
   [[nodiscard]] static std::string beside_ringpop(const Circumstances&, const config::Config& wanted);
   api::Response apply(std::string_view by, Read);
   api::Response refuse(std::string_view by, std::vector<std::string> errors);

@@ -23,7 +23,7 @@ std::string keyring_file(const config::Config& config) {
   return config.node.data_dir + "/keyring";
 }
 
-// Nothing: no keyring is stored.
+// nullopt: no keyring is stored.
 Result<std::optional<security::StoredKeyring>, std::string> read_stored(const config::Config& config) {
   using Stored = std::optional<security::StoredKeyring>;
   if (config.node.data_dir.empty()) return Stored();
@@ -59,7 +59,7 @@ Result<void, std::string> read_keys(const config::Config& config, Secrets& into)
   return {};
 }
 
-// A certificate and its key; `option` is what their options begin with.
+// Reads a certificate and its key. `option` is the prefix of their options.
 Result<security::CertificateFiles, std::string> read_certificate(const std::string& option,
                                                                  const std::string& cert_file,
                                                                  const std::string& key_file) {

@@ -19,24 +19,23 @@ namespace ringside::app {
 
 struct Secrets {
   security::PeerSecurity peers;
-  std::optional<security::Keyring> keyring;  // none: members talk plain, or with certificates
+  std::optional<security::Keyring> keyring;  // nullopt: members use plaintext or certificates
   std::vector<std::string> file_ids;         // of the keys in security.cluster_key_file
   std::string outdated;                      // path of a stored keyring that is no longer valid; empty: none
   security::TlsPtr clients;                  // null: no listener speaks TLS to clients
-  std::int64_t certificates_end =
-      0;                            // first expiry of a certificate, in seconds since 1970; 0: there is none
-  security::TokensPtr tokens;       // null: clients need none
-  security::AppTokenPtr app_token;  // null: the app is sent none
+  std::int64_t certificates_end = 0;         // earliest certificate expiry, in seconds since 1970; 0: none
+  security::TokensPtr tokens;                // null: clients need none
+  security::AppTokenPtr app_token;           // null: the app is sent none
 };
 
-// `config.node.name` is not empty any more. The error is one sentence: option, file, cause, remedy.
+// `config.node.name` must be set. The error is one sentence: option, file, cause, remedy.
 [[nodiscard]] Result<Secrets, std::string> read_secrets(const config::Config&);
 
 // Deletes the outdated keyring. Call it when these secrets are in force.
 void forget_outdated(Secrets&);
 
-// The secrets with one change to the keyring, which is on the disk when this returns. The error is one
-// sentence; then nothing was changed.
+// Returns the secrets with one change to the keyring, after writing it to disk. The error is one sentence and
+// means that nothing was changed.
 [[nodiscard]] Result<Secrets, std::string> change_keyring(const config::Config&, const Secrets&,
                                                           const api::KeyringVerb&);
 

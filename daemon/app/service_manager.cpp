@@ -21,7 +21,7 @@ std::string variable(const char* name) {
 }  // namespace
 
 ServiceManager::ServiceManager(boost::asio::io_context& io) : socket_(variable("NOTIFY_SOCKET")), timer_(io) {
-  // A child inherits these; what is said of the parent's watchdog is not for it.
+  // A child process inherits these variables, but the parent's watchdog does not apply to it.
   const std::string pid = variable("WATCHDOG_PID");
   const auto period = parse_integer(variable("WATCHDOG_USEC"));
   if (period && *period > 0 && (pid.empty() || pid == std::to_string(::getpid())))
@@ -41,7 +41,7 @@ void ServiceManager::status(std::string_view text) {
   if (text == status_) return;
   status_ = text;
   std::string line = "STATUS=" + status_;
-  std::ranges::replace(line, '\n', ' ');  // a line is an assignment
+  std::ranges::replace(line, '\n', ' ');  // each line is one assignment
   tell(line);
 }
 
@@ -49,7 +49,7 @@ void ServiceManager::stop() {
   timer_.cancel();
 }
 
-// Nothing hangs on it: who does not listen is not told, and a full socket means that it is busy with others.
+// Best effort: errors are ignored. Nobody may be listening, and a full socket means that systemd is busy.
 void ServiceManager::tell(const std::string& words) const {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
@@ -64,7 +64,7 @@ void ServiceManager::tell(const std::string& words) const {
   ::close(fd);
 }
 
-// Twice as often as is asked for, as sd_watchdog_enabled(3) recommends.
+// Pings at twice the required rate, as sd_watchdog_enabled(3) recommends.
 void ServiceManager::watch() {
   tell("WATCHDOG=1");
   timer_.expires_after(watchdog_ / 2);

@@ -1,6 +1,6 @@
-// What systemd is told of this process: READY=1 when the listeners are open, STATUS= with the phase,
-// WATCHDOG=1 as long as the control thread runs, STOPPING=1 when leaving begins. A few words in a datagram to
-// the socket that NOTIFY_SOCKET names, see sd_notify(3); nothing where nobody set that. Control thread.
+// Notifies systemd: READY=1 when the listeners are open, STATUS= with the phase, WATCHDOG=1 while the control
+// thread runs, STOPPING=1 when leaving begins. Each is a datagram to the socket that NOTIFY_SOCKET names, see
+// sd_notify(3). Does nothing if that is unset. Control thread.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -19,9 +19,9 @@ class ServiceManager {
 
   void ready();
   void stopping();
-  // What `systemctl status` shows, one line; told when it is another than before.
+  // Sets the line that `systemctl status` shows. Sent only when it changes.
   void status(std::string_view text);
-  // No more watchdog: the event loop ends.
+  // Stops the watchdog, because the event loop is ending.
   void stop();
 
  private:
@@ -30,7 +30,7 @@ class ServiceManager {
 
   std::string socket_;
   std::string status_;
-  std::chrono::microseconds watchdog_{0};  // 0: none is wanted
+  std::chrono::microseconds watchdog_{0};  // 0: disabled
   boost::asio::steady_timer timer_;
 };
 

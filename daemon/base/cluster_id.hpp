@@ -1,5 +1,5 @@
 // Identifies a cluster by its name and that of the app (options `cluster`, `app.id`). Two services that both
-// use the default name of the cluster differ in the second.
+// use the default name of the cluster differ in app.id.
 #pragma once
 
 #include <string>

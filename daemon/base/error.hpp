@@ -12,10 +12,10 @@ enum class Errc {
   connection_lost,  // the connection ended with the call open
   remote_error,     // the other side answered with an error frame
   bad_message,      // bytes that do not parse
-  cancelled,        // by ourselves
+  cancelled,        // by this node
   too_large,        // over a limit of daemon/base/limits.hpp
-  other_cluster,    // the peer at the address is not a member of our cluster
-  oneself,          // we ourselves listen at the address
+  other_cluster,    // the peer at the address is not a member of this cluster
+  oneself,          // this node itself listens at the address
   turned_away,      // the peer there refuses the connection: another key, or plain instead of TLS
 };
 

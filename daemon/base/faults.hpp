@@ -19,7 +19,7 @@ struct Fault {
   friend bool operator==(const Fault&, const Fault&) = default;
 };
 
-// When an attempt that meets the fault continues, or fails: without any packets a connection fails after
+// The time at which an affected attempt continues or fails. If packets are dropped, a connection fails after
 // limits::peer_connect_time.
 [[nodiscard]] inline Instant noticed_at(const Fault& fault, Instant now) noexcept {
   return now + (fault.drop ? Duration(limits::peer_connect_time) : Duration(fault.delay));

@@ -16,7 +16,7 @@ class [[nodiscard]] Result : public boost::system::result<T, E> {
   using Base::Base;
 
   // Boost accepts an error only if T cannot be *constructed* from it. In C++20 that excludes every aggregate
-  // whose first member fits (Address from a sentence). What converts to E only is an error.
+  // whose first member fits (Address from a string). Here a value that converts only to E is an error.
   template <class A>
     requires(std::is_convertible_v<A, E> && !std::is_convertible_v<A, T>)
   Result(A&& error) : Base(Base::in_place_error, std::forward<A>(error)) {}

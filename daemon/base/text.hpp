@@ -19,11 +19,12 @@ namespace ringside {
 //   Go          "200ms", "1m30s", "1.5us" (also with a micro sign), "720h0m0s"; a plain "0"
 //   Prometheus  "30d", "1w2d", "1y"; a day has 24 hours, a year 365 days
 //   Python      "1e-05s"; "0:01:30" and "1 day, 2:03:04.500000" of a timedelta
-// A fraction of a millisecond is rounded up, so only zero gives zero. The error is one sentence. A negative duration is
-// an error, and so is one beyond duration_max.
+// A fraction of a millisecond is rounded up, so only zero gives zero. The error is one sentence. A negative
+// duration is an error, and so is one beyond duration_max.
 [[nodiscard]] Result<Millis, std::string> parse_duration(std::string_view);
-// The same for the time until a deadline, which a program has computed. The result is negative if the text is, as in
-// "-0.25s" and "-1 day, 23:59:59.750000". More than duration_max, in either direction, is reduced to it.
+// The same for the time until a deadline, which a program has computed. The result is negative if the text
+// is, as in "-0.25s" and "-1 day, 23:59:59.750000". More than duration_max, in either direction, is reduced
+// to it.
 [[nodiscard]] Result<Millis, std::string> parse_time_left(std::string_view);
 // 200 years. The clocks count nanoseconds in 63 bits, which is 292 years.
 inline constexpr Millis duration_max = std::chrono::hours(200 * 365 * 24);
@@ -33,7 +34,7 @@ inline constexpr Millis duration_max = std::chrono::hours(200 * 365 * 24);
 using TimeText = std::array<char, 24>;
 [[nodiscard]] TimeText rfc3339_text(WallTime) noexcept;
 [[nodiscard]] std::string rfc3339(WallTime);
-// The same from others, who may leave out the fraction or name an offset: "2025-01-02T04:04:05+01:00".
+// Parses that format. The fraction is optional, and an offset is allowed: "2025-01-02T04:04:05+01:00".
 [[nodiscard]] std::optional<WallTime> parse_rfc3339(std::string_view);
 // A measured time: "0.412ms", "12.3ms", "1.5s". Exact to the microsecond below a second, else to the
 // millisecond.
@@ -50,14 +51,14 @@ using TimeText = std::array<char, 24>;
 // The most similar candidate: at most a third of the word (and at least one letter) may differ. Empty: none.
 [[nodiscard]] std::string closest(std::string_view word, std::span<const std::string> candidates);
 
-[[nodiscard]] std::vector<std::string> split(std::string_view text, char separator);  // "" gives nothing
+[[nodiscard]] std::vector<std::string> split(std::string_view text, char separator);  // "" gives no parts
 // Whole words, no line over `width`; a single longer word gets its own line.
 [[nodiscard]] std::vector<std::string> wrap(std::string_view text, std::size_t width);
 
 // Base64 (RFC 4648 section 4), with or without padding. nullopt: an invalid character or length.
 [[nodiscard]] std::optional<std::string> decode_base64(std::string_view);
 [[nodiscard]] std::string encode_base64(std::string_view);         // without padding, as gRPC writes it
-[[nodiscard]] std::string encode_padded_base64(std::string_view);  // as JSON has it for bytes
+[[nodiscard]] std::string encode_padded_base64(std::string_view);  // as JSON encodes bytes
 
 // 'text', for messages.
 [[nodiscard]] inline std::string quote(std::string_view text) {

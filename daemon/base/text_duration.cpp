@@ -13,15 +13,15 @@ __extension__ using Nanos = __int128;
 
 constexpr Nanos nanos_ms = 1'000'000, nanos_s = 1000 * nanos_ms, nanos_m = 60 * nanos_s,
                 nanos_h = 60 * nanos_m, nanos_d = 24 * nanos_h;
-// Stands for every longer term, so that no sum overflows. It is a day more than the maximum, because a timedelta adds
-// hours to negative days.
+// Longer terms are clamped to this, so that no sum overflows. It is a day more than the maximum, because a
+// timedelta adds hours to negative days.
 constexpr Nanos too_many_nanos = duration_max.count() * nanos_ms + nanos_d;
 
 struct TimeUnit {
   std::string_view name;
   Nanos nanos;
 };
-// "ms" stands before "m", because the first match is taken.
+// "ms" comes before "m", because the first match is taken.
 constexpr std::array<TimeUnit, 12> time_units{{
     {"ms", nanos_ms},
     {"s", nanos_s},
@@ -55,7 +55,7 @@ std::string_view take_digits(std::string_view& text) {
   return found;
 }
 
-// Takes "12", "1.5" or ".5" from the front. Digits after the 18th that counts are read as zeros.
+// Takes "12", "1.5" or ".5" from the front. Digits after the 18th significant one are read as zeros.
 std::optional<Decimal> take_decimal(std::string_view& text) {
   const auto whole = take_digits(text);
   const auto fraction = take_prefix(text, ".") ? take_digits(text) : std::string_view();
@@ -119,8 +119,8 @@ std::optional<Nanos> read_clock(std::string_view text) {
   return text.empty() ? std::optional(sum) : std::nullopt;
 }
 
-// "1 day, 2:03:04", after its sign. The sign belongs to the days alone: "-1 day, 23:00:00" is one hour ago. The result is
-// the distance from zero.
+// "1 day, 2:03:04", after its sign. The sign belongs to the days alone: "-1 day, 23:00:00" is one hour ago.
+// The result is the distance from zero.
 std::optional<Nanos> read_days_and_clock(std::string_view text, bool negative) {
   const auto days = take_decimal(text);
   if (!days || !(take_prefix(text, " day, ") || take_prefix(text, " days, "))) return std::nullopt;

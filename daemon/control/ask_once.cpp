@@ -11,7 +11,7 @@
 namespace ringside::control {
 namespace {
 
-// False: the body goes on, and not enough of it has come.
+// Returns false if more of the body is needed.
 bool read_start(const http::Framing& framing, std::string_view bytes, std::size_t wanted,
                 std::string& start) {
   http1::BodyReader reader(framing);
@@ -70,7 +70,7 @@ void AskOnce::on_broken(boost::system::error_code error) {
   end(refused && stream_->tls() != nullptr ? stream_->tls()->why() : error.message(), !refused);
 }
 
-// What has come may be answer enough.
+// The bytes received so far may be a sufficient response.
 void AskOnce::end(std::string why, bool hung_up) {
   if (stream_)
     if (auto answer = question_.read(stream_->buffered(), true)) return finish(std::move(*answer));

@@ -1,5 +1,5 @@
-// One question on a connection of its own, in TLS if it is given a session for it: dials, sends, reads until
-// the answer says enough, and hangs up. Control thread.
+// Sends one request on a new connection, over TLS if a session is given. Connects, sends, reads until it has
+// enough of the response, and closes. Control thread.
 #pragma once
 
 #include <functional>
@@ -18,26 +18,26 @@ namespace ringside::control {
 class AskOnce final : public net::StreamEvents {
  public:
   struct Answer {
-    int status = 0;       // of HTTP; 0: none came, or it is not HTTP that was asked for
-    std::string start{};  // of the body, as far as it was waited for
-    std::string error{};  // why there is no answer, one sentence; empty: there is one
+    int status = 0;       // HTTP status; 0: no response, or the protocol is not HTTP
+    std::string start{};  // the start of the body, up to the requested length
+    std::string error{};  // why there is no response, one sentence; empty: success
     bool nobody_listens = false;
     bool hung_up = false;  // the connection was closed without a byte
-    Address at{};          // of those that were given, the one that was connected to; empty: none
+    Address at{};          // the given address that accepted the connection; empty: none
   };
-  // Gets all bytes that have come so far. Without an answer more are needed. `over`: no more will come.
+  // Receives all bytes read so far. Returns nullopt if it needs more. `over`: the input has ended.
   using Reader = std::function<std::optional<Answer>(std::string_view bytes, bool over)>;
   struct Question {
     std::vector<Address> at{};  // literals and unix sockets, tried in this order
-    std::string bytes{};        // empty: the connection is all
+    std::string bytes{};        // empty: only connect
     Reader read = nullptr;
     Duration connect_timeout{};
-    Duration timeout{};           // for all of it
-    Duration half_close_after{};  // from the start, without an answer; zero: never
+    Duration timeout{};           // for the whole exchange
+    Duration half_close_after{};  // from the start, if there is no response yet; zero: never
     security::TlsSessionPtr tls = nullptr;
   };
-  // Calls back once, never from inside the constructor, and then must live until that is over; destroying it
-  // before gives up silently.
+  // Calls back once, never from the constructor. The object must outlive the callback. Destroying it earlier
+  // cancels the request without a callback.
   using OnDone = std::function<void(Answer)>;
   AskOnce(boost::asio::io_context&, net::Timers&, Question, OnDone);
   ~AskOnce();
@@ -62,8 +62,8 @@ class AskOnce final : public net::StreamEvents {
   std::optional<net::Stream> stream_;
 };
 
-// Reads an answer of HTTP/1: its status, and the first `body_bytes` of its body. `always` false: only of one behind a status
-// other than 200 to 399.
+// Reads an HTTP/1 response: its status and the first `body_bytes` of its body. Unless `always` is set, the
+// body is read only if the status is outside 200 to 399.
 [[nodiscard]] AskOnce::Reader http_answer(std::size_t body_bytes = 0, bool always = false);
 
 }  // namespace ringside::control

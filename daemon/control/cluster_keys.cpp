@@ -61,7 +61,7 @@ void ClusterKeys::tell_all(const api::KeyringVerb& verb, const api::Reply& reply
   });
 }
 
-// This member first: if it cannot do it, the others are not asked. Its row is the first.
+// Starts with this member, whose row is the first. If it fails, the others are not asked.
 void ClusterKeys::ask_all(const api::KeyringVerb& verb, Done done) {
   plane_.settings.change_keys(verb, [this, verb, done = std::move(done)](api::Configuration::KeyIds own) {
     plane_.publish();

@@ -1,7 +1,7 @@
-// Changes the cluster's keys on all members from one of them: asks every member for its keys, refuses a
-// change after which members would lose touch (api/keyring.hpp), tells every member, and answers with a row
-// for each. Also answers the members that ask this one. The calls belong to the service `ringside` and go
-// over TLS only, so only to and from members that have a key already. Control thread.
+// Changes the cluster keys on all members. Asks every member for its keys, rejects a change that would
+// disconnect members (api/keyring.hpp), sends the change to every member, and responds with a row for each.
+// Also serves these calls from other members. The calls belong to the service `ringside` and require TLS, so
+// both sides must already have a key. Control thread.
 #pragma once
 
 #include <functional>
@@ -17,7 +17,7 @@ class ClusterKeys {
  public:
   explicit ClusterKeys(ControlPlane::State& plane) : plane_(plane) {}
 
-  // This member makes one change at a time. A list is always possible.
+  // This member makes one change at a time. Listing is always allowed.
   void change(const api::KeyringVerb&, api::Reply);
   // A call of another member to api::keyring_endpoint.
   void receive(const net::IncomingCall&) const;

@@ -45,7 +45,7 @@ Result<Address, std::string> ControlPlane::State::listen() {
   return listening->address();
 }
 
-// The core and everything that feeds it. The callbacks may hold `this`: each part makes none after stop().
+// Creates the core and its inputs. The callbacks may capture `this`: no part calls back after stop().
 void ControlPlane::State::assemble() {
   node.emplace(self, config::swim_config(config), Rng(random_bits()), now());
   peers.emplace(io, tchannel_options(), limits::peer_connections,
@@ -128,7 +128,7 @@ void ControlPlane::State::start() {
                 [this](const std::vector<std::string>& addresses) { join_seeds(addresses); });
   app->start();
   address_keeper->start();
-  if (!config.advertise.empty()) look_who_has_our_address();  // else it is one that we listen on
+  if (!config.advertise.empty()) look_who_has_our_address();  // otherwise it is a local listen address
   seeds->start();
   first_member_at = Clock::now() + limits::first_member_time;
   first_member_timer.expires_at(first_member_at);
@@ -198,8 +198,8 @@ void ControlPlane::State::on_app() {
   publish_soon();
 }
 
-// Nobody may serve a key without its state. Of two members with different stores the one that is in the ring stays
-// there; if both are, the one with the lower address.
+// A key must not be served without its state. If two members have different stores, the one in the ring stays
+// there. If both are in the ring, the one with the lower address stays.
 std::string ControlPlane::State::find_other_store() const {
   if (store.id.empty()) return {};
   for (const auto& row : node->members()) {
@@ -211,7 +211,7 @@ std::string ControlPlane::State::find_other_store() const {
 }
 
 void ControlPlane::State::rearm() {
-  // While another process has our address, no answer reaches us, and probes would declare all others dead.
+  // While another process has this address, no response arrives, and probes would declare all others dead.
   const Instant next = address_taken_by.empty() ? node->next_deadline() : never;
   if (next == armed_for) return;
   armed_for = next;
@@ -255,7 +255,7 @@ void ControlPlane::State::publish() {
   if (members_keeper->keeps()) remember_members();
 }
 
-// Faulty members too: after a power cut all others may have been given up.
+// Includes faulty members: after a power cut, all others may have been declared faulty.
 void ControlPlane::State::remember_members() {
   MemberNames names;
   for (const auto& member : view->members)
@@ -263,14 +263,14 @@ void ControlPlane::State::remember_members() {
   members_keeper->keep(member_addresses(), std::move(names));
 }
 
-// The core takes remembered members for seeds. But their addresses may belong to another cluster by now.
+// The core treats remembered members as seeds, but their addresses may now belong to another cluster.
 void ControlPlane::State::send(swim::Send&& call) {
   if (call.is_from_join && !seeds->names(call.to)) call.addressee = members_keeper->remembered_name(call.to);
   transport->send(std::move(call));
 }
 
-// What has come of the seeds. The first member of a cluster finds that they name itself, and that nobody else
-// whom they name answers for a while.
+// The join status, from the seeds. A node is the first member of a cluster if the seeds include it and no
+// other seed responds for a while.
 PhaseInput ControlPlane::State::joining() const {
   PhaseInput input;
   input.address_taken_by = address_taken_by;

@@ -36,37 +36,37 @@ class Workers {
   // changed.
   virtual void publish(api::ViewPtr) = 0;
 
-  // Connections to the peer port that a worker is to serve. They take over `fd`; `first_bytes` have been
+  // Hand a peer port connection to a worker, which takes ownership of `fd`. `first_bytes` have already been
   // read.
   virtual void adopt_http2(int fd, std::string first_bytes) = 0;
   virtual void adopt_calls(int fd,
                            std::string first_bytes) = 0;  // TChannel calls of another ringside's worker
-  virtual void adopt_tls(int fd, std::string first_bytes, std::string remote) = 0;  // of any of these, in TLS
+  virtual void adopt_tls(int fd, std::string first_bytes, std::string remote) = 0;  // any of these, over TLS
 
   virtual void serve_proxied(net::ProxiedRequest) = 0;  // a request that a ringpop-node forwarded here
   virtual void relay(
       net::TunnelNews) = 0;  // calls for the app, on a connection that a Ringpop peer gossips on
 
-  // The keys that this node's app has served last, as they stand in Ringside-Key, and whether it has served
-  // no others. Answered once, on the control thread.
+  // The keys that this node's app served most recently, encoded as in Ringside-Key, and whether it has served
+  // no others. Called once, on the control thread.
   using ServedKeys = std::function<void(const std::vector<std::string>& keys, bool complete)>;
   virtual void gather_served_keys(ServedKeys) = 0;
-  // Keys that stay (worker/held_keys.hpp): those of `owner` in the ring that this node's app holds, once all
-  // workers have that ring; answered once, on the control thread.
-  // Also keys with state (worker/state/) that are in use here.
+  // Collects the keys that stay (worker/held_keys.hpp) which belong to `owner` in the ring and are held by
+  // this node's app, and the keys with state (worker/state/) that are in use here. Waits until all workers
+  // have that ring. Calls back once, on the control thread.
   virtual void gather_held_keys(ring::SnapshotPtr, std::string owner,
                                 std::function<void(api::HeldAnswer)>) = 0;
-  // What GET /v1/stats counts, of all workers. The answer comes on any thread.
+  // Sums the counters of GET /v1/stats over all workers. Calls back on any thread.
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
-  // Of this node's keys. Returns the claims that have lost, because another member holds the key, too.
+  // Sets the holders of this node's keys. Returns the claims that lost to another holder of the same key.
   virtual std::vector<api::HeldBy> set_holders(const std::vector<api::HeldBy>&) = 0;
   virtual void give_up_keys(const std::vector<std::string>&) = 0;  // this node's claims have lost
-  // This node's keys whose state other members still use: requests for them wait, or without `wait` read it anew each time.
-  // Replaces what was set before.
+  // Sets this node's keys whose state other members still use, replacing the previous set. Requests for them
+  // wait, or without `wait` reread the state each time.
   virtual void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) = 0;
-  // The time to drain is over: ends the requests at the app, or with `all` everything.
+  // The drain timed out: aborts the requests at the app, or with `all` everything.
   virtual void cut(bool all) = 0;
-  // Takes nothing new any more. `done`, on the control thread, when no connection is left.
+  // Stops accepting new work. Calls `done` on the control thread when no connection is left.
   virtual void depart(std::function<void()> done) = 0;
 
  protected:
@@ -75,11 +75,11 @@ class Workers {
 
 class ControlPlane {
  public:
-  // This node has left the cluster, or could not join it (join.timeout): then `error` is one sentence. The
-  // process is to end. Called at most once, and nothing is called after it.
+  // Called when this node has left the cluster or could not join it (join.timeout; `error` is then one
+  // sentence). The process must exit. Called at most once, and no callback follows it.
   using OnEnd = std::function<void(const std::string& error)>;
-  // Keeps references to all but OnEnd. `config` is the configuration of the start, with a node.name. Writes
-  // Metrics::control; the workers' metrics are read for StatsD.
+  // Keeps references to all arguments but OnEnd. `config` is the startup configuration, with node.name set.
+  // Writes Metrics::control; the workers' metrics are read for StatsD.
   ControlPlane(boost::asio::io_context&, const config::Config&, obs::Metrics&, Workers&, api::Configuration&,
                OnEnd);
   ~ControlPlane();
@@ -98,15 +98,15 @@ class ControlPlane {
   // How members talk to each other, and the token for the app; before start(), and when keys, certificates or
   // the token have changed.
   void set_security(security::PeerSecurity, security::AppTokenPtr);
-  // Of the marks in session ids (SessionMarks); from the next view on.
+  // The secrets for the marks in session ids (SessionMarks). They apply from the next view.
   void set_mark_secrets(std::vector<std::string>);
-  // With state.store: the store has been reached and has this id, or `trouble` says why not. From any thread.
+  // With state.store: reports the store's id, or in `trouble` why it is unreachable. From any thread.
   void set_store(std::string id, std::string trouble);
   void start();  // resolves the seeds, joins, gossips
-  // Leaves the ring, lets the requests under way end and calls OnEnd (control/drain.hpp). If it is leaving
-  // already, nothing changes.
+  // Leaves the ring, lets requests in flight complete and calls OnEnd (control/drain.hpp). Has no effect if
+  // the node is already leaving.
   void leave(Millis timeout);
-  void hurry();  // cuts what is still under way now
+  void hurry();  // aborts the requests in flight now
   void stop();   // closes everything; no callback comes after it
 
   // --- from any thread, after start()

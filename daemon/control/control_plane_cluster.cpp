@@ -1,4 +1,4 @@
-// Admin commands for the cluster as a whole: forget members, bring partitions together, ask every member.
+// Cluster-wide admin commands: evict members, heal partitions, query every member.
 #include <algorithm>
 #include <utility>
 
@@ -25,7 +25,7 @@ api::Response heal_refused(const std::string& error) {
   return api::render({.code = Code::conflict, .detail = error});
 }
 
-// The first member is this one. `take` gets the body of each other one's answer.
+// The first member is this node. `take` receives the response body of each other member.
 template <class Member>
 void ask_members(net::TchannelPeers& peers, std::shared_ptr<std::vector<Member>> members,
                  const tchannel::CallRequest& question, void (*take)(Member&, const std::string& body),

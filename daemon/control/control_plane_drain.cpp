@@ -1,4 +1,4 @@
-// Draining and leaving: Drain says what the next step is, this takes it and asks again (drain.hpp).
+// Draining and leaving: executes the steps that Drain returns, until there is none (drain.hpp).
 #include <algorithm>
 #include <utility>
 
@@ -70,7 +70,7 @@ void ControlPlane::State::leave_ring() {
   publish_soon();
 }
 
-// The app is told which keys it is to lose while it still has them. They go when it has answered.
+// Tells the app which keys it will lose while it still owns them. The keys move after it responds.
 void ControlPlane::State::tell_app() {
   if (app->app().state != api::AppState::up || app->settings().protocol != config::AppProtocol::http1) {
     app_ready = true;
@@ -112,7 +112,7 @@ void ControlPlane::State::send_notice(const std::vector<std::string>& keys, bool
       });
 }
 
-// The other members have been told when gossip has nothing left to say, or when there are none.
+// The other members are informed once gossip has no pending changes, or if there are no other members.
 Drain::Seen ControlPlane::State::drain_seen() const {
   Drain::Seen seen;
   seen.app_ready = app_ready;
@@ -165,7 +165,7 @@ void ControlPlane::State::take(Drain::Step step) {
         obs::log(Level::info, "drained", {{"took_ms", (now().wall - drain.view().since).count()}});
       return publish_soon();
     case Drain::Step::cut_at_app:
-      publish();  // first, so that no new request follows those that are cut
+      publish();  // first, so that no new request follows the aborted ones
       return cut(false);
     case Drain::Step::cut_all: return cut(true);
     case Drain::Step::depart:

@@ -1,5 +1,5 @@
-// Connections with other members: what they are for, who is refused, and the address that this member gives
-// them.
+// Connections with other members: dispatching their calls, rejecting peers, and the address that this member
+// advertises.
 #include <unistd.h>
 
 #include <algorithm>
@@ -31,7 +31,7 @@ void ControlPlane::State::dispatch(net::IncomingCall call) {
   if (request.service == ringpop::service) {
     if (SwimTransport::serves(request.arg1)) {
       if (loses_from(call)) return;
-      // Nobody checks who gossips over a worker's connection, which is for calls.
+      // A worker's connection is meant for calls, and does not verify the source of gossip.
       if (call.secured || call.local || security.takes_plain) return transport->receive(std::move(call));
       on_misbehaved(call.peer, "it gossips on a connection for calls");
       return call.responder.answer(
@@ -164,8 +164,8 @@ void ControlPlane::State::on_lost(const std::string& address) {
 }
 
 // In a cluster with Ringpop nodes, the kind of each member must be known before the first request for it. So
-// members that have not been pinged yet are dialled. Each one that is met makes a new view, which dials the
-// next ones.
+// members that have not been pinged yet are dialled. Each handshake produces a new view, which dials the next
+// members.
 void ControlPlane::State::meet_strangers() {
   if (!kinds.full() && !kinds.any_ringpop()) return;
   std::vector<std::string> members;
@@ -189,14 +189,14 @@ void ControlPlane::State::introduce() {
 void ControlPlane::State::move_to(const std::string& to) {
   self = to;
   seeds->set_self(self);
-  if (!address_taken_by.empty()) have_address();  // another one, which is ours alone as far as we know
+  if (!address_taken_by.empty()) have_address();  // the new address has no known conflict
   introduce();
   step([&](swim::Node& core, Now time, swim::Outbox& out) { core.move(time, self, out); });
   publish_soon();
 }
 
-// Repeated while another process has the address. It is ours again when no other process answers there. This member may
-// have moved before the answer comes: then it is about the former address.
+// Repeats while another process has the address, until no other process responds there. If this member moves
+// before the response arrives, the response is about the former address and is ignored.
 void ControlPlane::State::look_who_has_our_address() {
   peers->identify(self, [this, asked = self](const net::TchannelIdentity& there) {
     if (asked == self && there.instance != instance) on_address_taken(there);
@@ -235,7 +235,7 @@ void ControlPlane::State::on_address_taken(const net::TchannelIdentity& by) {
   rearm();
   publish_soon();
   look_who_has_our_address();
-  address_keeper->on_judged(false);  // if ringside has chosen it, there may be another one
+  address_keeper->on_judged(false);  // if ringside chose the address, it may choose another
 }
 
 // A connection to the address shows which process has it. The other member does the same.

@@ -1,5 +1,5 @@
-// Admin commands for this node: its labels and weight, its app, and faults for tests. Nothing of this is
-// stored: after a restart the configuration counts again.
+// Admin commands for this node: its labels and weight, its app, and faults for tests. None of this is
+// persisted: after a restart the configuration applies again.
 #include <utility>
 
 #include "daemon/api/answers.hpp"

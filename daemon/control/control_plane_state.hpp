@@ -80,11 +80,11 @@ struct ControlParts {
 struct CoreLoop {
   explicit CoreLoop(boost::asio::io_context& io) : swim_timer(io) {}
 
-  // Of a task for the core that takes a while: called when the core says that it is over.
+  // The callback of a long-running task of the core. Called when the core reports its completion.
   using TaskDone = std::function<void(const swim::Done&)>;
 
   swim::Outbox outbox;                 // reused: no allocation in the steady state
-  std::map<TicketId, TaskDone> tasks;  // the core ends every one
+  std::map<TicketId, TaskDone> tasks;  // the core completes every task
   std::uint64_t last_ticket = 0;
   boost::asio::steady_timer swim_timer;
   Instant armed_for = never;
@@ -108,9 +108,9 @@ struct Draining {
   Drain drain;
   boost::asio::steady_timer drain_timer;
   net::Timers timers;               // of `notice`
-  std::unique_ptr<AskOnce> notice;  // to the app, of its keys
-  bool app_ready = false;           // it has answered, or there is none to tell
-  bool evicted = false;             // by ourselves, and the others were told
+  std::unique_ptr<AskOnce> notice;  // tells the app which keys it will lose
+  bool app_ready = false;           // the app has responded, or there is none to notify
+  bool evicted = false;             // this node evicted itself, and the others were informed
   bool workers_empty = false;       // while departing
 };
 
@@ -118,11 +118,11 @@ struct Draining {
 struct OwnAddress {
   explicit OwnAddress(boost::asio::io_context& io) : address_timer(io), first_member_timer(io) {}
 
-  std::string address_taken_by;  // by that process; empty: none. Nothing is sent to other members meanwhile
+  std::string address_taken_by;  // that process; empty: none. Nothing is sent to other members meanwhile
   obs::LogPace address_claims;
-  bool address_confirmed_taken = false;  // since the last look
+  bool address_confirmed_taken = false;  // since the last check
   boost::asio::steady_timer address_timer;
-  Instant first_member_at = never;  // then we may be the first one
+  Instant first_member_at = never;  // from then on, this node may be the first member
   boost::asio::steady_timer first_member_timer;
 };
 
@@ -179,7 +179,7 @@ struct ControlPlane::State final : ControlParts,
   // --- control_plane_peers.cpp
   [[nodiscard]] net::TchannelOptions tchannel_options() const;
   void dispatch(net::IncomingCall);
-  [[nodiscard]] bool loses_from(const net::IncomingCall&) const;  // on purpose
+  [[nodiscard]] bool loses_from(const net::IncomingCall&) const;  // an injected fault drops it
   void use_security();
   void adopt_gossip(net::Stream::Released, const std::string& remote);
   [[nodiscard]] bool allows(const std::string& remote) const;
@@ -190,13 +190,13 @@ struct ControlPlane::State final : ControlParts,
   void on_lost(const std::string& address);
   void meet_strangers();
   [[nodiscard]] std::string name_of(const std::string& address) const;
-  void introduce();  // our address, or our cluster's app.id, has changed
+  void introduce();  // this node's address or its cluster's app.id changed
   void move_to(const std::string& address);
-  // Whether another process has the address that we advertise: asked when there is reason to doubt it.
+  // Checks whether another process has this node's advertised address. Called when there is reason to doubt.
   void look_who_has_our_address();
   void on_address_taken(const net::TchannelIdentity& by);
-  void have_address();  // no other process has it, or we have a new one
-  void on_address_claimed(const net::TchannelIdentity& peer);  // the peer says that it has our address
+  void have_address();  // no other process has it, or this node has a new one
+  void on_address_claimed(const net::TchannelIdentity& peer);  // the peer advertises this node's address
 
   // --- control_plane_cluster.cpp
   [[nodiscard]] api::Response evict(const std::string& member) override;
@@ -209,8 +209,8 @@ struct ControlPlane::State final : ControlParts,
   void report(std::function<void(std::string)> done);  // this member's own (api/report.hpp)
   void ask_owners(const std::string& key, api::Reply) override;
   void change_keyring(const api::KeyringVerb&, api::Reply) override;
-  [[nodiscard]] std::size_t forget_faulty();  // how many members
-  // Looks for lost partitions among the seeds, or among these hosts. Without `done` nobody waits for it.
+  [[nodiscard]] std::size_t forget_faulty();  // returns the number of members
+  // Looks for lost partitions among the seeds, or among these hosts. `done` may be null.
   void heal_with_seeds(TaskDone done);
   void heal_with(const std::vector<std::string>& hosts, TaskDone done);
   void join_found(const net::Resolved&, const api::Reply&);
@@ -237,10 +237,10 @@ struct ControlPlane::State final : ControlParts,
   [[nodiscard]] Drain::Seen drain_seen() const;
 
   boost::asio::io_context& io;
-  const config::Config& config;  // of the start
+  const config::Config& config;  // as at startup
   api::Configuration& settings;  // in force
-  api::Words words;              // at present
-  FaultsPtr faults;              // at present
+  api::Words words;              // current
+  FaultsPtr faults;              // current
   obs::Metrics& all_metrics;
   obs::ControlMetrics& metrics;
   Workers& workers;
@@ -249,7 +249,7 @@ struct ControlPlane::State final : ControlParts,
     std::string id, trouble;
     std::string differs;  // the member that keeps the keys' state in another store; empty: none
   } store;
-  bool has_sessions = false;  // by the routes in force
+  bool has_sessions = false;  // according to the routes in force
 
   std::string self;
   const std::string instance = std::to_string(random_bits());

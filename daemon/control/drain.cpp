@@ -75,7 +75,7 @@ Drain::Step Drain::finish(Instant now, const Seen& seen) {
   const bool stays = leaving() && options_.app_first && !seen.app_ended;
   const bool has_sessions = seen.sessions > 0 && !view_.overdue;
   if (seen.at_app == 0 && !has_sessions && !stays) return go(DrainState::drained, Step::show);
-  // Requests keep coming to the last member until it closes its listeners. But handlers need these to save.
+  // Requests keep reaching the last member until it closes its listeners, but handlers need those to save.
   if (leaving() && seen.last && !stays) {
     turns_until_ = std::min({turns_until_, Instant(now + options_.last_turns), deadline_});
     if (seen.turns == 0 || now >= turns_until_) return begin_to_depart(now);
@@ -91,7 +91,7 @@ Drain::Step Drain::finish(Instant now, const Seen& seen) {
   return begin_to_depart(now);
 }
 
-// Requests that this node only passes on get a moment to end in any case.
+// Requests that this node only forwards always get a short time to complete.
 Drain::Step Drain::begin_to_depart(Instant now) {
   deadline_ = std::max<Instant>(deadline_, now + limits::drain_close_time);
   gone_until_ = never;

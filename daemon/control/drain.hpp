@@ -1,18 +1,18 @@
-// Leaving the ring on purpose, step by step, so that no request is lost. A value: commands and the time in,
-// the next step out; the control plane takes that step (control_plane_drain.cpp).
+// The drain state machine: leaves the ring step by step, so that no request is lost. It takes commands and
+// the time, and returns the next step for the control plane to execute (control_plane_drain.cpp).
 //
-//   preparing   The app is told which keys it is to lose, and keeps them until it has answered (drain.app_path).
-//   announcing  Gossip tells the others that we leave. Requests are served as before for drain.notice, and until the
-//               others have been told: members that do not know yet still send requests for our old keys.
-//   finishing   Requests at the app end. Requests for keys that are no longer ours are passed on, and the app's own
-//               requests go out. Sessions (routes/session.hpp) are served until they end.
-//   drained     Nothing is at the app any more. This lasts until it is cancelled, or the node is told to leave.
-//   departing   Only when leaving: nothing new is taken, and connections end with their last request. If no other
-//               member owns keys, this follows the announcement, after Options::last_turns at the latest, because
-//               requests would go on coming here and keep the last member for ever.
+//   preparing   The app is told which keys it will lose, and keeps them until it responds (drain.app_path).
+//   announcing  Gossip announces that this node leaves. Requests are served as before for drain.notice, and
+//               until all members are informed: those that are not still send requests for the old keys.
+//   finishing   Requests at the app complete. Requests for keys that have moved are forwarded, as are the
+//               app's own requests. Sessions (routes/session.hpp) are served until they end.
+//   drained     No request is at the app. Lasts until the drain is cancelled or the node is told to leave.
+//   departing   Only when leaving: nothing new is accepted, and connections close after their last request.
+//               If no other member owns keys, this follows the announcement within Options::last_turns,
+//               because requests would otherwise keep arriving and the last member could never exit.
 //
-// At the deadline, requests still at the app are cut, with a reason where the protocol has room for one. Requests that
-// this node only passes on have a moment more.
+// At the deadline, requests still at the app are aborted, with a reason if the protocol can carry one.
+// Requests that this node only forwards get a little longer.
 #pragma once
 
 #include <cstdint>
@@ -33,34 +33,34 @@ class Drain {
   };
   // The present state of everything that the next step depends on.
   struct Seen {
-    bool app_ready = false;      // the app has answered, or is not told
-    bool told = false;           // the other members know that we leave, or there are none
-    std::int64_t at_app = 0;     // requests that have not ended
+    bool app_ready = false;      // the app has responded, or is not notified
+    bool told = false;           // the other members know that this node leaves, or there are none
+    std::int64_t at_app = 0;     // requests in flight
     std::int64_t sessions = 0;   // active ones: their next requests come here
     std::int64_t turns = 0;      // with a store: `at_app` without streams. Their handlers may save
     bool app_ended = false;      // nothing listens at its address
     bool last = false;           // no other member owns keys
-    bool workers_empty = false;  // no connection is left; counts while departing
+    bool workers_empty = false;  // no connection is left; used only while departing
   };
   enum class Step : std::uint8_t {
     none,
     tell_app,    // tell the app which keys it is to lose
     announce,    // leave the ring
     show,        // publish the new state
-    cut_at_app,  // end the requests at the app
-    depart,      // take nothing new, end connections with their last request
-    cut_all,     // end everything
+    cut_at_app,  // abort the requests at the app
+    depart,      // accept nothing new, close each connection after its last request
+    cut_all,     // abort everything
     exit,
   };
 
   explicit Drain(Options options) : options_(options) {}
 
-  // While a drain is under way, this only sets a new deadline.
+  // While a drain is in progress, this only sets a new deadline.
   void start(Now, Millis timeout);
-  // `anew`: the others must be told something new, even if we have left the ring already.
+  // `anew`: a new status must be announced, even if this node has already left the ring.
   void leave(Now, Millis timeout, bool anew);
   void cancel();    // only while active() and not leaving()
-  void hurry(Now);  // the deadline is now
+  void hurry(Now);  // moves the deadline to now
 
   // The step to take now. Call it again until it returns `none`, and then regularly while active().
   [[nodiscard]] Step look(Instant now, const Seen&);
@@ -88,7 +88,7 @@ class Drain {
   Instant notice_until_{}, told_until_{};  // earliest and latest end of the announcement
   Instant deadline_{};
   Instant turns_until_ = never;  // Options::last_turns ends
-  Instant gone_until_ = never;   // time for cut requests to end
+  Instant gone_until_ = never;   // time for aborted requests to end
 };
 
 }  // namespace ringside::control

@@ -15,13 +15,13 @@ namespace {
 
 using ringpop::Status;
 
-// It may serve keys: also one that leaves, until its app has nothing to do any more.
+// Whether the member may serve keys. A leaving member may, until its app is idle.
 bool may_hold_keys(const api::MemberView& member) {
   return !member.self && !member.silent && !is_ringpop(member.kind) && member.status != Status::faulty &&
          member.status != Status::tombstone && member.app != api::MemberApp::none;
 }
 
-// Who may use the state of keys that have become this node's since it last asked. Nothing: anybody.
+// The members that may use the state of keys acquired since the last query. nullopt: asks all members.
 std::optional<std::set<std::string>> former_owners(const api::View& view, const std::string& self) {
   std::set<std::string> all;
   for (const auto& ring : view.holder_rings) {
@@ -31,9 +31,9 @@ std::optional<std::set<std::string>> former_owners(const api::View& view, const 
   return all;
 }
 
-// Two members claim a key after one of them was taken for dead, or its app was down. That one has returned with a new
-// incarnation, and its app lacks what has happened to the key meanwhile. So the oldest incarnation comes first. That is a heuristic:
-// after a partition both have new ones.
+// Two members claim a key after one of them was declared dead or its app was down. That member has returned
+// with a new incarnation, and its app has missed the key's changes. So the oldest incarnation ranks first.
+// This is a heuristic: after a partition both have new incarnations.
 void rank_claims(std::vector<api::HeldBy>& claims, const api::View& view) {
   const auto incarnation = [&view](std::string_view name) {
     const api::MemberView* const member = api::find_member(view, name);
@@ -81,7 +81,7 @@ void HolderQuery::ask_again() {
   plane_.publish_soon();
 }
 
-// All that have not answered yet, as far as they are still there.
+// Queries the remaining members that have not responded yet or still have keys in use.
 void HolderQuery::ask() {
   const auto round = round_;
   if (!round) return;
@@ -118,7 +118,7 @@ void HolderQuery::on_answer(Member& member, const net::CallResult& result) {
   go_on();
 }
 
-// A member whose ring differs is about to hear of the change, or we are.
+// If a member's ring differs, either that member or this node is about to learn of the change.
 void HolderQuery::go_on() {
   if (round_->told) return await_keys_in_use();
   const auto& members = round_->members;
@@ -141,7 +141,7 @@ void HolderQuery::go_on() {
   plane_.publish_soon();
 }
 
-// If the member does not get it, another round finds the conflict again.
+// If the message is lost, a later round finds the conflict again.
 void HolderQuery::tell_loser(api::HeldBy loser) {
   if (loser.member.empty()) return plane_.workers.give_up_keys(loser.keys);
   const auto member = std::ranges::find(round_->members, loser.member, &Member::name);
@@ -159,13 +159,13 @@ void HolderQuery::tell_loser(api::HeldBy loser) {
 void HolderQuery::receive_loss(const net::IncomingCall& call) const {
   const auto lost = api::read_held_answer(call.request.arg3);
   if (!lost) return call.responder.answer(1, rejection_body("ringside.bad-request", "no keys"));
-  // With another ring, another owner decides.
+  // If the rings differ, another owner decides.
   if (lost->ring == plane_.view->ring->digest()) plane_.workers.give_up_keys(lost->keys);
   call.responder.answer(0, {});
 }
 
-// For a short time requests for these keys wait. A request that takes longer at the former owner may still change the
-// state after that, so the others read it anew each time until that one is over.
+// Requests for these keys wait for a short time. A longer request at the former owner may still change the
+// state after that, so later requests reread the state each time until it completes.
 void HolderQuery::await_keys_in_use() {
   const Instant now = Clock::now();
   const bool wait = now < round_->in_use_until;
@@ -177,7 +177,7 @@ void HolderQuery::await_keys_in_use() {
   plane_.workers.set_in_use_elsewhere(std::move(keys), wait);
   if (over) {
     round_ = nullptr;
-    plane_.publish_soon();  // another round may be wanted by now
+    plane_.publish_soon();  // another round may be needed by now
   } else if (std::ranges::none_of(round_->members, &Member::asked)) {
     pause_.after(wait ? limits::keys_in_use_pause : limits::keys_doubted_pause);
   }

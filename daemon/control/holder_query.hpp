@@ -1,11 +1,11 @@
-// After each change of the ring, asks all members which of this node's keys they hold (api/held_keys.hpp).
-// Until all have answered with the same ring, a key that has just become this node's waits: a member that
-// does not know the change yet may still take requests for it (decisions/0067). Also answers the others.
-// With routes that have `stay`, it asks again after this node has refuted its death, and while a member has not answered.
-// Only with routes that have `stay`, or with state.store. Control thread.
+// After each ring change, asks all members which of this node's keys they hold (api/held_keys.hpp). Requests
+// for a newly acquired key wait until all have responded with the same ring: a member that has not seen the
+// change may still accept requests for it (decisions/0067). Also serves the other members' queries. With
+// routes that have `stay`, it repeats the query after this node has refuted its death, and while a member has
+// not responded. Active only with routes that have `stay`, or with state.store. Control thread.
 //
-// A member that says that it still uses the state of some keys is asked for these again, for a short time: their
-// requests wait here meanwhile. Without that, both would change the state, and the store would refuse one of them.
+// If a member still uses the state of some keys, it is polled for a short time while their requests wait
+// here. Otherwise both nodes would change the state, and the store would reject one of the changes.
 #pragma once
 
 #include <memory>
@@ -26,7 +26,7 @@ class HolderQuery {
   HolderQuery(ControlPlane::State& plane, net::Timers& timers)
       : plane_(plane), pause_(timers, [this] { ask(); }), again_(timers, [this] { ask_again(); }) {}
 
-  // The view is another one.
+  // Called when the view has changed.
   void on_view();
   void receive(const net::IncomingCall&) const;
   void receive_loss(const net::IncomingCall&) const;
@@ -34,7 +34,7 @@ class HolderQuery {
  private:
   struct Member {
     std::string name, address;
-    bool asked = false;     // and has not answered yet
+    bool asked = false;     // a query is in flight
     bool answered = false;  // with the same ring
     std::vector<std::string> in_use{};
   };
@@ -44,7 +44,7 @@ class HolderQuery {
     Instant until;
     Duration pause;  // before a member whose ring differs is asked again
     Instant in_use_until;
-    bool told = false;  // to the workers: only keys in use are asked for again
+    bool told = false;  // the workers have the result; only keys in use are still polled
     std::vector<Member> members;
     std::vector<api::HeldBy> held;
   };
@@ -56,7 +56,7 @@ class HolderQuery {
   void await_keys_in_use();
 
   ControlPlane::State& plane_;
-  std::shared_ptr<Round> round_;  // the one under way
+  std::shared_ptr<Round> round_;  // the round in progress
   net::Timer pause_, again_;
 };
 

@@ -21,7 +21,7 @@ std::string make_mark(const std::string& secret, const std::string& host) {
 }  // namespace
 
 std::vector<api::SessionMark> SessionMarks::of(const std::vector<api::MemberView>& members) {
-  // A member that has moved to another address may stand twice.
+  // A member that has moved to another address may appear twice.
   std::map<std::string_view, const api::MemberView*> hosts;
   for (const auto& member : members) {
     const api::MemberView*& host = hosts[member.name];
@@ -38,7 +38,7 @@ std::vector<api::SessionMark> SessionMarks::of(const std::vector<api::MemberView
     for (const auto& mark : marks) all.push_back({mark, member->name, &mark == &marks.front()});
   }
   std::ranges::sort(all, {}, &api::SessionMark::mark);
-  made_ = std::move(made);  // without those that have gone
+  made_ = std::move(made);  // drops the hosts that are gone
   return all;
 }
 

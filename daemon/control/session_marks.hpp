@@ -1,6 +1,6 @@
-// The marks by which session ids name members (routes/session.hpp): a keyed hash of the member's name
-// and of the life of its app. A mark reveals neither, and stays the same when only ringside restarts or moves.
-// When the app has lost its sessions, nobody is led back to it.
+// The marks by which session ids name members (routes/session.hpp): a keyed hash of the member's name and its
+// app_life. A mark reveals neither, and stays the same when only ringside restarts or moves. It changes when
+// the app loses its sessions, so that their requests are no longer routed to it.
 #pragma once
 
 #include <map>

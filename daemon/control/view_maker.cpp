@@ -54,7 +54,7 @@ api::MemberView shown(const swim::MemberRow& row, const std::string& self, const
   return view;
 }
 
-// With more than half of the members that have not left.
+// Whether more than half of the members that have not left are alive.
 bool is_in_touch(const std::vector<api::MemberView>& members) {
   std::ptrdiff_t alive = 0, all = 0;
   for (const auto& member : members) {
@@ -96,7 +96,7 @@ ViewMaker::ViewMaker(const config::Config& config, std::uint64_t random_bits)
   constant_.callbacks = config::callbacks_of(config);
   constant_.serves_metrics = config.observability.metrics;
   constant_.started = net::wall_now();
-  // An index of an earlier life, from which a change a millisecond would be many, is below ours.
+  // Exceeds every index of an earlier process, unless that averaged more than one change per millisecond.
   constant_.index = static_cast<std::uint64_t>(constant_.started.time_since_epoch().count());
   constant_.events = std::make_shared<const api::EventLog>();
   constant_.pid = ::getpid();
@@ -139,7 +139,7 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
   view->ring = ring_;
   view->ring_version = constant_.boot_id + "-" + std::to_string(ring_->version());
   view->tenure = tenure_;
-  // A higher incarnation refutes that this node is dead.
+  // A higher incarnation means that this node has refuted its death.
   if (std::exchange(incarnation_, node.incarnation()) != node.incarnation()) {
     alone_since_ = std::max(alone_since_ + 1, net::wall_now().time_since_epoch().count());
     // Others may have begun to hold its keys, although its own ring has not changed.
@@ -187,7 +187,7 @@ void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::Membe
     if (holder_rings_.size() > limits::past_rings) holder_rings_.erase(holder_rings_.begin() + 1);
     holder_rings_.push_back(ring_);
   }
-  // Incarnations are times of the members' own clocks: ours may be behind them.
+  // Incarnations are timestamps from the members' own clocks, and this node's clock may be behind them.
   std::int64_t seen = 0;
   for (const auto& row : rows) seen = std::max(seen, row.incarnation);
   const std::int64_t time = net::wall_now().time_since_epoch().count();
@@ -202,8 +202,8 @@ void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::Membe
             {"checksum", "0x" + hex(ring_->checksum(), 8)}});
 }
 
-// ringpop-node knows neither names nor labels: it hashes addresses, and its relays strip labels from what
-// they pass on. Both sides would disagree on owners without a word.
+// ringpop-node supports neither names nor labels: it hashes addresses, and strips labels from the gossip that
+// it relays. Both sides would silently disagree on owners.
 void ViewMaker::warn(api::View& view, obs::ControlMetrics& metrics) const {
   std::string strangers;
   std::int64_t count = 0;
@@ -221,7 +221,7 @@ void ViewMaker::warn(api::View& view, obs::ControlMetrics& metrics) const {
                                 "address and without node.labels"});
 }
 
-// Whoever configures a weight or another number of points need not know yet who else will be a member.
+// Checked at run time, because the members may be unknown when a weight or ring.points is configured.
 void ViewMaker::tell_of_shares(api::View& view) const {
   const api::MemberView* peer = api::ringpop_member(view);
   if (peer == nullptr) return;
@@ -241,7 +241,7 @@ void ViewMaker::tell_of_shares(api::View& view) const {
                         "members and restart them"});
 }
 
-// In the log once, as long as it goes on.
+// Adds the warning to the view, and logs it only when it first appears.
 void ViewMaker::complain(api::View& view, api::Warning warning) const {
   const bool told = last_ && std::ranges::any_of(last_->warnings, [&](const api::Warning& other) {
                       return other.code == warning.code;

@@ -1,6 +1,6 @@
-// Makes the View that the workers and the API render from, and the ring snapshot in it, out of the core's
-// member list. Another ring is made, out of the one before, only when its input changed. Sets the gauges of
-// what it counts on the way. Control thread.
+// Builds the View for the workers and the API, including its ring snapshot, from the core's member list. A
+// new ring is derived from the previous one only when its input changed. Also sets the gauges for what it
+// counts. Control thread.
 #pragma once
 
 #include <cstdint>
@@ -32,11 +32,11 @@ class ViewMaker {
 
   void set_settings(const config::Config& in_force);
 
-  // As the app was registered; empty: as it was configured.
+  // The id from the app's registration; empty: the configured one.
   void set_app_id(std::string id) { constant_.app_id = std::move(id); }
   // As SessionMarks takes them.
   void set_mark_secrets(std::vector<std::string> secrets) { marks_.emplace(std::move(secrets)); }
-  // All members have said, for this ring, which keys they hold (HolderQuery).
+  // All members have reported their held keys for this ring (HolderQuery).
   void set_holders_known(const ring::SnapshotPtr& ring) {
     if (ring == ring_) holder_rings_ = {ring};
   }
@@ -48,14 +48,14 @@ class ViewMaker {
 
   struct Circumstances {
     const api::DrainView& drain;
-    const PhaseInput& joining;  // what it says of the seeds and the address; the rest is known here
+    const PhaseInput& joining;  // only the fields about seeds and address; the others are set here
     bool ring_changed = false;
     const PeerKinds& kinds;
     const AppWatch& app;
     Instant now;
     std::string cluster_app{};    // app.id of this cluster; empty: not known
     std::string other_store{};    // the member that keeps the keys' state elsewhere; empty: none
-    std::string store_trouble{};  // why the store does not work at present; empty: it does
+    std::string store_trouble{};  // why the store currently fails; empty: it works
     std::shared_ptr<const dapr::AppConfig> actors{};  // View::actors
   };
   api::ViewPtr make(const swim::Node&, const Circumstances&, obs::ControlMetrics&);
@@ -74,15 +74,15 @@ class ViewMaker {
   api::View constant_;  // the fields that seldom or never change, and a template for the others
   std::size_t seeds_;
   int min_members_;
-  bool fits_ringpop_node_;  // neither names nor labels: settled for clusters with ringpop-node
+  bool fits_ringpop_node_;  // uses neither names nor labels, so it is compatible with ringpop-node
   std::vector<ring::SnapshotPtr> holder_rings_;  // View::holder_rings
   std::optional<SessionMarks> marks_;
   bool was_ready_ = false;
   ring::SnapshotPtr ring_;
   ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();  // of this node in it
-  std::int64_t alone_since_ = 1;                                     // View::alone_since, when in touch
-  std::int64_t incarnation_ = 0;                                     // of this node in the view before
-  api::ViewPtr last_;                                                // the view made before
+  std::int64_t alone_since_ = 1;                                     // View::alone_since, with a majority
+  std::int64_t incarnation_ = 0;                                     // this node's, in the previous view
+  api::ViewPtr last_;                                                // the previous view
 };
 
 }  // namespace ringside::control

@@ -19,7 +19,7 @@ namespace {
 
 using obs::Level;
 
-// The text of the file without the line's end that editors put there.
+// The file's text without the trailing newline that editors add.
 Result<security::SecretText, std::string> read_secret(const std::string& file) {
   auto read = security::read_secret_file(file);
   if (!read) return read.error() + " (events.webhooks, secret_file)";
@@ -29,7 +29,7 @@ Result<security::SecretText, std::string> read_secret(const std::string& file) {
   return read;
 }
 
-// Whom https believes; the error is one sentence.
+// The certificate authorities that https trusts. The error is one sentence.
 Result<security::TlsPtr, std::string> authorities(const std::string& file) {
   std::string text;
   if (!file.empty()) {
@@ -65,10 +65,10 @@ struct Webhooks::Hook {
         host(all.io_, all.timers_, [this] { go_on(); }),
         queue(filter),
         timer(all.timers_, [this] { go_on(); }) {
-    host.follow(url.address);  // nobody's, if it leads to the app
+    host.follow(url.address);  // empty if the URL targets the app
   }
 
-  // Nothing is under way and no pause runs: sends what is next, if anything.
+  // Sends the next event, if any, unless a POST is in flight or a backoff is running.
   void go_on() {
     if (post || timer.pending()) return;
     spent.reset();
@@ -135,7 +135,7 @@ struct Webhooks::Hook {
     timer.after(Duration::zero());
   }
 
-  // Said once for each time that it fails.
+  // Retries with backoff. Only the first failure in a row is logged as a warning.
   void try_again(const std::string& cause) {
     owner.metrics_.webhook_retried.add();
     obs::log(pause == Duration::zero() ? Level::warn : Level::debug, "webhook_failed",
@@ -154,9 +154,9 @@ struct Webhooks::Hook {
   config::WebhookUrl url;
   std::string secret;
   security::TlsPtr tls;  // null: http
-  net::HostWatch host;   // of the URL; nobody's, if that leads to the app
+  net::HostWatch host;   // resolves the URL's host; unused if the URL targets the app
   api::WebhookQueue queue;
-  Duration pause{};  // before the next try; 0: the last one went well
+  Duration pause{};  // backoff before the next try; 0: the last one succeeded
   net::Timer timer;
   std::unique_ptr<AskOnce> post, spent;
 };

@@ -1,6 +1,6 @@
-// Tells the webhooks of the settings what happens: api::WebhookQueue says what and in which order, this signs
-// it, sends it and tries again. One POST is under way for each webhook; a slow one delays nobody else.
-// Control thread.
+// Delivers events to the configured webhooks. api::WebhookQueue selects the next event; this class signs,
+// sends and retries it. Each webhook has one POST in flight, so a slow one does not delay the others. Control
+// thread.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -16,7 +16,7 @@
 
 namespace ringside::control {
 
-// What an answer, or none (0), means for the event that was sent.
+// What a response status (0: no response) means for the event that was sent.
 enum class WebhookVerdict : std::uint8_t { delivered, again, refused };
 [[nodiscard]] WebhookVerdict judge_webhook_answer(int status) noexcept;
 

@@ -1,12 +1,11 @@
-// A circuit breaker for one other member. After several failures in a row it opens: requests are not sent
-// there any more, but for one in each pause, which shows whether the member is back. An answer closes it.
+// A circuit breaker for one other member. It opens after several consecutive failures. While it is open, only
+// one request per pause is sent, as a probe. A response closes it.
 //
-// A member that this node alone cannot reach is no dead one: after a moment its requests go by way of another
-// member, if there is one that can pass them on. Without such a way they are held as long as the members may
-// still find out that this one is dead, for the ring to name the next owner, and refused at once from then
-// on.
+// A member that only this node cannot reach is not dead. After a short time its requests go through another
+// member, if one can forward them. Otherwise they are held as long as gossip may still declare the member
+// dead, so that the ring names the next owner. After that time they are refused at once.
 //
-// There is no half-open state to get stuck in: a probe that nobody reports on costs one pause.
+// There is no half-open state to get stuck in: a probe whose result is never reported costs one pause.
 #pragma once
 
 #include <cstdint>
@@ -16,19 +15,19 @@
 namespace ringside::forward {
 
 struct BreakerPolicy {
-  int failures = 5;                                 // in a row, until it opens; 0: never
+  int failures = 5;                                 // consecutive failures that open it; 0: never
   Duration open = std::chrono::milliseconds(1000);  // pause between two probes
-  // From the first failure on:
-  Duration detour{};  // then requests go by way of another member
-  Duration hold{};    // then those that cannot are refused
+  // Both are measured from the first failure:
+  Duration detour{};  // after this time, requests go through another member
+  Duration hold{};    // after this time, requests without a detour are refused
 };
 
 class Breaker {
  public:
   enum class Verdict : std::uint8_t { send, detour, hold, refuse };
 
-  // What becomes of a request now. `way_round`: another member can pass it on. With `send` an open breaker
-  // has let its probe through.
+  // Decides about one request. `way_round`: another member can forward it. If an open breaker returns `send`,
+  // the request is its probe.
   [[nodiscard]] Verdict ask(Instant now, const BreakerPolicy& policy, bool way_round) noexcept {
     if (!open_) return Verdict::send;
     if (now >= probe_at_) {
@@ -39,7 +38,8 @@ class Breaker {
     return now < failed_at_ + policy.hold ? Verdict::hold : Verdict::refuse;
   }
 
-  // True: this one opened it. Failures of requests that were under way when it opened change nothing.
+  // Returns true if this failure opened the breaker. Failures of requests that were in flight when it opened
+  // have no effect.
   bool fail(Instant now, const BreakerPolicy& policy) noexcept {
     if (failures_ == 0) failed_at_ = now;
     if (open_ || policy.failures == 0 || ++failures_ < policy.failures) return false;
@@ -54,7 +54,7 @@ class Breaker {
  private:
   bool open_ = false;
   int failures_ = 0;
-  Instant failed_at_{};  // first of the row
+  Instant failed_at_{};  // the first of the consecutive failures
   Instant probe_at_{};
 };
 

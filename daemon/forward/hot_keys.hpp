@@ -1,10 +1,10 @@
-// The keys that are asked for most, in constant memory: Space-Saving (Metwally, Agrawal, El Abbadi: Efficient
-// computation of frequent and top-k elements in data streams, 2005). Each slot counts one key; a key without
-// a slot takes that of the least count and inherits the count, which is by how much it may be counted too
-// often. A key with more than one in `slots` of the requests has a slot for certain.
+// Finds the most requested keys, in constant memory: Space-Saving (Metwally, Agrawal, El Abbadi: Efficient
+// computation of frequent and top-k elements in data streams, 2005). Each slot counts one key. A key without
+// a slot takes over the slot with the lowest count and inherits that count, which is its maximum error. A key
+// with more than 1/`slots` of the requests always has a slot.
 //
-// Now and then all counts are halved, so that yesterday's hot keys fade. Nothing is allocated after
-// construction but for the copy that is handed out.
+// All counts are halved periodically, so that old hot keys fade. After construction, only the copy that
+// sorted() returns is allocated.
 #pragma once
 
 #include <algorithm>
@@ -24,8 +24,8 @@ class HotKeys {
   static constexpr std::uint64_t halved_after = 65'536;  // counted keys
 
   struct Slot {
-    std::uint64_t count = 0;  // at most so many; 0: the slot is free
-    std::uint64_t error = 0;  // at least so many fewer
+    std::uint64_t count = 0;  // upper bound; 0: the slot is free
+    std::uint64_t error = 0;  // `count` is too high by at most this much
     std::uint32_t bytes = 0;  // of the whole key
     std::array<char, limits::hot_key_bytes> first{};
     [[nodiscard]] std::string_view shown() const noexcept {
@@ -35,7 +35,7 @@ class HotKeys {
 
   HotKeys() : hashes_(limits::hot_keys), slots_(limits::hot_keys) {}
 
-  // `hash`: of the whole key. Keys of one hash and length with one beginning are taken for one.
+  // `hash` covers the whole key. Keys with the same hash, length and prefix are counted as one key.
   void count(std::string_view key, std::uint64_t hash) {
     if (++counted_ >= halved_after) halve();
     for (std::size_t i = 0; i < hashes_.size(); ++i)
@@ -50,9 +50,9 @@ class HotKeys {
     std::ranges::copy(key.substr(0, least->first.size()), least->first.begin());
   }
 
-  // How many have been counted; halved with the counts.
+  // The number of counted requests; halved with the counts.
   [[nodiscard]] std::uint64_t counted() const noexcept { return counted_; }
-  // Those in use, most asked for first.
+  // The slots in use, highest count first.
   [[nodiscard]] std::vector<Slot> sorted() const {
     std::vector<Slot> used;
     for (const Slot& slot : slots_)
@@ -74,7 +74,7 @@ class HotKeys {
     }
   }
 
-  std::vector<std::uint64_t> hashes_;  // apart from the rest: a search reads these alone
+  std::vector<std::uint64_t> hashes_;  // separate from the slots: a search scans only these
   std::vector<Slot> slots_;
   std::uint64_t counted_ = 0;
 };

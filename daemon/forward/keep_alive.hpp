@@ -1,16 +1,16 @@
-// When a connection to an HTTP/1 app serves more than one request. A value: worker/upstream/app_pool asks it
-// and does what it says (decisions/0052).
+// Decides when a connection to an HTTP/1 app is reused. A value without I/O: worker/upstream/app_pool carries
+// out its decisions (decisions/0052).
 //
-// A kept connection has two risks. The app may close it at any moment while it is idle (RFC 9112 9.5), and a
-// request that is on its way then is lost; and an app that serves each connection by a process or thread of
-// its own cannot take another one meanwhile. So:
-// - Only a request that may run twice uses a kept connection. Every other one gets a new one, and the app is
-//   asked to close it after the answer.
-// - A connection is kept only if it is certain that its answer is over.
-// - It is kept for a second at most, and for half of what the app announces.
-// - A request that waits on a new connection for longer than answers usually take has one kept connection
-//   closed for it. When that helps again and again, nothing is kept for a while; nor is it when the app goes
-//   on closing kept connections under requests.
+// A kept connection has two risks. The app may close it at any time while it is idle (RFC 9112 9.5), which
+// loses a request in transit. And an app with one process or thread per connection cannot accept another
+// connection meanwhile. Therefore:
+// - Only a request that may run twice uses a kept connection. Any other request gets a new connection, and
+//   the app is asked to close it after the response.
+// - A connection is kept only if its response is certainly complete.
+// - It is kept for at most one second, and at most half of the timeout that the app announces.
+// - If a request on a new connection waits longer than responses usually take, one kept connection is closed.
+//   If that helps repeatedly, reuse is paused. Reuse is also paused if the app repeatedly closes kept
+//   connections that have a request in flight.
 #pragma once
 
 #include <algorithm>
@@ -22,12 +22,12 @@
 
 namespace ringside::forward {
 
-// A request and its answer, once both are over.
+// Describes a completed request and its response.
 struct Answered {
-  bool whole = false;       // all of the request was sent, and nothing came behind the answer
+  bool whole = false;       // the whole request was sent, and no bytes followed the response
   bool persistent = false;  // the app says that it keeps the connection, or does not say otherwise
-  bool bounded = false;  // the answer has a body, be it empty, with an end of its own. Behind the head that
-                         // answers a HEAD, and behind a 204 or 304, some apps send a body all the same
+  bool bounded = false;  // the response has a delimited body, possibly empty. Some apps wrongly send a body
+                         // after the head of a response to HEAD, or of a 204 or 304
   std::optional<std::chrono::seconds> timeout = std::nullopt;  // Keep-Alive: timeout=
 };
 
@@ -40,9 +40,8 @@ class KeepAlive {
     return std::min<Duration>(limits::app_idle_time, Duration(*answered.timeout) / 2);
   }
 
-  // How long a request on a new connection waits for its answer until a kept connection is closed for it.
-  // Longer after each time, so that a request that takes long anyway is soon told from one that finds no
-  // room.
+  // How long a request on a new connection waits for its response before a kept connection is closed. The
+  // time grows each time, which quickly distinguishes a slow request from a blocked one.
   [[nodiscard]] Duration patience() const noexcept {
     const int times = std::max(blocked_, needless_);
     return std::min<Duration>((limits::app_room_time + 4 * usual_) * (1 << times), limits::app_room_time_max);
@@ -51,17 +50,18 @@ class KeepAlive {
   // Requests that wait at the same time count once: a short stall of the app delays all of them.
   [[nodiscard]] int trial() const noexcept { return blocked_; }
 
-  // A request over a kept connection was answered. `took`: until the first byte, where it was measured.
+  // A request on a kept connection got its response. `took`: the time to the first byte, if measured.
   void served(std::optional<Duration> took) noexcept {
     closed_ = 0;
     if (took) usual_ += (*took - usual_) / 4;
   }
 
-  // The app had closed the kept connection that a request was sent on. True: keep none for a while.
+  // The app had closed the kept connection that a request was sent on. Returns true to pause reuse.
   [[nodiscard]] bool found_closed() noexcept { return once_more(closed_, closed_in_a_row); }
 
-  // A request on a new connection was answered while others were kept. `waited`: since a kept one was closed
-  // for it; nothing: none had to be. `trial`: trial() when it began to wait. True: keep none for a while.
+  // A request on a new connection got its response while other connections were kept. `waited`: the time
+  // since a kept one was closed for it; nullopt: none had to be closed. `trial`: trial() when it began to
+  // wait. Returns true to pause reuse.
   [[nodiscard]] bool served_beside(std::optional<Duration> waited, int trial) noexcept {
     if (waited && *waited <= limits::app_room_time / 2 + 2 * usual_) {
       needless_ = 0;
@@ -74,20 +74,20 @@ class KeepAlive {
 
  private:
   static constexpr int closed_in_a_row = 3;
-  static constexpr int blocked_in_a_row = 5;  // the last one for 160 ms: no machine is so busy by chance
+  static constexpr int blocked_in_a_row = 5;  // the last waits 160 ms, too long for a chance delay
   static constexpr int needless_max = 3;
 
-  // After a pause one more time is enough.
+  // The count is not reset, so after a pause one more occurrence starts the next pause.
   static bool once_more(int& times, int in_a_row) noexcept {
     if (times + 1 == in_a_row) return true;
     ++times;
     return false;
   }
 
-  Duration usual_{};  // until the first byte of an answer, over kept connections
-  int closed_ = 0;    // times in a row: a kept connection was closed under a request, ...
-  int blocked_ = 0;   // ... a new one was served only when a kept one had been closed, ...
-  int needless_ = 0;  // ... or that did not help
+  Duration usual_{};  // typical time to the first response byte on kept connections
+  int closed_ = 0;    // consecutive times that the app closed a kept connection during a request
+  int blocked_ = 0;   // consecutive times that a new connection was served only after closing a kept one
+  int needless_ = 0;  // consecutive times that closing a kept connection did not help
 };
 
 }  // namespace ringside::forward

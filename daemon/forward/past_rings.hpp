@@ -1,6 +1,6 @@
-// The rings of the last ten seconds, for one question: was this key ours a moment ago? While a change is on
-// its way, the members disagree about an owner; a request that has run out of hops is then served by the last
-// one on its way that owned the key lately, instead of by nobody. A value; a worker has one of these.
+// The rings of the last ten seconds, to tell whether this node owned a key recently. While a change spreads,
+// the members disagree about owners. A request that has run out of hops is then served by the last node on
+// its path that owned the key recently, instead of failing. A value; each worker has one.
 #pragma once
 
 #include <deque>
@@ -14,13 +14,13 @@ namespace ringside::forward {
 
 class PastRings {
  public:
-  // This ring counts no more from now on. Of too many (limits::past_rings) the oldest is forgotten.
+  // Records a ring that has just been replaced. Beyond limits::past_rings the oldest is dropped.
   void note(Instant now, ring::SnapshotPtr replaced) {
     while (!rings_.empty() && (rings_.front().until <= now || rings_.size() >= limits::past_rings))
       rings_.pop_front();
     rings_.push_back({std::move(replaced), now + limits::owned_lately});
   }
-  // Who has no app to serve with owned nothing.
+  // Called while the app is down: this node then cannot serve its former keys.
   void forget() { rings_.clear(); }
 
   [[nodiscard]] bool owned(Instant now, std::string_view key, std::string_view address) const {

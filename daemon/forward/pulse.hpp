@@ -1,7 +1,7 @@
-// Whether the other end of a connection still answers. While something is awaited from it, the shell calls
-// on_time() at intervals; if nothing has been read for a whole one, the other end is asked (an HTTP/2 PING),
-// and if nothing is read for another one, it is silent. So a host that vanished is known after two to three
-// intervals, whatever its requests wait for, and one that is only slow to answer them is not taken for dead.
+// Detects whether the other end of a connection still responds. While a response is awaited, the shell calls
+// on_time() at intervals. After one interval without input the other end is probed (an HTTP/2 PING). After
+// another one it is considered silent. So a vanished host is detected in two to three intervals, however long
+// its requests may take, and a slow host is not mistaken for a dead one.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,7 @@ class Pulse {
  public:
   void heard() noexcept { state_ = State::heard; }  // any byte was read
 
-  // True: ask the other end now.
+  // Returns true if a probe must be sent now.
   [[nodiscard]] bool on_time() noexcept {
     switch (state_) {
       case State::heard: state_ = State::quiet; return false;
@@ -23,7 +23,7 @@ class Pulse {
     return false;
   }
 
-  // Ahead of time. True: ask the other end now; false: it has been asked already.
+  // Requests an early probe. Returns true if it must be sent now, false if one was already sent.
   [[nodiscard]] bool doubt() noexcept {
     if (state_ >= State::asked) return false;
     state_ = State::asked;

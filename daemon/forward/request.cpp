@@ -63,7 +63,7 @@ Action Request::start(const Facts& facts) {
   return follow(routing_.start(facts.now, facts.cluster));
 }
 
-// What Routing has decided.
+// Applies a decision of Routing.
 Action Request::follow(const Step& step) {
   if (const auto* attempt = std::get_if<SendToPeer>(&step)) {
     enter(Attempting{}, deadline());
@@ -92,7 +92,7 @@ Action Request::ring_changed(const Facts& facts) {
   return follow(routing_.on_wake(facts.now, facts.cluster));
 }
 
-// A little before the deadline, so that the member that has forwarded the request hears that it did not run.
+// A little before the deadline, so that the forwarding member learns that the request did not run.
 Instant Request::last_moment(Instant now) const {
   return deadline() - std::min<Duration>(limits::wait_margin, (deadline() - now) / 10);
 }
@@ -120,7 +120,8 @@ void Request::slots_taken(Instant until) {
   enter(AwaitingSlot{}, std::min(deadline(), until));
 }
 
-// After a wait. The ring may have changed meanwhile, and the app gets only requests for its own keys.
+// Continues after a wait. The ring may have changed meanwhile, and the app gets only requests for its own
+// keys.
 Action Request::proceed(const Facts& facts, Proceed::From from) {
   if (!routing_.is_ours(facts.cluster))
     return follow(routing_.on_failure(facts.now, Outcome::not_executed, facts.replayable, facts.cluster));
@@ -145,8 +146,8 @@ Action Request::body_ready(const Facts& facts) {
   return proceed(facts, Proceed::From::limits);
 }
 
-// The client's connection limits a slow body (limits::body_grace). A member that forwards the request stops at its own
-// forward.retry.buffer, which may be smaller than this node's, until it is told that more may come.
+// The client's connection limits a slow body (limits::body_grace). A member that forwards the request stops
+// at its own forward.retry.buffer, which may be smaller than this node's, until it is allowed to send more.
 Action Request::body_timeout(Instant now) {
   if (times_.limited && now >= deadline()) return give_up(Failure::body_late);
   wake_at_ = times_.limited ? deadline() : never;
@@ -167,13 +168,13 @@ Action Request::key_timeout(Instant now) {
   return now >= wake_at_ ? give_up(Failure::key_busy) : CountAsQueued{};
 }
 
-// A slot comes next.
+// The request asks for a slot next.
 Action Request::key_free(const Facts& facts) {
   assert(allows(Event::key_free));
   return proceed(facts, Proceed::From::limits);
 }
 
-// Requests that have waited for an owner come to it together. Those that find no room wait on.
+// Requests that waited for an owner reach it together. Those that exceed its limit continue to wait.
 Action Request::limit_reached(const Facts& facts) {
   assert(allows(Event::limit_reached));
   return routing_.has_waited() ? failed(facts, Outcome::not_executed) : give_up(Failure::limit);
@@ -201,7 +202,7 @@ Action Request::accepted(Instant now, bool body_ended) {
   auto* attempt = std::get_if<Attempting>(&state_);
   if (attempt == nullptr || std::exchange(attempt->accepted, true) || body_ended) return Nothing{};
   if (!awaits_continue_ || !at_app()) return AllowBody{};
-  wake_at_ = std::min<Instant>(deadline(), now + limits::continue_time);  // many apps never say it
+  wake_at_ = std::min<Instant>(deadline(), now + limits::continue_time);  // many apps never send a 100
   return Nothing{};
 }
 
@@ -237,11 +238,11 @@ Action Request::app_refused(const Facts& facts) {
   assert(allows(Event::app_refused) && at_app());
   if (!has_client_ || !facts.replayable || std::exchange(sent_again_, true))
     return give_up(Failure::app_refused);
-  enter(Attempting{}, deadline());  // nobody has accepted it yet
+  enter(Attempting{}, deadline());  // the new attempt is not accepted yet
   return Proceed{Proceed::From::limits};
 }
 
-// An app may close a connection whenever no request is under way on it (RFC 9112 9.5). That is no failure of
+// An app may close a connection whenever no request is in flight on it (RFC 9112 9.5). That is no failure of
 // the app, so neither the retry budget nor a pause applies.
 Action Request::stale_connection() {
   assert(allows(Event::stale_connection) && at_app() && !sent_again_);
@@ -326,7 +327,7 @@ bool Request::piece_passed(Instant now, std::size_t bytes) {
   return idle;
 }
 
-// When the response is broken off.
+// The time at which the response is aborted as idle.
 Instant Request::idle_at(Flow& flow, Instant now, std::size_t backlog) {
   if (const auto* tunnel = std::get_if<Tunnel>(&state_); tunnel != nullptr && tunnel->hang_up_at != never)
     return tunnel->hang_up_at;
@@ -351,7 +352,8 @@ Action Request::flow_timeout(Instant now, std::size_t backlog) {
   return Nothing{};
 }
 
-// `accepted`: there was room for another stream. If not, it stays a request under way and is asked for again.
+// `accepted`: there was room for another stream. If not, the response remains a request in flight and tries
+// again later.
 void Request::became_stream(Instant now, bool accepted, std::size_t backlog) {
   Flow& flow = own_flow();
   flow.is_stream = accepted;
@@ -401,7 +403,7 @@ Action Request::attempt_timeout(const Facts& facts, const Progress& progress) {
     wake_at_ = deadline();
     return AllowBody{};
   }
-  // While the client is the slow one, its connection keeps the time (limits::body_grace).
+  // While the client is the slow side, its connection enforces the timeout (limits::body_grace).
   if (progress.client_is_slow && !awaits_continue_ && !times_.limited) {
     routing_.extend(facts.now + times_.response);
     wake_at_ = deadline();

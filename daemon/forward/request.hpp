@@ -21,63 +21,63 @@ namespace ringside::forward {
 // --- states
 
 struct Idle {};           // no request, or its response is complete
-struct AwaitingOwner {};  // no member takes the request yet
+struct AwaitingOwner {};  // no member accepts the request yet
 struct AwaitingApp {};    // this node's app restarts
-struct AwaitingSlot {};   // this node's app has as many requests as it takes (app.max_concurrency)
+struct AwaitingSlot {};   // this node's app is at its limit (app.max_concurrency)
 struct AwaitingBody {     // the key's turn begins only when a small body is complete
   Instant since;
 };
-struct AwaitingKey {  // the key's turn, or its state (app.key_concurrency, state.store)
+struct AwaitingKey {  // waits for the key's turn or state (app.key_concurrency, state.store)
   Instant until;
 };
-struct Delayed {      // on the way to another member, by an injected fault (/v1/faults)
-  bool lost = false;  // and it does not arrive
+struct Delayed {      // an injected fault (/v1/faults) delays the attempt at another member
+  bool lost = false;  // the fault also drops the attempt
 };
-struct Attempting {       // an attempt is under way, and no response head has come
+struct Attempting {       // an attempt is in flight, and no response head has arrived
   bool accepted = false;  // the receiver has the head and takes the rest of the body
 };
 
-struct AwaitingStore {};  // the response is here, and may leave when what it has seen and changed is stored
+struct AwaitingStore {};  // the response is held until the state that it read and changed is stored
 
-// How a response may go on.
+// The progress and timing of a response that is being passed on.
 struct Flow {
-  // Silence is no failure: an event stream, gRPC or a tunnel. Then forward.idle_timeout bounds how long bytes
-  // may wait for a client that takes none.
+  // An event stream, gRPC or a tunnel, which may be silent indefinitely. forward.idle_timeout then limits how
+  // long bytes may wait for a client that does not read.
   bool endless = false;
-  bool is_stream = false;   // counts as a stream, no longer as a request under way
-  Instant stream_at{};      // when it becomes one
-  Instant moved_at{};       // when a piece came, or for an endless one: when the client took some of it
+  bool is_stream = false;   // counted as a stream, no longer as a request in flight
+  Instant stream_at{};      // when it becomes a stream
+  Instant moved_at{};       // when the last piece arrived; if endless: when the client last read
   std::uint64_t sent = 0;   // bytes of an endless response that were handed to the client's connection
-  std::uint64_t taken = 0;  // of these, taken by the client when that was last looked at
+  std::uint64_t taken = 0;  // how many of these the client had read at the last check
 };
 struct Replying : Flow {};     // the response is passed on
 struct Tunnel : Flow {         // the connection has been upgraded, and bytes go both ways
-  Instant hang_up_at = never;  // it has been closed by this node, and both ends have until then
+  Instant hang_up_at = never;  // this node has closed the tunnel; both ends must finish by then
 };
 
 // --- events
 
 enum class Event : std::uint8_t {
-  start,             // this node takes the request on
-  ring_changed,      // the ring is another one, or this node has joined
+  start,             // this node begins to handle the request
+  ring_changed,      // the ring has changed, or this node has joined
   app_restarts,      // the attempt is for this node's app, which restarts
-  app_is_back,       // it answers again
+  app_is_back,       // the app responds again
   key_moved,         // while the request waited for the app, the ring gave its key to another member
   slots_taken,       // the attempt has to wait for a slot at the app
   slot_free,         // it has one
   body_awaited,      // the attempt has to wait for its body before it asks for its key's turn
   body_ready,        // enough of the body has come
   key_taken,         // the attempt has to wait for its key's turn or state
-  key_free,          // it has both
-  limit_reached,     // the receiver has as many requests as it may have, and none may wait
+  key_free,          // the attempt has the turn and the state
+  limit_reached,     // the receiver is at its request limit, and no request may wait
   fault_injected,    // the attempt is to arrive late or never
   body_arrived,      // a piece of the request's body
   accepted,          // the receiver has the request and takes the rest of its body
   failed,            // the attempt ended without a response head
   app_unreachable,   // no connection to this node's app
-  app_refused,       // the app is done with the connection, and has surely not run the request
+  app_refused,       // the app is ending the connection, and has surely not run the request
   stale_connection,  // the app closed a kept connection instead of answering on it
-  client_left,       // nobody waits for the response, but the app is running the request in its key's turn
+  client_left,       // the client is gone, but the app is running the request in its key's turn
   response_waits,    // the response has to wait for the store
   response_settled,  // the store has answered: the response goes on, or the attempt fails
   response_began,    // the head of a response has come
@@ -91,7 +91,7 @@ enum class Event : std::uint8_t {
 };
 inline constexpr std::size_t event_count = static_cast<std::size_t>(Event::cut) + 1;
 
-// --- actions, beside those of Routing: SendToPeer, SendToApp, Wait, GiveUp
+// --- actions, in addition to those of Routing: SendToPeer, SendToApp, Wait, GiveUp
 
 struct Nothing {
   friend bool operator==(const Nothing&, const Nothing&) = default;
@@ -99,7 +99,7 @@ struct Nothing {
 struct AwaitApp {  // wait in the queue for the app, without a slot there
   friend bool operator==(const AwaitApp&, const AwaitApp&) = default;
 };
-// The attempt goes on at this node's app.
+// The attempt continues at this node's app.
 struct Proceed {
   enum class From : std::uint8_t {
     limits,      // ask for a slot first
@@ -113,19 +113,19 @@ struct Deliver {  // the injected delay is over
   bool lost;      // the attempt fails now
   friend bool operator==(const Deliver&, const Deliver&) = default;
 };
-struct AllowBody {  // tell the client that its body may come
+struct AllowBody {  // tell the client to send its body
   friend bool operator==(const AllowBody&, const AllowBody&) = default;
 };
 struct BecomeStream {  // try to count it as a stream, then call became_stream()
   friend bool operator==(const BecomeStream&, const BecomeStream&) = default;
 };
-struct CountAsQueued {  // it waits long for its key: from now on it counts only in the limits of that key
+struct CountAsQueued {  // after a long wait for its key, count it only against that key's limits
   friend bool operator==(const CountAsQueued&, const CountAsQueued&) = default;
 };
-struct EndEarly {  // end the response in the way that its protocol has for it
+struct EndEarly {  // end the response gracefully, as its protocol defines
   friend bool operator==(const EndEarly&, const EndEarly&) = default;
 };
-struct Abort {  // break the response off: nobody must take it for whole
+struct Abort {  // abort the response, so that it cannot be mistaken for a complete one
   friend bool operator==(const Abort&, const Abort&) = default;
 };
 using Action = std::variant<Nothing, SendToPeer, SendToApp, Wait, AwaitApp, Proceed, Deliver, AllowBody,
@@ -136,10 +136,10 @@ using Action = std::variant<Nothing, SendToPeer, SendToApp, Wait, AwaitApp, Proc
 struct Facts {
   Instant now;
   Cluster cluster;
-  bool replayable = true;  // all that was sent of the request's body is still at hand
+  bool replayable = true;  // the part of the request body sent so far is still buffered
 };
 
-// The bytes of the request and its response at a timeout.
+// The transfer state of the request and its response at a timeout.
 struct Progress {
   bool client_is_slow = false;  // the body is incomplete, and there is room for more of it
   bool sent = false;            // some of the request has left this process
@@ -149,7 +149,7 @@ struct Progress {
 // How long the parts of a request may take.
 struct Times {
   Duration response{};   // to the response head, counted from the last piece of the body
-  bool limited = false;  // by the caller: then it counts from the start
+  bool limited = false;  // the caller set the timeout; it then runs from the start
   Duration idle{};       // between two pieces of a response; zero: the deadline is for the whole response
 };
 
@@ -176,35 +176,37 @@ class Request {
   Action key_free(const Facts&);
   Action limit_reached(const Facts&);
   void fault_injected(Instant until, bool lost);
-  // True: the client did not wait to be told that its body may come, and is to be told now.
+  // Returns true if the client sent its body without waiting for 100 Continue, which must be sent now.
   [[nodiscard]] bool body_arrived(Instant now);
   Action accepted(Instant now, bool body_ended);
   Action failed(const Facts&, Outcome);
-  // The attempt was given up because its key has moved. It goes to the new owner, although the app may have got it.
+  // The attempt was abandoned because its key has moved. The request goes to the new owner, although the app
+  // may have received it.
   [[nodiscard]] Action begin_anew(const Facts&);
-  // `busy`: the app is up and answers nobody who connects: its accept queue is full. `may_wait`: it restarts.
+  // `busy`: the app is up, but its accept queue is full. `may_wait`: the app is restarting.
   Action app_unreachable(const Facts&, bool busy, bool may_wait);
   Action app_refused(const Facts&);
   Action stale_connection();
-  // The attempt has until then, and there is no further one.
+  // The attempt may continue until `until`. No further attempt follows.
   void client_left(Instant until);
   void response_waits();
   void response_settled();
   void response_began(Instant now, bool endless);
   void upgraded(Instant now);
-  // True: the timer is to be set anew, since the response waits for its client from now on.
+  // Returns true if the timer must be set again, because the response now waits for its client.
   [[nodiscard]] bool piece_passed(Instant now, std::size_t bytes);
   void ended();
   Action timeout(const Facts&, const Progress&);
   void became_stream(Instant now, bool accepted, std::size_t backlog);
   Action cut();
 
-  // While this node's app answers nobody: how an attempt at it is to be ended so that the key's next owner
-  // gets the request; nothing: it stays. A write that may have run stays, because the app may go on with it.
+  // For use while this node's app hangs. Returns the outcome that ends the attempt so that the key's next
+  // owner gets the request; nullopt: it stays. A write that may have run stays, because the app may resume
+  // it.
   [[nodiscard]] std::optional<Outcome> leaves_hung_app(const Facts&, bool read, bool sent) const;
-  Action tunnel_half_closed(Instant now, std::size_t backlog);  // from now on silence counts
+  Action tunnel_half_closed(Instant now, std::size_t backlog);  // the idle timeout now applies
   void close_tunnel(Instant hang_up_at);                        // by this node
-  void allow_body() { awaits_continue_ = false; }  // after AllowBody, or when the app has said so
+  void allow_body() { awaits_continue_ = false; }               // after AllowBody, or the app's 100 Continue
 
   [[nodiscard]] Instant wake_at() const { return wake_at_; }  // when timeout() is to be called
   [[nodiscard]] Instant deadline() const { return routing_.deadline(); }
@@ -217,11 +219,11 @@ class Request {
   [[nodiscard]] bool active() const { return !is<Idle>(); }
   [[nodiscard]] bool has_response() const { return is<Replying>() || is<Tunnel>(); }
   [[nodiscard]] const Flow* flow() const;  // of the response; null before its head
-  [[nodiscard]] bool accepted() const;     // by the attempt under way, or answered
-  // It is at this node's app, or waits for it: what a drain waits for.
+  [[nodiscard]] bool accepted() const;     // the current attempt was accepted, or has a response
+  // Whether the request is at this node's app or waits for it. A drain waits for such requests.
   [[nodiscard]] bool at_app() const;
   [[nodiscard]] bool is_stream() const { return flow() != nullptr && flow()->is_stream; }
-  // The client waits to be told that its body may come.
+  // Whether the client waits for 100 Continue.
   [[nodiscard]] bool awaits_continue() const { return awaits_continue_; }
 
   // The app may have had the request on another connection: this attempt needs a new one.
@@ -235,7 +237,7 @@ class Request {
                              Delayed, Attempting, AwaitingStore, Replying, Tunnel>;
 
   Action follow(const Step&);
-  // It is at this node's app, and another member can serve it as well.
+  // The request is at this node's app, but another member can serve it as well.
   [[nodiscard]] bool owner_is_other() const { return routing_.preferred() || routing_.substitutes(); }
   Action give_up(Failure);
   Action proceed(const Facts&, Proceed::From);

@@ -1,7 +1,7 @@
-// How many repeats of requests that may have run are allowed: a share of the requests of the last ten
-// seconds. An app in trouble loses many requests at once; repeating all of them would double its load at the
-// worst moment. The first few are always allowed, so that a quiet daemon may repeat too. A worker has one of
-// these.
+// Limits the repeats of requests that may have run to a share of the requests of the last ten seconds. A
+// failing app loses many requests at once, and repeating all of them would double its load at the worst
+// moment. The first few repeats are always allowed, so that a daemon with little traffic can repeat too. Each
+// worker has one budget.
 #pragma once
 
 #include <algorithm>
@@ -43,7 +43,7 @@ class RetryBudget {
 
   static std::size_t place(std::int64_t second) noexcept { return static_cast<std::size_t>(second % window); }
 
-  // Forgets what has left the window.
+  // Drops the slices that have left the window.
   void move_on(Instant now) noexcept {
     const auto second = std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count();
     if (second <= second_) return;

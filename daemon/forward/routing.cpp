@@ -67,7 +67,7 @@ std::optional<Peer> Routing::find_owner(const Cluster& cluster) const {
   return Peer{server.name, server.address};
 }
 
-// The ring names nobody, or somebody who does not take the request because its ring differs.
+// Used when the ring is empty, or when the owner refuses the request because its ring differs.
 Step Routing::serve_here() {
   state_ = State::trying;
   owner_address_ = self_address_;
@@ -103,7 +103,7 @@ Step Routing::refused(Instant now, bool differs, const Cluster& cluster) {
     return try_owner(now, cluster);
   if (differs && subject_.hops > 0) {
     if (owned_lately(now, cluster)) return substitute();
-    // The entry looks again, unless an earlier attempt may have run: it could not repeat the request then.
+    // The entry repeats the lookup, unless an earlier attempt may have run: then it could not resend.
     if (!executed_maybe_) return give_up(Failure::not_owner);
   }
   if (subject_.pinned || (local_ && !policy_.asks_app_again)) return give_up(Failure::unreachable);
@@ -120,7 +120,7 @@ Step Routing::wait_for_answer(Instant now, const Cluster& cluster) {
   return give_up(Failure::unreachable);
 }
 
-// Its member does not take it any more.
+// The member of a sticky request no longer accepts it.
 Step Routing::unstick(Instant now, const Cluster& cluster) {
   subject_.sticky = subject_.pinned = false;
   subject_.named = {};
@@ -133,12 +133,12 @@ Step Routing::repeat(Instant now, Outcome outcome, const Cluster& cluster) {
   assert(!hangs || has_moved(cluster));
   split_ = deferred_ = false;
   if (!has_moved(cluster)) return back_off(now, cluster);
-  // The next owner is not the one that lost it: there is no reason to pause.
+  // The request failed at another member than the new owner, so no pause is needed.
   repeats_ = hangs ? policy_.retries : repeats_ + 1;
   return try_owner(now, cluster);
 }
 
-// Half of the pause is left to chance, so that requests lost together do not come back together.
+// Half of the pause is random, so that requests that failed together are not repeated together.
 Step Routing::back_off(Instant now, const Cluster& cluster) {
   Duration pause = policy_.backoff;
   for (int i = 0; i < repeats_ && pause < policy_.backoff_max; ++i) pause *= 2;
@@ -150,8 +150,8 @@ Step Routing::back_off(Instant now, const Cluster& cluster) {
   return wait(State::backoff, std::min(resume_at_, subject_.deadline));
 }
 
-// The budget is for an app that is up and loses requests. One that is gone has them wait; whether it is, the
-// first repeats find out, so the others wait once more before they are given up.
+// The budget is for an app that is up and loses requests. If the app is gone, requests wait instead. The
+// first repeats find out which case applies, so the others back off once more before they fail.
 Step Routing::try_again(Instant now, const Cluster& cluster) {
   const bool free = !at_own_app() || cluster.app_away || budget_ == nullptr || budget_->take(now);
   if (!free)
@@ -165,7 +165,7 @@ bool Routing::is_ours(const Cluster& cluster) const {
   return find_owner(cluster).value_or(Peer{}).address == self_address_;
 }
 
-// The key's owner is another one, or at another address, or nobody.
+// Whether the key now has another owner, an owner at another address, or no owner.
 bool Routing::has_moved(const Cluster& cluster) const {
   return follows_ring() && !is_as_before(cluster) &&
          find_owner(cluster).value_or(Peer{}).address != owner_address_;
@@ -185,7 +185,7 @@ Step Routing::on_wake(Instant now, const Cluster& cluster) {
     if (state_ == State::backoff) ++repeats_;
     return try_owner(now, cluster);
   }
-  ring_version_ = cluster.ring.version();  // the same owner: its death is still to be noticed
+  ring_version_ = cluster.ring.version();  // same owner: its failure is not detected yet
   if (state_ == State::backoff)
     return now >= resume_at_ ? try_again(now, cluster) : Step(Wait{std::min(resume_at_, subject_.deadline)});
   if (now < resume_at_ || now >= refused_until()) return wait_for_answer(now, cluster);

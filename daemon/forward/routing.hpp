@@ -1,25 +1,26 @@
 // Decides for one keyed request where it is sent, when it is sent again, and when it is given up. The shell
-// (worker::HttpExchange, worker::RelayCall) carries out each action and reports how it ended. There is no I/O here.
+// (worker::HttpExchange, worker::RelayCall) carries out each action and reports how it ended. There is no I/O
+// here.
 //
 // The rules (proto/spec/forwarding.md):
 //
 // - The owner is looked up for every attempt.
-// - A request that no app can have seen waits for an owner that takes it: until the ring gives the key to
+// - A request that no app can have seen waits for an owner that accepts it: until the ring gives the key to
 //   another member, until the owner answers again, or until a first member owns keys. It waits no longer than
 //   its deadline; the shell bounds how many wait.
 // - A request that an app may have run is repeated only if that is harmless (an idempotent method, or an
 //   Idempotency-Key), at most `retries` times. A repeat at this node's app also needs a share of the budget
-//   of all requests. One that an app hung on is repeated once at most, at another member.
+//   of all requests. A request on which an app hung is repeated at most once, at another member.
 // - A node that receives a request for a key of another member passes it on while hops are left. At the hop
 //   limit it answers not_owner, and the entry looks the owner up again. A node that owned the key a moment
 //   ago (PastRings) serves the request instead, because the members do not agree yet.
 // - An owner that refused a request because its ring differs is asked again for `ring_wait`. A node in
 //   the middle answers the entry at once instead, unless an earlier attempt may have run.
-// - A sticky request (of a session) is for one member as long as that one takes it; then its key decides.
-// - A key that stays is for its holder while it has one, whatever the ring says.
+// - A sticky request (of a session) goes to one member while that member accepts it. Then its key decides.
+// - A key that stays is routed to its holder while it has one, regardless of the ring.
 // - A pinned request is for this node's app only. A request for a named member is for that member only.
-// - A caller can ask for the key's owner on this node or nobody (local_only), or for this node's app whoever
-//   owns the key (prefer_local). The latter goes to the owner if the app here has surely not run it.
+// - A caller can require that this node owns the key (local_only), or ask for this node's app regardless of
+//   the owner (prefer_local). The latter goes to the owner if the local app has surely not run it.
 #pragma once
 
 #include <algorithm>
@@ -42,8 +43,8 @@ namespace ringside::forward {
 // Where the caller wants a request to run.
 enum class Place : std::uint8_t {
   owner,
-  local_only,    // here, if the key is ours; else it is refused, with the owner's name
-  prefer_local,  // here, whoever owns the key
+  local_only,    // on this node if it owns the key; otherwise refused, with the owner's name
+  prefer_local,  // on this node, regardless of the owner
 };
 
 struct Peer {  // valid until the routing looks up its owner again
@@ -56,8 +57,8 @@ struct Policy {
   int max_hops = 2;                                     // ringsides a request may be sent to
   Duration ring_wait = std::chrono::seconds(1);         // for an owner whose ring differs, or a named member
   Duration ask_pause = std::chrono::milliseconds(250);  // before the same owner is asked again
-  Duration margin = limits::wait_margin;                // a wait ends so long before the deadline, to say why
-  Duration backoff{};          // before the first repeat, half of it to all of it; 0: at once
+  Duration margin = limits::wait_margin;                // waits end this early, to report the reason
+  Duration backoff{};          // pause before the first repeat, jittered to 50-100%; 0: none
   bool asks_app_again = true;  // a request that this node's app surely has not run waits for the app
   Duration backoff_max{};      // each further repeat waits twice as long as the one before it, up to this
 };
@@ -69,23 +70,23 @@ struct Subject {
   bool repeatable = false;  // idempotent method or Idempotency-Key
   Instant deadline;
   bool pinned = false;         // for this node's app, whatever the ring says
-  Peer named = {};             // or for this other member's; must outlive the routing as well
-  Place place = Place::owner;  // prefer_local only while this node's app is there
-  bool sticky =
-      false;  // pinned, or for the named member, only as long as that app takes it; then the key decides
-  bool stays = false;  // the key stays at the member that holds it (Cluster::holder)
+  Peer named = {};             // or for this member's app; must also outlive the routing
+  Place place = Place::owner;  // prefer_local only while this node's app is available
+  bool sticky = false;  // `pinned` or `named` applies only while that app accepts it; then the key decides
+  bool stays = false;   // the key stays at the member that holds it (Cluster::holder)
 };
 
 // What this node knows of the cluster when an event is handled.
 struct Cluster {
   const ring::Snapshot& ring;
-  bool joined = true;     // false: the ring does not tell the owners yet
+  bool joined = true;     // false: the ring is not valid yet
   bool app_away = false;  // nobody listens at this node's app
   bool stands_in =
-      false;  // with an empty ring this node's app serves: all members leave, and it is still there
+      false;  // this node's app serves while the ring is empty: all members leave, but it still runs
   Instant owner_until{};  // while there is no owner, one is expected until then
-  // For a key that stays: the member that serves it, if that is not its owner in the ring; no address: none
-  // is known. `holder_unknown`: there may be one, and the other members have not said yet.
+  // For a key that stays: the member that serves it, if that is not its owner in the ring. An empty address
+  // means that none is known. `holder_unknown`: there may be a holder; the other members have not replied
+  // yet.
   Peer holder{};
   bool holder_unknown = false;
 };
@@ -106,23 +107,23 @@ struct Wait {  // call on_wake when the ring changed, the node has joined, or at
 enum class Failure : std::uint8_t {
   not_joined,      // this node does not know the members yet
   no_owner,        // the ring is empty
-  handover,        // the time ended before the other members had said whether they still use the key
-  kept_here,       // not ours, and for this node alone
-  not_owner,       // not ours, and at the hop limit or refused by the owner we know: the entry looks again
-  unreachable,     // the owner does not take it, and the ring has not moved
-  maybe_executed,  // the connection broke with the request under way
+  handover,        // timed out before the other members reported whether they still use the key
+  kept_here,       // another member owns the key, and the request is local_only
+  not_owner,       // not the owner, and out of hops or refused by the owner: the entry looks it up again
+  unreachable,     // the owner does not accept the request, and the ring has not changed
+  maybe_executed,  // the connection broke while the request was in flight
   timed_out,       // the deadline has passed before the first attempt, or an app may have run the request
-  // Of Request:
-  limit,          // the receiver has as many requests as it may have
+  // Reported by Request:
+  limit,          // the receiver is at its request limit
   no_slot,        // no slot at the app within forward.queue_wait
-  body_late,      // the caller's time ended before the body was complete
+  body_late,      // the caller's timeout expired before the body was complete
   key_busy,       // earlier requests for the key took all the time
   not_stored,     // the app has answered, and the store did not take the change in time
   app_down,       // nobody listens at this node's app, and waiting does not help
   app_not_back,   // the app restarts, and was not back in time
   app_refused,    // the app refused the request on two connections
-  no_connection,  // the receiver took no connection in time
-  no_answer,      // an attempt is under way, and the time is over
+  no_connection,  // the receiver accepted no connection in time
+  no_answer,      // an attempt is in flight, and the deadline has passed
   delayed,        // by an injected fault, beyond the deadline
   leaving,        // this node has to leave before the request's turn came
   leaving_busy,   // this node has to leave, and the app has not answered
@@ -134,20 +135,21 @@ struct GiveUp {
 };
 using Step = std::variant<SendToPeer, SendToApp, Wait, GiveUp>;
 
-// How an attempt ended that brought no response head.
+// The result of an attempt that ended without a response head.
 enum class Outcome : std::uint8_t {
   not_sent,        // the shell knows that the owner does not answer at present, and has sent nothing
   not_executed,    // refused connect, REFUSED_STREAM, above a GOAWAY, 503 with executed: no
   ring_differs,    // refused by a ringside whose ring names another owner, or that has not joined yet
-  maybe_executed,  // anything after the request was on its way
+  maybe_executed,  // any failure after the request was sent
   app_hangs,  // this node's app has the request and answers nobody, and the ring gives the key to another
               // member
 };
 
 class Routing {
  public:
-  // `self_address` is this node's address in the ring; like the key and what follows, it must outlive the
-  // routing. nullptr: no budget; pauses are not shortened by chance; nothing was ours before.
+  // `self_address` is this node's address in the ring; like the key and the pointer arguments, it must
+  // outlive the routing. With nullptr there is, respectively, no budget, no jitter of pauses, and no record
+  // of past rings.
   Routing(const Policy& policy, const Subject& subject, std::string_view self_address,
           RetryBudget* budget = nullptr, Rng* rng = nullptr, const PastRings* past = nullptr)
       : policy_(policy),
@@ -159,15 +161,15 @@ class Routing {
     hash_ = subject.key.empty() ? 0 : ring::fingerprint32(subject.key);
   }
 
-  // As if new, for another request; its memory is used again. This node may have another address by now.
+  // Resets the routing for another request and reuses its memory. This node's address may have changed.
   void renew(const Policy&, const Subject&, std::string_view self_address);
 
-  // Once, before anything else.
+  // Call once, before any other event.
   Step start(Instant now, const Cluster&);
-  // Only while an attempt is under way. `replayable`: the whole request, as far as it was sent, is still at
-  // hand.
+  // Call only while an attempt is in flight. `replayable`: the part of the request sent so far is still
+  // buffered.
   Step on_failure(Instant now, Outcome, bool replayable, const Cluster&);
-  // Only after a Wait.
+  // Call only after a Wait.
   Step on_wake(Instant now, const Cluster&);
 
   // Whether an attempt that may have run could be repeated. `replayable`: as for on_failure().
@@ -178,35 +180,34 @@ class Routing {
   // A sticky request is still for the member that it began with.
   [[nodiscard]] bool sticks() const { return subject_.sticky; }
 
-  // After a SendToApp that had to wait: does it still hold?
+  // Whether a SendToApp that had to wait is still valid.
   [[nodiscard]] bool is_ours(const Cluster&) const;
 
-  // The key was this node's a moment ago, and its app is there to serve it.
+  // Whether this node owned the key recently and its app is available.
   [[nodiscard]] bool owned_lately(Instant now, const Cluster& cluster) const {
     return past_ != nullptr && !cluster.app_away && follows_ring() && !subject_.stays &&
            past_->owned(now, subject_.key, self_address_);
   }
 
-  // The try under way may have reached the app already, and goes on.
+  // Records that the current attempt may have reached the app. The attempt continues.
   void may_have_run() { executed_maybe_ = true; }
   void extend(Instant deadline) { subject_.deadline = deadline; }  // the body is still coming
 
   [[nodiscard]] Instant deadline() const { return subject_.deadline; }
   // The last attempt was for this node's app.
   [[nodiscard]] bool local() const { return local_; }
-  // The attempt that is under way is here though another owns the key, because the caller prefers that.
+  // The current attempt runs on this node although another member owns the key, as the caller prefers.
   [[nodiscard]] bool preferred() const { return preferred_; }
-  // The same because this node owned the key a moment ago, and the members do not agree yet.
+  // Likewise, but because this node owned the key recently and the members do not agree yet.
   [[nodiscard]] bool substitutes() const { return substitutes_; }
   // The last attempt was for the key's holder, which is not its owner in the ring.
   [[nodiscard]] bool to_holder() const { return to_holder_; }
-  // Of the key; 0 without one.
+  // The hash of the key; 0 without a key.
   [[nodiscard]] std::uint32_t key_hash() const { return hash_; }
   [[nodiscard]] bool executed_maybe() const { return executed_maybe_; }
   [[nodiscard]] int attempts() const { return attempts_; }
   [[nodiscard]] int repeats_left() const { return policy_.retries - repeats_; }
-  // It has waited for another owner than it had, or for a first one. Others have waited with it, and all come
-  // at once.
+  // The request has waited for a new or first owner. Other requests waited too, and all arrive at once.
   [[nodiscard]] bool has_waited() const { return has_waited_; }
   // Some attempt went to another owner than the one before.
   [[nodiscard]] bool rerouted() const { return rerouted_; }
@@ -217,10 +218,10 @@ class Routing {
  private:
   enum class State : std::uint8_t {
     idle,
-    trying,    // an attempt is under way
+    trying,    // an attempt is in flight
     no_owner,  // waits until a member owns the key
-    refused,   // waits until the owner takes what it has surely not run, or the ring names another one
-    backoff,   // waits before it repeats what may have run
+    refused,   // not executed; waits until the owner accepts it, or the ring names another owner
+    backoff,   // waits before repeating a request that may have run
     over,
   };
 
@@ -256,7 +257,7 @@ class Routing {
   }
   [[nodiscard]] std::optional<Peer> find_owner(const Cluster&) const;
   [[nodiscard]] bool has_moved(const Cluster&) const;
-  // The key has the owner of the last look-up.
+  // Whether the result of the last lookup is still valid.
   [[nodiscard]] bool is_as_before(const Cluster& cluster) const {
     return cluster.ring.version() == ring_version_ && !subject_.stays;
   }
@@ -279,7 +280,7 @@ class Routing {
   std::uint64_t ring_version_ = 0;  // of the last look-up
   Duration margin_{};
   State state_ = State::idle;
-  Instant resume_at_ = never;   // refused: the owner is asked again; backoff: its end
+  Instant resume_at_ = never;   // refused: time of the next attempt; backoff: end of the pause
   Instant ring_until_ = never;  // how long an owner whose ring differs, or a named member, is asked
   int attempts_ = 0;
   int repeats_ = 0;
@@ -291,7 +292,7 @@ class Routing {
   bool to_holder_ = false;
   bool local_ = false;
   bool split_ = false;     // the last attempt was refused by a ringside whose ring differs
-  bool deferred_ = false;  // the budget was used up at the end of a backoff, and there was one more
+  bool deferred_ = false;  // the budget was exhausted after a backoff, so one more backoff was added
 };
 
 }  // namespace ringside::forward

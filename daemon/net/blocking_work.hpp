@@ -1,6 +1,6 @@
-// Work that may block, such as a write to a slow disk or a read from a pipe, kept off the thread of an
-// io_context. One piece at a time, in the order in which they were given: the next one begins when the one
-// before it has been dealt with, so each sees what that has changed.
+// Runs work that may block, such as a write to a slow disk or a read from a pipe, off the thread of an
+// io_context. Jobs run one at a time, in the order of submission. A job starts after the result of the
+// previous one has been handled, so it sees that job's changes.
 #pragma once
 
 #include <boost/asio/executor_work_guard.hpp>
@@ -17,14 +17,14 @@ namespace ringside::net {
 class BlockingWork {
  public:
   explicit BlockingWork(boost::asio::io_context& io) : io_(io) {}
-  // Waits for a piece that is under way; what comes after it is dropped, its result too.
+  // Waits for the running job. Its result and the queued jobs are dropped.
   ~BlockingWork() { thread_.join(); }
   BlockingWork(const BlockingWork&) = delete;
   BlockingWork& operator=(const BlockingWork&) = delete;
 
-  // `input()` is called on the thread of the io_context when its turn has come, maybe at once; `work` gets
-  // its value on another thread; `done` gets the result of that, on the thread of the io_context again. All
-  // three must be copyable.
+  // `input()` is called on the io_context's thread when the job starts, possibly at once. `work` receives its
+  // value on another thread. `done` receives the result of `work` on the io_context's thread. All three must
+  // be copyable.
   template <class Input, class Work, class Done>
   void run(Input input, Work work, Done done) {
     waiting_.push_back([this, input = std::move(input), work = std::move(work), done = std::move(done)] {
@@ -47,7 +47,7 @@ class BlockingWork {
   }
 
   boost::asio::io_context& io_;
-  std::deque<std::function<void()>> waiting_;  // the first one is under way
+  std::deque<std::function<void()>> waiting_;  // the first one is in progress
   boost::asio::thread_pool thread_{1};
 };
 

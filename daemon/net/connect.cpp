@@ -44,7 +44,7 @@ struct Connector::State : std::enable_shared_from_this<State> {
     sockets.reserve(to.size());
   }
 
-  // Of a name, one that nothing can be connected to.
+  // For a host name, returns an endpoint that cannot be connected to.
   static Endpoint endpoint_of(const Address& address) {
     if (address.is_unix()) return boost::asio::local::stream_protocol::endpoint(address.unix_path);
     boost::system::error_code not_literal;
@@ -90,8 +90,8 @@ struct Connector::State : std::enable_shared_from_this<State> {
     if (pending == 0) finish(failure);
   }
 
-  // Never under way: it succeeds or fails at once. A full accept queue is EAGAIN (connect(2)), which Asio
-  // would take for success.
+  // A unix connect is never in progress: it succeeds or fails at once. A full accept queue gives EAGAIN
+  // (connect(2)), which Asio would treat as success.
   void dial_unix() {
     const std::size_t index = sockets.size() - 1;
     Socket& socket = sockets[index];
@@ -136,7 +136,7 @@ struct Connector::State : std::enable_shared_from_this<State> {
   const Duration timeout;
   std::vector<Endpoint> endpoints;
   std::vector<Socket> sockets;  // one for each endpoint that was dialled; never moved
-  std::size_t pending = 0;      // of these
+  std::size_t pending = 0;      // attempts in progress
   std::size_t accepted = 0;
   boost::system::error_code failure;
   Timer over, next;

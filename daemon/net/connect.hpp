@@ -1,6 +1,6 @@
-// Dials one peer, TCP or unix, with a time limit. A peer may have several addresses: they are tried in order,
-// the next one as soon as the one before has failed, or has been silent for limits::next_address_time (RFC
-// 8305 section 5, "Happy Eyeballs"). The first that accepts is the connection.
+// Dials one peer, TCP or unix, with a timeout. A peer may have several addresses, which are tried in order.
+// The next attempt starts when the previous one has failed or has had no response for
+// limits::next_address_time (RFC 8305 section 5, "Happy Eyeballs"). The first connection established is used.
 //
 // Names are looked up elsewhere (resolve.hpp, host_watch.hpp), so that no name server delays a connection.
 #pragma once
@@ -16,26 +16,25 @@
 
 namespace ringside::net {
 
-// Whether a connect failed because nobody listens there, and not because nothing answered.
+// Whether a connect failed because nothing listens at the address, as opposed to getting no response.
 [[nodiscard]] bool nobody_listens(boost::system::error_code) noexcept;
 
-// For a connection between members: it breaks when the other end has taken nothing for
-// limits::silent_peer_time, as that of a host that has vanished. Not for one to an app, which may leave an
-// upload unread for longer.
+// Makes the connection fail when the peer has accepted no data for limits::silent_peer_time, for example
+// because its host has vanished. Use it only between members: an app may leave an upload unread for longer.
 void end_when_silent(int fd) noexcept;
 
 class Connector {
  public:
   using OnDone = std::function<void(Result<Socket>)>;
-  // `to`: unix sockets and literal addresses. None: fails with host_not_found. `timeout` is for all of them
-  // together. Calls back once, never from inside the constructor; destroying the Connector gives up silently.
-  // When all have failed, the error is a refusal if there was one, which says most, else the last one.
+  // `to`: unix sockets and literal addresses; if empty, the error is host_not_found. `timeout` covers all
+  // attempts. Calls back once, never from inside the constructor; destruction cancels without a callback. If
+  // all attempts fail, the error is a refusal if there was one (it says the most), else the last error.
   Connector(boost::asio::io_context&, Timers&, const std::vector<Address>& to, Duration timeout, OnDone);
   ~Connector();
   Connector(const Connector&) = delete;
   Connector& operator=(const Connector&) = delete;
 
-  // Which of `to` has accepted; from the callback on.
+  // The index in `to` of the address that accepted. Valid from the callback on.
   [[nodiscard]] std::size_t accepted_by() const;
 
  private:

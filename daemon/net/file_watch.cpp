@@ -27,7 +27,7 @@ struct FileWatch::State : std::enable_shared_from_this<State> {
                            });
   }
 
-  // Whether one of the events in the buffer is about a file of ours.
+  // Whether any event in the buffer concerns a watched file.
   [[nodiscard]] bool concerns_us(std::size_t size) const {
     bool ours = false;
     for (std::size_t at = 0; at + sizeof(inotify_event) <= size;) {
@@ -43,7 +43,7 @@ struct FileWatch::State : std::enable_shared_from_this<State> {
 
   boost::asio::posix::stream_descriptor stream;
   Changed changed;
-  std::set<std::pair<int, std::string>> files;  // the watch of the folder, the name in it
+  std::set<std::pair<int, std::string>> files;  // the folder's watch descriptor, the file name
   alignas(inotify_event) std::array<char, 4096> buffer{};
 };
 

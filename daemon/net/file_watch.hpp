@@ -1,7 +1,7 @@
-// Says when a file was written, replaced or made, so that it can be read again at once. The folder is
-// watched, not the file: editors and deployers replace files by renaming. Where the system cannot watch (no
-// folder, no watches left) nothing is said, and the reader's own schedule has to do. Lives in the thread of
-// its io_context.
+// Reports when a file is written, replaced or created, so that it can be reloaded at once. The folder is
+// watched, not the file, because editors and deployers replace files by renaming. If the system cannot watch
+// (no folder, no watches left), nothing is reported and the reader must rely on its own polling. Use it only
+// on the thread of its io_context.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -16,7 +16,7 @@ class FileWatch {
  public:
   using Changed = std::function<void()>;
   FileWatch(boost::asio::io_context&, std::span<const std::string> paths, Changed changed);
-  ~FileWatch();  // nothing is called after it
+  ~FileWatch();  // no callback follows
   FileWatch(const FileWatch&) = delete;
   FileWatch& operator=(const FileWatch&) = delete;
 

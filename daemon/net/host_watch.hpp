@@ -1,11 +1,10 @@
-// Keeps the addresses of one peer that is named by the operator: the app, a webhook's server. Its name is
-// looked up beside everything else, again every limits::host_refresh_time, and sooner when somebody doubts
-// the addresses or there are none. So a name server that is slow or dead delays nothing once the name was
-// known.
+// Caches the addresses of one peer that the operator has named: the app, or a webhook's server. The name is
+// resolved in the background every limits::host_refresh_time, and sooner after doubt() or while there are no
+// addresses. So a slow or dead name server delays nothing once the name has been resolved.
 //
-// Addresses are kept while look-ups fail: name servers come and go, and the peer is still there. Only when
-// they say for limits::host_gone_time that there is no such name are they given up, since another machine may
-// get them.
+// Addresses are kept while lookups fail, because the peer stays up during a name server outage. They are
+// dropped only when the name servers have reported "no such name" for limits::host_gone_time, since another
+// machine may then get them.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -22,21 +21,21 @@ namespace ringside::net {
 
 class HostWatch {
  public:
-  // `changed`: addresses() are others now. From the loop, never from inside a call of ours.
+  // `changed` is called when addresses() has changed: from the event loop, never from a call of this class.
   HostWatch(boost::asio::io_context&, Timers&, std::function<void()> changed);
 
-  // Watches this peer from now on. What needs no look-up (a literal, localhost, a unix socket) is known at
-  // once. An empty address: nobody.
+  // Watches this peer from now on. An address that needs no lookup (a literal, localhost, a unix socket) is
+  // available at once. An empty address stops the watch.
   void follow(const Address&);
 
   // Literals and unix sockets, in the order in which they are to be dialled.
   [[nodiscard]] const std::vector<Address>& addresses() const { return addresses_; }
-  // Why there are none, in one sentence.
+  // Why addresses() is empty, in one sentence.
   [[nodiscard]] const std::string& trouble() const { return trouble_; }
 
-  void doubt();                    // nobody can be reached there: look the name up again soon
-  bool put_first(const Address&);  // this one answers; false: it was the first already, or is not ours
-  void put_last(const Address&);   // this one is there, and is not who was looked for
+  void doubt();                    // the peer is unreachable: resolves the name again soon
+  bool put_first(const Address&);  // this address responds; false: it is already first, or unknown
+  void put_last(const Address&);   // this address responds, but is not the expected peer
 
  private:
   void look_up();

@@ -1,4 +1,4 @@
-// A call that came in whole, and how it is answered, whichever thread owns the connection.
+// A fully received call and the means to respond to it, whichever thread owns the connection.
 #pragma once
 
 #include <cstdint>
@@ -14,14 +14,14 @@
 
 namespace ringside::net {
 
-// The service of what only ringsides say to each other, beside Ringpop's own.
+// The service name for calls that only ringsides make to each other, as opposed to Ringpop's service.
 inline constexpr std::string_view ringside_service = "ringside";
 
-// Output of the app lane shares a connection with gossip. It is sent after it, piece by piece, so that no body
+// The app lane shares a connection with gossip. Its output is sent after gossip, in chunks, so that no body
 // delays a ping.
 enum class Lane : std::uint8_t { gossip, app };
 
-// What a call is answered with.
+// The response to a call.
 struct CallAnswer {
   std::uint8_t code = 0;  // 0: ok; else application error
   std::string arg2;
@@ -30,7 +30,7 @@ struct CallAnswer {
 };
 using CallOutcome = std::variant<CallAnswer, tchannel::Error>;
 
-// Answers one incoming call, at most once. Harmless when the caller has gone, cancelled or waited too long.
+// Responds to one incoming call, at most once. No effect if the caller has gone, cancelled or timed out.
 class CallResponder {
  public:
   using Send = std::function<void(CallOutcome)>;
@@ -55,11 +55,11 @@ struct IncomingCall {
   std::string peer{};  // the caller's address as it announced it; empty when it does not listen
   Instant deadline{};
   bool local = false;                     // came in on listen.tchannel or from the app: not from a peer
-  bool secured = false;                   // over TLS, so from somebody that has proved itself
+  bool secured = false;                   // came over TLS, so the caller is authenticated
   std::vector<std::string> peer_names{};  // in the caller's certificate; empty without one
 };
 
-// What an answer repeats from its request: checksum type, `as` and tracing (spec A.3, A.4).
+// The fields that a response copies from its request: checksum type, `as` and tracing (spec A.3, A.4).
 struct AnswerStyle {
   AnswerStyle() = default;
   explicit AnswerStyle(const tchannel::CallRequest&);

@@ -1,5 +1,5 @@
-// One io_context on one named thread. What runs on it never runs elsewhere, so nothing on it is locked; other
-// threads reach it by post() only.
+// One io_context on one named thread. Its handlers never run on another thread, so they need no locks. Other
+// threads reach it only by post().
 #pragma once
 
 #include <boost/asio/executor_work_guard.hpp>

@@ -72,7 +72,7 @@ Result<int, std::string> open_unix(const Address& address, std::string_view opti
   return fd;
 }
 
-// Of a name with addresses of both families the IPv4 one is used, because most tools look for the daemon on
+// If a name has addresses of both families, the IPv4 one is used, because most tools expect the daemon on
 // 127.0.0.1.
 const addrinfo& chosen(const addrinfo& found) {
   for (const addrinfo* each = &found; each != nullptr; each = each->ai_next)
@@ -117,9 +117,9 @@ Result<int, std::string> open_tcp(Address& address, std::string_view option) {
   return fd;
 }
 
-// A connection that is established between the last accept and the close would be reset, and its client could not
-// tell whether its request has run. A dropped SYN is sent again and then refused. The filter sees the TCP header
-// (socket(7), SO_ATTACH_FILTER). If the kernel refuses it, the short window stays.
+// A connection that is established between the last accept and the close would be reset, and its client could
+// not tell whether its request has run. A dropped SYN is sent again and then refused. The filter sees the TCP
+// header (socket(7), SO_ATTACH_FILTER). If the kernel refuses the filter, the short window remains.
 void drop_syns(int listening) {
   constexpr std::uint32_t flags_offset = 13, whole_packet = 0xffffffff;
   std::array<sock_filter, 4> code{{{BPF_LD | BPF_B | BPF_ABS, 0, 0, flags_offset},

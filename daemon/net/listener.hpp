@@ -24,19 +24,19 @@ namespace ringside::net {
 using Socket = boost::asio::basic_stream_socket<boost::asio::generic::stream_protocol,
                                                 boost::asio::io_context::executor_type>;
 
-// What every TCP connection of ours gets: no delay for small writes, and keepalive, so that a side that lost
-// power is noticed after half a minute even where nobody writes. Without effect on unix sockets.
+// Sets the options of every TCP connection: no delay for small writes, and keepalive, which detects a peer
+// that lost power after half a minute even on an idle connection. No effect on unix sockets.
 void tune(Socket&);
 
-// Gives a socket for a loopback address the congestion control that costs least. Where the host's default is BBR, its
-// timers would spread the segments for a network that is not there. Call it before connect(2) or listen(2).
+// Selects the cheapest congestion control if the address is a loopback address. If the host's default is BBR,
+// its timers would pace the segments needlessly. Call it before connect(2) or listen(2).
 void tune_for_loopback(int socket, const sockaddr* address);
 
-// The host of a TCP address as text; of an IPv4 client of a socket for both families without the prefix
-// "::ffff:". Empty: it has none.
+// Returns the host of a TCP address as text, or an empty string if it has none. For an IPv4 client of a
+// dual-stack socket, the prefix "::ffff:" is removed.
 [[nodiscard]] std::string host_of(const sockaddr*, socklen_t size);
 
-// An owned listening descriptor. A unix socket's file is removed again when the owner goes.
+// An owned listening descriptor. The destructor removes a unix socket's file.
 class ListeningSocket {
  public:
   // Binds and listens. `option` is the configuration path that named the address (for the error, which is one
@@ -63,8 +63,8 @@ class Acceptor {
   using OnAccept = std::function<void(Socket, std::string remote)>;
   Acceptor(boost::asio::io_context&, const ListeningSocket&, OnAccept);
   ~Acceptor();  // stops; no callback comes after it
-  // Accepts what waits in the kernel's queue, which is reset otherwise when the socket closes. No new TCP
-  // handshake begins afterwards, for any acceptor of this socket. One that is under way can still be reset.
+  // Accepts the connections in the kernel's queue, which closing the socket would reset. Afterwards no TCP
+  // handshake begins, for any acceptor of this socket. A handshake in progress can still be reset.
   void take_waiting();
   Acceptor(const Acceptor&) = delete;
   Acceptor& operator=(const Acceptor&) = delete;

@@ -13,12 +13,12 @@
 namespace ringside::net {
 namespace {
 
-// Calls `take` with the inet_diag_msg of each TCP socket in one of these states whose near end is that port.
+// Calls `take` with the inet_diag_msg of each TCP socket that has this local port and one of these states.
 template <class Take>
 void for_each_socket(std::uint16_t port, std::uint32_t states, Take take) {
   const int netlink = ::socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
   if (netlink < 0) return;
-  constexpr timeval patience{0, 100'000};  // it answers at once
+  constexpr timeval patience{0, 100'000};  // the kernel responds at once
   ::setsockopt(netlink, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
   for (const int family : {AF_INET, AF_INET6}) {
     struct {
@@ -57,7 +57,7 @@ bool all_untaken(std::uint16_t port) {
   int open = 0, taken = 0;
   for_each_socket(port, 1U << TCP_ESTABLISHED, [&](const inet_diag_msg& connection) {
     ++open;
-    const bool accepted = connection.idiag_inode != 0;  // until then it belongs to no file
+    const bool accepted = connection.idiag_inode != 0;  // a socket has no inode until it is accepted
     if (accepted && connection.idiag_rqueue == 0) ++taken;
   });
   return open > 0 && taken == 0;

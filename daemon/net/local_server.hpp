@@ -1,18 +1,18 @@
-// What the kernel knows of a server on this machine (sock_diag(7), which `ss` reads): whether it has taken a
-// connection and read what was sent on it, and whether it is still the same process. From outside, a server
-// that is at a long request and one that has stopped look alike; here they do not.
+// Queries the kernel about a server on this machine (sock_diag(7), as `ss` does): whether it has accepted a
+// connection and read its data, and whether it is still the same process. This distinguishes a server that is
+// busy with a long request from one that has stopped, which a client cannot do.
 #pragma once
 
 #include <cstdint>
 
 namespace ringside::net {
 
-// True: there are open connections to this port, and the server has taken none of them, or read none of what
-// waits there. False: it is at one, or the kernel does not say, as of a server in another network namespace.
+// True if this port has open connections and each is either not accepted or has unread data. False if the
+// server is serving one, or if the kernel reports none, as for a server in another network namespace.
 [[nodiscard]] bool all_untaken(std::uint16_t port);
 
-// A number of the socket that listens at this port; if there are several, that of the oldest. The kernel gives
-// each socket another one until it is restarted itself. 0: none is seen.
+// Returns the cookie of the oldest socket that listens on this port, or 0 if none is visible. The kernel does
+// not reuse a cookie until it reboots.
 [[nodiscard]] std::uint64_t oldest_listener(std::uint16_t port);
 
 }  // namespace ringside::net

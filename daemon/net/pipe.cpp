@@ -25,7 +25,7 @@ bool Pipe::open() {
   if (out_ >= 0 || refused_) return !refused_;
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) return false;
-  ::fcntl(ends[1], F_SETPIPE_SZ, bytes_at_once);  // else it holds 16 pieces, each as short as a packet
+  ::fcntl(ends[1], F_SETPIPE_SZ, bytes_at_once);  // the default holds 16 buffers, each as short as a packet
   out_ = ends[0];
   in_ = ends[1];
   return true;

@@ -1,5 +1,5 @@
-// Bytes on their way from one socket to another that this process does not read: the kernel passes its pages on,
-// where recv() and send() would copy them twice (splice(2)).
+// Moves bytes from one socket to another without reading them into this process. The kernel passes on its
+// pages (splice(2)), whereas recv() and send() would copy them twice.
 #pragma once
 
 #include <sys/types.h>
@@ -16,10 +16,10 @@ class Pipe {
   Pipe(const Pipe&) = delete;
   Pipe& operator=(const Pipe&) = delete;
 
-  // False: the process has no descriptors left, or the kernel does not pass bytes on between sockets.
+  // False: the process has no descriptors left, or the kernel refuses to splice between sockets.
   [[nodiscard]] bool open();
   [[nodiscard]] std::size_t size() const { return size_; }
-  // As recv() and send() of sockets that do not block, for at most `most` bytes. EINTR: open() may be false now.
+  // Like non-blocking recv() and send(), for at most `most` bytes. After EINTR, open() may return false.
   ssize_t fill(int socket, std::size_t most);
   ssize_t drain(int socket, std::size_t most);
   void read(std::size_t bytes, std::string& into);  // appends a copy; at most size()

@@ -14,8 +14,8 @@ namespace ringside::net {
 namespace {
 
 constexpr std::size_t events_at_once = 256;
-constexpr int rounds_at_once = 8;  // then timers and posts have their turn
-constexpr int busy_round = 2;      // events: when there were fewer, the next ones are hardly there yet
+constexpr int rounds_at_once = 8;  // then timers and posted handlers run
+constexpr int busy_round = 2;      // in events; after fewer, an immediate poll would rarely find more
 
 thread_local Poller* poller_with_uring = nullptr;
 
@@ -88,8 +88,8 @@ void Poller::arm() {
   });
 }
 
-// Under load new events have come by the time the last ones are dealt with: asking for them at once saves the
-// way through Asio, which is two system calls and a lock.
+// Under load, new events have arrived by the time the previous ones are handled. Polling again at once
+// bypasses Asio, which costs two system calls and a lock.
 void Poller::dispatch() {
   int rounds = 0;
   while (poll_round() >= busy_round && ++rounds < rounds_at_once) {

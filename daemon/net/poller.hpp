@@ -1,12 +1,12 @@
 // Tells the streams of one thread that their sockets have become readable or writable.
 //
-// One epoll descriptor holds them all, edge-triggered, and is itself the only one that Asio watches for them.
-// So a socket is registered once in its life, a read that takes what there is is not followed by another one
-// that finds nothing, and a turn of the loop costs a fixed number of system calls however many sockets are
-// ready. One for each io_context, made when the first stream asks for it.
+// One edge-triggered epoll descriptor holds all the sockets, and Asio watches only that descriptor. So a
+// socket is registered only once, a read that drains it is not followed by an empty read, and an iteration of
+// the loop costs a fixed number of system calls however many sockets are ready. Each io_context has one
+// Poller, created when the first stream needs it.
 //
-// With a Uring, short messages arrive through that instead (see WatchedSocket), and it watches the epoll descriptor
-// in place of Asio.
+// With a Uring, short messages arrive through that instead (see WatchedSocket), and it watches the epoll
+// descriptor in place of Asio.
 #pragma once
 
 #include <boost/asio/execution_context.hpp>
@@ -36,32 +36,32 @@ class Poller final : public boost::asio::execution_context::service {
   explicit Poller(boost::asio::execution_context&);
   static Poller& of(boost::asio::io_context& io) { return boost::asio::use_service<Poller>(io); }
 
-  // From now on the thread sleeps in `uring`, and sockets use it. nullptr ends that, before the thread ends; the open
-  // sockets can only be closed then. On the thread that runs the context, which must run no other one meanwhile.
+  // Makes the thread sleep in `uring` and its sockets use it. Pass nullptr before the thread ends; open
+  // sockets can then only be closed. Call it on the context's thread, which must run no other context.
   void use(std::unique_ptr<Uring>);
   [[nodiscard]] Uring* uring() const { return uring_.get(); }
   // Asio calls this in place of epoll_wait(2).
   static int wait_for_asio(int epoll, epoll_event* events, int room, int timeout_ms);
 
-  // Called when all streams that were ready together have had their turn, before the loop waits again. One at
-  // a time.
+  // Sets the callback that runs after all streams that were ready together have been served, before the loop
+  // waits again. There is only one such callback.
   void after_each_round(std::function<void()> call) { after_round_ = std::move(call); }
   [[nodiscard]] bool in_round() const { return dispatching_; }
-  // For all streams of the thread: empty but while bytes are being passed on.
+  // Shared by all streams of the thread. It is empty except while bytes are being spliced.
   [[nodiscard]] Pipe& pipe() { return pipe_; }
-  // An empty buffer for the next stream that reads. It is still in the processor's cache, and idle connections need none.
+  // An empty buffer for the next stream that reads. It is still in the CPU cache; idle connections need none.
   [[nodiscard]] std::vector<char>& spare_buffer() { return spare_buffer_; }
 
  private:
   friend class WatchedSocket;
   [[nodiscard]] boost::system::error_code add(WatchedSocket&, std::uint32_t events);
-  void change(WatchedSocket&, std::uint32_t events);  // 0: epoll forgets it
+  void change(WatchedSocket&, std::uint32_t events);  // 0: removes it from epoll
   void remove(std::shared_ptr<void> owner);
 
   void shutdown() override;
   void arm();
   void dispatch();
-  int poll_round();  // how many events there were
+  int poll_round();  // returns the number of events
   void post_round(bool with_epoll);
   void run_round(std::span<const epoll_event>);
 

@@ -27,14 +27,14 @@ struct ProxyAnswer {
   std::string head, body;
 };
 [[nodiscard]] ProxyAnswer proxy_refusal(std::string_view type, std::string message);
-// The one refusal that comes as a reply: status 429, not to be repeated.
+// The only refusal that is sent as a normal response: status 429, which must not be retried.
 [[nodiscard]] ProxyAnswer proxy_overload(std::string message);
 
-// A ringpop-node's request for our app.
+// A ringpop-node's request for this node's app.
 struct ProxiedRequest {
   ringpop::ProxyRequest head;
   std::string body;
-  std::string peer;  // who sent it: its address as it announced it
+  std::string peer;  // the sender's announced address
   Instant deadline;
   std::function<void(ProxyAnswer)> done;  // from any thread, once
 };

@@ -105,8 +105,8 @@ std::vector<std::string> seeds_in_file(std::string_view text) {
   return found;
 }
 
-// One resolve(): waits for all lookups or the time limit, whichever is first. Once each has found something,
-// the rest has limits::late_address_time.
+// One resolve(). Waits for all lookups or the time limit, whichever is first. Once every lookup has a result,
+// further addresses have limits::late_address_time to arrive.
 struct SeedResolver::Round : std::enable_shared_from_this<Round> {
   Round(boost::asio::io_context& context, std::string ourselves, Done callback)
       : io(context), timer(context), own(std::move(ourselves)), done(std::move(callback)) {}
@@ -198,7 +198,7 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
     callback(std::move(resolved));
   }
 
-  // Our own address of the other family is no seed: nobody answers there, or we do.
+  // This node's address of the other family is not a seed: either nothing listens there, or this node does.
   void leave_out_ourselves(std::vector<std::string>& addresses) const {
     if (std::ranges::count(addresses, own) == 0) return;
     std::erase_if(addresses, [this](const std::string& address) {

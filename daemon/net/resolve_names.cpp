@@ -16,7 +16,7 @@
 namespace ringside::net {
 namespace {
 
-// Nobody reads any more when we are late: then writing fails, and that is fine.
+// After a timeout the reader has gone and the write fails, which is harmless.
 void write_lines(int fd, std::string_view lines) {
   while (!lines.empty()) {
     const auto sent = ::send(fd, lines.data(), lines.size(), MSG_NOSIGNAL);
@@ -48,8 +48,8 @@ int write_addresses(const Target& target, int family, int fd) {
   return 0;
 }
 
-// Two questions and not one for both families: name servers that never answer the one about IPv6 are common,
-// and what is known of IPv4 is not to wait for them.
+// Each family has its own query. Many name servers never answer the IPv6 query, and the IPv4 results must not
+// wait for it.
 void write_addresses(const std::vector<Target>& targets, int fd) {
   std::vector<int> v4_codes;
   for (const Target& target : targets) v4_codes.push_back(write_addresses(target, AF_INET, fd));

@@ -1,7 +1,7 @@
-// The blocking half of name resolution: one name looked up by the system's resolver, in a helper thread of
-// its own that owns nothing but one end of a socket pair. What it finds is written as soon as it is known,
-// one line each: an address; "!" before why there is none; "-" the same when the name servers say that there
-// is no such name.
+// The blocking half of name resolution. A helper thread looks up one name with the system's resolver and owns
+// only one end of a socket pair. It writes each result as one line, as soon as it is known: an address; "!"
+// followed by the cause of a failure; or "-" followed by the cause if the name servers report that there is
+// no such name.
 #pragma once
 
 #include <cstdint>
@@ -27,9 +27,9 @@ void look_up_name(const NameLookup&, int fd);
 struct NameAnswer {
   std::vector<std::string> addresses;  // ip:port
   std::string error;                   // why there are none, or not all; one sentence
-  bool no_such_name = false;           // the error is the name servers' own word, not their silence
+  bool no_such_name = false;           // the name servers reported the error; it is not a timeout
 };
-// Whole lines count; the rest is still to come.
+// Parses only complete lines; the rest has not arrived yet.
 NameAnswer read_name_answer(std::string_view text);
 
 }  // namespace ringside::net

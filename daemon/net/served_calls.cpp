@@ -67,7 +67,7 @@ void ServedCalls::on_late(std::uint32_t id) {
   const std::uint64_t serial = open_.at(id).serial;
   if (open_.at(id).whole)
     return answer(id, serial, Error{ErrorCode::timeout, {}, "the handler took longer than the ttl"});
-  assembler_.forget(id, true);  // half a call must not hold memory for ever
+  assembler_.forget(id, true);  // an incomplete call must not hold memory forever
   owner_.on_misbehaved("the rest of a call did not come");
   answer(id, serial, Error{ErrorCode::timeout, {}, "the rest of the call did not come"});
 }

@@ -1,8 +1,8 @@
-// The calls to this process itself that the other side of one connection makes: gossip, and what Ringpop's
-// tools ask. They are put together from their frames, and each is answered exactly once: by its handler, or
-// with an error when its ttl is over, its last frame does not come, or the caller cancels it.
+// The calls that the peer of one connection makes to this process itself: gossip, and requests of Ringpop's
+// tools. They are assembled from their frames. Each gets exactly one response: from its handler, or an error
+// if its ttl expires, its last frame does not arrive, or the caller cancels it.
 //
-// Handlers may answer from any thread. What odd calls are answered with:
+// Handlers may respond from any thread. For the responses to irregular calls, see
 // daemon/decisions/0002-tchannel-edges.md.
 #pragma once
 
@@ -24,7 +24,7 @@ namespace ringside::net {
 struct CallLimits {
   tchannel::Assembler::Limits assembler{.message_bytes = limits::tchannel_message_bytes,
                                         .half_built = limits::tchannel_half_built};
-  std::size_t in_flight = limits::tchannel_in_flight;   // open calls, each direction by itself
+  std::size_t in_flight = limits::tchannel_in_flight;   // open calls, per direction
   Duration fragment_time = limits::tchannel_init_time;  // from a call's first frame to its last
 };
 
@@ -45,7 +45,7 @@ class ServedCalls {
   // A call req whose id is not open, or a continuation.
   void take(const tchannel::FrameView&);
   void cancel(std::uint32_t id);
-  void drop_all() { open_.clear(); }  // nobody waits for answers any more
+  void drop_all() { open_.clear(); }  // their responses are no longer needed
   [[nodiscard]] bool contains(std::uint32_t id) const { return open_.contains(id); }
   [[nodiscard]] std::size_t size() const { return open_.size(); }
 
@@ -53,8 +53,8 @@ class ServedCalls {
   struct Open {
     Open(Timers& timers, std::function<void()> late, std::uint64_t number)
         : serial(number), timer(timers, std::move(late)) {}
-    std::uint64_t serial;  // ids are used again, serials are not
-    Timer timer;           // for the last frame, then for the answer
+    std::uint64_t serial;  // ids are reused, serials are not
+    Timer timer;           // for the last frame, then for the response
     bool whole = false;
     AnswerStyle style{};
   };
@@ -69,7 +69,7 @@ class ServedCalls {
   tchannel::Assembler assembler_;
   std::map<std::uint32_t, Open> open_;
   std::uint64_t next_serial_ = 1;
-  std::shared_ptr<ServedCalls*> self_ = std::make_shared<ServedCalls*>(this);  // responders may live longer
+  std::shared_ptr<ServedCalls*> self_ = std::make_shared<ServedCalls*>(this);  // responders may outlive this
 };
 
 }  // namespace ringside::net

@@ -22,22 +22,22 @@ namespace ringside::net {
 namespace {
 
 constexpr int reads_at_once = 4;                           // of one stream before others get their turn
-constexpr std::size_t bulk_buffer = 64 * 1024;             // what is read at once of a long body, at most
-constexpr std::size_t first_buffer = 2 * 1024;             // most requests fit; grows with what comes
-constexpr std::size_t least_piped = 32 * 1024;             // at once; fewer bytes are sooner copied
-constexpr int reads_between_pipes = 4;                     // are narrow: they look for a frame's header
-constexpr std::size_t record_bytes = 16 * 1024 + 256 + 5;  // the largest of TLS (RFC 8446 5.2)
+constexpr std::size_t bulk_buffer = 64 * 1024;             // the largest single read of a long body
+constexpr std::size_t first_buffer = 2 * 1024;             // most requests fit; grows on demand
+constexpr std::size_t least_piped = 32 * 1024;             // per splice; fewer bytes are faster to copy
+constexpr int reads_between_pipes = 4;                     // small reads that look for a frame header
+constexpr std::size_t record_bytes = 16 * 1024 + 256 + 5;  // the largest TLS record (RFC 8446 5.2)
 
 struct Input {
   std::vector<char> buffer{};
   std::size_t begin = 0, end = 0;  // unread bytes in buffer
   std::size_t buffer_max;
   bool wanted = false, eof = false, eof_reported = false;
-  bool filled = false;    // the last read took all there was room for
-  int narrow_reads = 0;   // how many of the next reads take only a little
-  bool readable = false;  // the kernel may have bytes for us
-  bool ending = false;    // and an end, or an error, behind them
-  bool reset = false;     // the other side takes nothing any more
+  bool filled = false;    // the last read filled all available room
+  int narrow_reads = 0;   // how many of the next reads are limited to first_buffer
+  bool readable = false;  // the kernel may have unread bytes
+  bool ending = false;    // EOF or an error follows those bytes
+  bool reset = false;     // the peer accepts no more output
   bool reset_reported = false;
   bool pumping = false, pump_posted = false, report_posted = false;
 };
@@ -45,8 +45,8 @@ struct Input {
 struct Output {
   std::string output;
   std::string sealed;         // output, encrypted
-  std::size_t written = 0;    // of what goes to the kernel: sealed with TLS, else output
-  bool output_ended = false;  // by our FIN
+  std::size_t written = 0;    // bytes sent: of sealed with TLS, else of output
+  bool output_ended = false;  // this side has sent FIN
   bool waiting_to_write = false, was_blocked = false, end_when_written = false;
   bool write_failed = false;
 };
@@ -73,14 +73,14 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
       waiting_to_write = false;
       flush();
     }
-    // A reset. A hang-up without an error is also what the kernel reports when both sides have ended in
+    // Detects a reset. The kernel also reports a hang-up without an error when both sides have closed in
     // order.
     if ((ready & EPOLLERR) != 0 || ((ready & EPOLLHUP) != 0 && !output_ended)) reset = true;
     pump();
   }
 
-  // Reads while somebody wants it and there is something, but not for ever: others are waiting too. Each read
-  // is reported; the owner may destroy the Stream from inside the report.
+  // Reads while the owner wants input and some is available, at most reads_at_once times so that other
+  // streams are not starved. Each read is reported; the owner may destroy the Stream inside the report.
   void pump() {
     if (std::exchange(pumping, true)) return;
     for (int reads = 0; may_read(); ++reads) {
@@ -112,8 +112,8 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
       if (narrow_reads > 0) --narrow_reads;
       eof = count == 0;
       filled = static_cast<std::size_t>(count) == room;
-      // What comes after this read is a new event. An end that has been announced must be read, though, and
-      // of a secured connection only the kernel says when it is empty.
+      // Bytes that arrive after a short read raise a new event. But an announced EOF must still be read, and
+      // with TLS a short read does not show that the socket is empty.
       if (eof || (static_cast<std::size_t>(count) < room && !ending && !tls)) readable = false;
       report();
     }
@@ -122,7 +122,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     if (reset && events && !broken && !may_read()) tell_of_reset();
   }
 
-  // No read will find the error: the end has been read already, or nobody reads at present.
+  // No read will detect the error: EOF has already been read, or reading is stopped.
   void tell_of_reset() {
     if (eof_reported) return fail(boost::asio::error::connection_reset);
     if (!std::exchange(reset_reported, true)) events->on_reset();
@@ -132,14 +132,14 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     return readable && wanted && !eof && !broken && events != nullptr && unread() < buffer_max;
   }
 
-  // How many bytes may go past the buffer, which is empty. 0: none.
+  // How many bytes may bypass the empty buffer through the pipe. 0: none.
   [[nodiscard]] std::size_t pipeable() const {
     if ((!filled && narrow_reads == 0) || tls || unread() > 0 || !may_splice()) return 0;
     const std::size_t most = events->passes_on();
     return most >= (narrow_reads > 0 ? first_buffer : least_piped) && poller.pipe().open() ? most : 0;
   }
 
-  // As recv(), for plaintext. EINTR: something has been reported; look again whether there is a wish to read.
+  // Like recv(), for plaintext. EINTR: an event may have been reported, so check may_read() again.
   ssize_t receive_secured(char* to, std::size_t room) {
     using Session = security::TlsSession::State;
     if (const std::size_t count = tls->read(to, room)) return static_cast<ssize_t>(count);
@@ -155,7 +155,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     return look_again();
   }
 
-  // The handshake has come on: our part of it is sent, and when it is over what has waited for that.
+  // The handshake has advanced. Sends this side's part and, once it is complete, the output that waited.
   void secure() {
     flush();
     if (events != nullptr && tls->state() == security::TlsSession::State::open) events->on_secured();
@@ -166,14 +166,14 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     return -1;
   }
 
-  // The other side gets an alert, as far as the kernel takes it.
+  // Sends the peer an alert, if the kernel accepts it.
   ssize_t fail_secured(boost::system::error_code why) {
     flush();
     fail(why);
     return look_again();
   }
 
-  // What is to be sent goes into `sealed`.
+  // Encrypts the pending output into `sealed`.
   void seal() {
     const bool open = tls->state() == security::TlsSession::State::open ||
                       tls->state() == security::TlsSession::State::ended;
@@ -187,7 +187,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     tls->take_output(sealed);
   }
 
-  // From a fresh stack. `news`: there is something buffered that the owner has not been told of.
+  // Runs pump() from the event loop. `news`: some buffered input has not been reported to the owner.
   void pump_later(bool news = false) {
     report_posted = report_posted || news;
     if (std::exchange(pump_posted, true)) return;
@@ -202,7 +202,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     if (buffer.empty()) buffer.swap(poller.spare_buffer());
     if (buffer.size() < first_buffer) buffer.resize(first_buffer);  // feed() may have left less
     if (begin == end) begin = end = 0;
-    if (filled && end == 0 && buffer.size() < bulk_buffer)  // bytes come faster than we ask for them
+    if (filled && end == 0 && buffer.size() < bulk_buffer)  // bytes arrive faster than they are read
       buffer.resize(std::min({buffer.size() * 4, bulk_buffer, std::max(buffer_max, first_buffer)}));
     if (end < buffer.size()) return;
     if (begin > 0) {
@@ -220,7 +220,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     buffer = std::vector<char>();
   }
 
-  // Tells the owner what has come since it was told last.
+  // Reports new input and EOF to the owner.
   void report() {
     if (unread() > 0 && events) events->on_bytes();
     if (eof && !eof_reported && events && wanted) {
@@ -234,7 +234,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     if (write_failed) return output.clear();
     if (tls) seal();
     std::string& bytes = tls ? sealed : output;
-    const bool shaking = tls && !output.empty();  // then what has to wait waits on
+    const bool shaking = tls && !output.empty();  // the plaintext keeps waiting for the handshake
     const bool had_waited = !shaking && std::exchange(was_blocked, false);
     while (written < bytes.size()) {
       const auto count =
@@ -256,9 +256,9 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     if (had_waited && events) events->on_drained();
   }
 
-  // The other side takes nothing more, but may have said why before it went: reading goes on and finds the
-  // end. If the end of its half has been read already, this is the only news that will come; the owner hears
-  // of it from a fresh stack.
+  // The peer accepts no more output, but may have sent the reason first, so reading continues until EOF. If
+  // EOF has already been read, no other event will come, so the error is reported to the owner from the event
+  // loop.
   void give_up_writing(boost::system::error_code why) {
     write_failed = wanted = true;
     output.clear();
@@ -268,7 +268,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     boost::asio::post(io, [self = shared_from_this(), why] { self->fail(why); });
   }
 
-  // `data` behind what is waiting already, without a copy of what the kernel takes.
+  // Sends `data` after the queued output. The part that the kernel accepts is not copied.
   void send_through(std::string_view data) {
     if (waiting_to_write || broken || write_failed || tls) {
       output.append(data);
@@ -280,8 +280,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     message.msg_iov = parts.data();
     message.msg_iovlen = parts.size();
     const auto count = ::sendmsg(descriptor(), &message, MSG_NOSIGNAL | MSG_DONTWAIT);
-    const std::size_t taken =
-        count > 0 ? static_cast<std::size_t>(count) : 0;  // what is wrong shows in flush()
+    const std::size_t taken = count > 0 ? static_cast<std::size_t>(count) : 0;  // flush() reports errors
     const std::size_t waited = parts[0].iov_len;
     if (taken < waited) {
       written += taken;
@@ -306,7 +305,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
       while (pipe.size() > after && pipe.drain(descriptor(), pipe.size() - after) > 0) {
       }
     }
-    pipe.read(pipe.size() - after, output);  // what is wrong shows in flush()
+    pipe.read(pipe.size() - after, output);  // flush() reports errors
   }
 
   void wait_writable(std::string& bytes) {
@@ -333,7 +332,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
 Stream::Stream(Socket socket, StreamEvents& events, std::size_t buffer_max, security::TlsSessionPtr tls)
     : Stream(static_cast<boost::asio::io_context&>(socket.get_executor().context()),
              {.fd = socket.release(), .tls = std::move(tls)}, events, buffer_max) {
-  if (state_->tls) state_->flush();  // the side that dials speaks first
+  if (state_->tls) state_->flush();  // the dialling side starts the handshake
 }
 
 Stream::Stream(boost::asio::io_context& io, Released from, StreamEvents& events, std::size_t buffer_max)
@@ -342,7 +341,7 @@ Stream::Stream(boost::asio::io_context& io, Released from, StreamEvents& events,
     boost::asio::post(state_->io, [state = state_, refused] { state->fail(refused); });
   state_->buffer.assign(from.bytes.begin(), from.bytes.end());
   state_->end = from.bytes.size();
-  state_->readable = state_->tls != nullptr;  // it may hold plaintext, of which the kernel knows nothing
+  state_->readable = state_->tls != nullptr;  // the session may hold plaintext that raises no event
 }
 
 Stream::Stream(Stream&& from, StreamEvents& events, std::size_t buffer_max) : state_(std::move(from.state_)) {
@@ -359,8 +358,8 @@ Stream::~Stream() {
 
 void Stream::read() {
   const bool was_reading = std::exchange(state_->wanted, true);
-  // Bytes may have come in, or been fed, while nobody wanted them. The owner expects news from a fresh stack
-  // only.
+  // Bytes may have arrived, or been fed, while reading was paused. The owner expects events only from the
+  // event loop.
   const bool news = !was_reading && (state_->unread() > 0 || (state_->eof && !state_->eof_reported));
   if (news || (state_->may_read() && !state_->pumping)) state_->pump_later(news);
 }
@@ -376,8 +375,8 @@ std::string_view Stream::buffered() const {
   return {state_->buffer.data() + state_->begin, state_->unread()};
 }
 
-// Moves nothing and starts nothing: a read may be under way behind these bytes, and views into them are still
-// in use.
+// Moves no bytes and starts no read: a read may be in progress behind these bytes, and views into them are
+// still in use.
 void Stream::consume(std::size_t bytes) {
   state_->begin += bytes;
 }
@@ -390,7 +389,7 @@ void Stream::shrink(std::size_t above) {
   state_->begin = state_->end = 0;
 }
 
-// The kernel takes the option back by itself (tcp(7)). While more bytes are there than were read it sends
+// The kernel resets the option by itself (tcp(7)). While more bytes are available than were read, it sends
 // acknowledgements anyway.
 void Stream::expect_more() {
   if (state_->filled || state_->local) return;
@@ -401,7 +400,7 @@ void Stream::expect_more() {
 void Stream::feed(std::string_view bytes) {
   if (state_->tls) {
     state_->tls->receive(bytes);
-    state_->readable = true;  // what these bytes lead to is not the kernel's to tell
+    state_->readable = true;  // the kernel raises no event for these bytes
     return state_->flush();
   }
   state_->buffer.insert(state_->buffer.begin() + static_cast<std::ptrdiff_t>(state_->begin), bytes.begin(),

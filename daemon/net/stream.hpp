@@ -1,10 +1,10 @@
-// One connected socket with its buffers. Reads ahead into one contiguous buffer that is parsed in place; what
-// is appended to out() goes out with flush(), as much at once as the kernel takes, the rest when it can.
+// One connected socket with its buffers. It reads ahead into one contiguous buffer that is parsed in place.
+// flush() sends as much of out() as the kernel accepts; the rest is sent when the socket becomes writable.
 //
-// With a TlsSession all of that is plaintext: the handshake goes on by itself, what is written waits for it,
-// and nothing is reported before the other side has proved itself. Without one nothing is done for TLS.
+// With a TlsSession, both buffers hold plaintext. The handshake runs automatically, output waits for it, and
+// nothing is reported before the peer is authenticated. Without a session, no TLS work is done.
 //
-// The owner is told through StreamEvents and may destroy the Stream from inside any of them. One thread.
+// The owner is notified through StreamEvents and may destroy the Stream inside any event. Not thread-safe.
 #pragma once
 
 #include <memory>
@@ -22,16 +22,16 @@ namespace ringside::net {
 class StreamEvents {
  public:
   virtual void on_bytes() = 0;    // buffered() has grown
-  virtual void on_eof() = 0;      // the other side has ended its half; what is buffered is all there is
+  virtual void on_eof() = 0;      // the peer has closed its half; no input follows what is buffered
   virtual void on_drained() = 0;  // output that had to wait has been written
-  // Nothing can be read or written any more. After on_eof() too, as soon as the kernel knows.
+  // Nothing can be read or written any more. May follow on_eof(), as soon as the kernel detects the failure.
   virtual void on_broken(boost::system::error_code) = 0;
-  // The other side has reset the connection while reading was paused, or the buffer full. It takes nothing
-  // more; what it sent before can still be read.
+  // The peer has reset the connection while reading was paused or the buffer was full. It accepts no more
+  // output, but what it sent before can still be read.
   virtual void on_reset() {}
-  virtual void on_secured() {}  // the TLS handshake is over
-  // How many of the next bytes the owner only passes on to another stream. If there are many and the connection is
-  // plain, they may come by on_piped() instead of on_bytes(). It must empty the pipe.
+  virtual void on_secured() {}  // the TLS handshake is complete
+  // How many of the next bytes the owner only relays to another stream. If there are many and the connection
+  // is plain, they may arrive by on_piped() instead of on_bytes(). on_piped() must empty the pipe.
   [[nodiscard]] virtual std::size_t passes_on() const { return 0; }
   virtual void on_piped(Pipe&) {}
 
@@ -44,7 +44,7 @@ class Stream {
   // Takes a connected, non-blocking socket. `buffer_max`: reading stops while that much is unconsumed.
   // `tls`: a fresh session, or none for a plain connection.
   Stream(Socket, StreamEvents&, std::size_t buffer_max, security::TlsSessionPtr tls = nullptr);
-  // The same connection for another owner, with what is buffered; nothing is reported before read().
+  // Moves the connection and its buffered bytes to another owner. Nothing is reported before read().
   Stream(Stream&&, StreamEvents&, std::size_t buffer_max);
   // A connection that another thread has released. Its bytes are plaintext.
   struct Released {
@@ -57,45 +57,45 @@ class Stream {
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
-  // Keep reading and reporting, until pause(). Reading also stops while the buffer is full: after consuming
-  // outside of on_bytes, call it again. Views into buffered() are good until then, or until on_bytes returns if all of
-  // it has been consumed.
+  // Reads and reports until pause(). Reading also stops while the buffer is full, so call read() again after
+  // consuming outside of on_bytes. Views into buffered() are valid until that call, or until on_bytes returns
+  // if everything has been consumed.
   void read();
-  void pause();  // bytes stay in the kernel; the other side will feel it
+  void pause();  // bytes stay in the kernel, which applies backpressure to the peer
   [[nodiscard]] bool reading() const;
 
   [[nodiscard]] std::string_view buffered() const;
   void consume(std::size_t bytes);
-  // Acknowledges at once what has been read of an incomplete message. A sender that writes a message in pieces
-  // waits for that (Nagle's algorithm), and the kernel would delay it by 40 ms.
+  // Acknowledges at once what has been read of an incomplete message. A sender that writes a message in
+  // pieces waits for that (Nagle's algorithm), and the kernel would delay it by 40 ms.
   void expect_more();
   // Frees the buffers that are empty and larger than this. For connections that are idle most of the
   // time.
   void shrink(std::size_t above);
-  // Puts bytes that were read from the socket before in front of what will be read.
+  // Puts bytes that were already read from the socket in front of the unread input.
   void feed(std::string_view bytes);
-  // Of a plain connection: from here on it is TLS, and what is buffered belongs to its handshake.
+  // Switches a plain connection to TLS. The buffered bytes are treated as part of the handshake.
   void secure(security::TlsSessionPtr);
-  // Makes the connection close at once if this process is killed. Otherwise io_uring keeps it open for some more
-  // milliseconds, and what the other side sends in that time is lost. Each read then costs system calls.
+  // Makes the connection close at once if this process is killed. Otherwise io_uring keeps it open for some
+  // milliseconds, and what the peer sends in that time is lost. Each read then costs system calls.
   void close_with_process();
 
   [[nodiscard]] std::string& out();  // append here, then flush()
   [[nodiscard]] std::size_t backlog() const;
   void flush();
-  // Sends `data` after what is queued; only what the kernel does not take is copied. For long pieces. Errors of
-  // the connection are reported by flush(), which must follow.
+  // Sends `data` after what is queued; only what the kernel does not take is copied. For long pieces. Errors
+  // of the connection are reported by flush(), which must follow.
   void send_through(std::string_view data);
   void send_through(Pipe&, std::size_t bytes);  // the same with bytes from a pipe
   void end_output();                            // FIN when everything has been written
-  void abort();                                 // RST: the other side must not take what it has for complete
-  [[nodiscard]] bool half_closed() const;       // what is buffered is all there will be
+  void abort();                                 // RST, so the peer cannot mistake its input for complete
+  [[nodiscard]] bool half_closed() const;       // no input follows what is buffered
 
   [[nodiscard]] std::string local_host() const;           // the address of this end, without the port
   [[nodiscard]] const security::TlsSession* tls() const;  // nullptr: plain
-  [[nodiscard]] bool handshaking() const;                 // nothing of the owner's has left yet
-  // The connection for another thread, with what is buffered; this Stream is at its end. The receiver owns
-  // fd.
+  [[nodiscard]] bool handshaking() const;                 // none of the owner's output has been sent yet
+  // Releases the connection and its buffered bytes for another thread. The receiver owns fd. This Stream must
+  // not be used afterwards.
   [[nodiscard]] Released release();
 
  private:
@@ -104,8 +104,8 @@ class Stream {
   std::shared_ptr<State> state_;
 };
 
-// Sends the output of many streams with one system call, if their thread has an io_uring. flush() of each must follow:
-// it sends what is left and reports errors.
+// Sends the output of many streams with one system call, if their thread has an io_uring. flush() of each
+// must follow: it sends what is left and reports errors.
 class SendBatch {
  public:
   void add(Stream&);  // once; the stream must not change until send()

@@ -132,7 +132,7 @@ bool TchannelConnection::on_frame(const FrameView& frame) {
     case FrameType::ping_req: return events_.on_frame(frame);
     case FrameType::error: on_error_frame(frame); return true;
     case FrameType::claim:     // a hint that is of no use here (spec A.6)
-    case FrameType::ping_res:  // that it was heard is all that a ping asks for
+    case FrameType::ping_res:  // a ping needs only on_heard(), which has been called
       return true;
     case FrameType::init_req:
     case FrameType::init_res: break_off(frame.id, "a second init frame"); return true;
@@ -230,7 +230,7 @@ void TchannelConnection::leave() {
   held_ = false;
   timer_.after(limits::tchannel_farewell_time);
   pass_output();
-  stream_->read();  // to see the peer's end
+  stream_->read();  // to detect the peer's EOF
   stream_->end_output();
 }
 

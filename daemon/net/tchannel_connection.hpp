@@ -28,11 +28,11 @@
 
 namespace ringside::net {
 
-// Why a call has no answer, or a connection has ended. The message is for the log and for people.
+// Why a call has no response, or why a connection has ended. The message is for the log and for people.
 struct CallFailure {
   Errc code = Errc::connection_lost;
   std::string message;
-  // The request was sent and no answer says that it was not executed; of a connection: it was open.
+  // For a call: it was sent, and no response rules out that it was executed. For a connection: it was open.
   bool maybe_executed = false;
 };
 
@@ -40,18 +40,18 @@ class TchannelEvents {
  public:
   [[nodiscard]] virtual TchannelSelf introduction() const = 0;  // for the init frame
   virtual void on_connected(int /*fd*/) {}                      // after dial(): to set socket options
-  virtual void on_open(TchannelIdentity&&) = 0;                 // the handshake is over
-  virtual void on_heard(std::size_t bytes) = 0;                 // that many have been read
-  // A frame of a call, a cancel or a ping req. False: there is no room for it; it comes again after resume(),
-  // and nothing else is read before it.
+  virtual void on_open(TchannelIdentity&&) = 0;                 // the handshake is complete
+  virtual void on_heard(std::size_t bytes) = 0;                 // that many bytes have been read
+  // Delivers a frame of a call, a cancel or a ping req. Return false if there is no room for it: it is
+  // delivered again after resume(), and nothing else is read before it.
   [[nodiscard]] virtual bool on_frame(const tchannel::FrameView&) = 0;
-  virtual void on_error(const tchannel::FrameView&, const tchannel::Error&) = 0;  // the end of one call
+  virtual void on_error(const tchannel::FrameView&, const tchannel::Error&) = 0;  // ends one call
   virtual void on_peer_drains() = 0;  // open calls go on, new ones need another connection
   virtual void on_misbehaved(const std::string& /*what*/) {}  // the peer broke a rule
   virtual void wants_flush() = 0;                             // call flush() soon
   virtual void on_written() = 0;                              // nothing is queued any more
   [[nodiscard]] virtual bool unused() const = 0;              // no call is open in either direction
-  virtual void on_broken_off(const CallFailure&) = 0;         // no call can go on; on_closed() follows
+  virtual void on_broken_off(const CallFailure&) = 0;         // no call can continue; on_closed() follows
   virtual void on_closed(const CallFailure&) = 0;             // once, and no event after it
 
  protected:
@@ -62,7 +62,7 @@ class TchannelConnection final : public StreamEvents {
  public:
   struct Options {
     Duration init_time = limits::tchannel_init_time;  // for the handshake
-    // A peer that takes nothing of what is queued for it for this long is disconnected.
+    // A peer that reads none of its queued output for this long is disconnected.
     Duration stall_time = limits::relay_stall_time;
     // A larger input buffer is freed when it is empty: for connections that are idle most of the time.
     std::size_t idle_buffer_bytes = limits::link_buffer_bytes;
@@ -94,11 +94,11 @@ class TchannelConnection final : public StreamEvents {
   // connection once no call is open.
   void drain(const std::string& why);
   void retire();
-  void leave();  // writes what is queued, ends this half and waits shortly for the peer's end
+  void leave();  // writes the queued output, closes this half and waits briefly for the peer's EOF
   void close(CallFailure);
   // Sends a fatal error on that id, then leaves.
   void hang_up(std::uint32_t id, const std::string& why);
-  // The same because the peer broke the protocol: on_misbehaved() and on_broken_off() follow.
+  // Like hang_up(), for a protocol violation by the peer. on_misbehaved() and on_broken_off() follow.
   void break_off(std::uint32_t id, const std::string& why);
 
   [[nodiscard]] bool is_open() const { return stage_ == Stage::open; }
@@ -119,7 +119,7 @@ class TchannelConnection final : public StreamEvents {
     awaiting_init_res,  // dialled; init req has been sent
     awaiting_init_req,  // accepted
     open,
-    leaving,  // input is dropped; closes when the peer has ended its half
+    leaving,  // input is dropped; closes when the peer has closed its half
     closed,
   };
   void begin(Stage);
@@ -152,8 +152,8 @@ class TchannelConnection final : public StreamEvents {
   std::string out_;
   std::size_t left_ = 0;      // unconsumed input at the end of the last on_bytes()
   std::uint64_t passed_ = 0;  // output given to the stream so far
-  std::uint64_t taken_ = 0;   // of it, taken by the kernel when the stall timer was set
-  Timer timer_;               // of the handshake, then of leaving
+  std::uint64_t taken_ = 0;   // the part of passed_ that the kernel had taken when the stall timer was set
+  Timer timer_;               // for the handshake, then for leaving
   Timer stall_timer_;         // runs while output is queued
 };
 

@@ -15,20 +15,20 @@ namespace ringside::net {
 // The host_port of a process that does not listen. Peers make no calls over such a connection.
 inline constexpr std::string_view nowhere = "0.0.0.0:0";
 
-// Of ourselves. `hop`: how often the calls on this connection have been sent on, itself included; 0: they
-// have not. It is a property of the connection, since no field of a call is free for it
-// (proto/spec/forwarding.md).
+// What this node announces about itself. `hop`: how many times the calls on this connection have been
+// forwarded, including this hop; 0: not forwarded. It is a property of the connection because a call has no
+// free field for it (proto/spec/forwarding.md).
 struct TchannelSelf {
-  std::string host_port;     // our address as peers dial it, or `nowhere`
+  std::string host_port;     // this node's address as peers dial it, or `nowhere`
   std::string process_name;  // ringside[pid]
-  std::string version;       // ours
+  std::string version;       // this node's version
   int hop = 0;
-  ClusterId cluster{};     // ours; told to members alone, as is what follows
-  std::string instance{};  // tells this process from any other that says it has the same address
+  ClusterId cluster{};     // this node's cluster; sent only to members, like the next field
+  std::string instance{};  // distinguishes this process from any other that announces the same address
 };
 [[nodiscard]] tchannel::Init make_init(const TchannelSelf&);
 
-// What the peer said of itself in its init message.
+// What the peer announced about itself in its init message.
 struct TchannelIdentity {
   std::string host_port;  // empty when it does not listen (0.0.0.0:0) or announced no ip:port
   std::string process_name;
@@ -36,8 +36,8 @@ struct TchannelIdentity {
   std::string ringside_version;  // only a ringside announces one
   int hop = 0;
   ClusterId cluster{};   // likewise
-  std::string instance;  // likewise; empty: an older ringside, or none
-  // Not something that it says: whether we have dialled, and where the connection leads.
+  std::string instance;  // likewise; empty: an older ringside, or not a ringside
+  // Not from the init message: whether this node dialled, and the connection's remote address.
   bool dialled = false;
   std::string remote;
 };
@@ -47,8 +47,8 @@ struct TchannelIdentity {
 // "bad value at byte 12"
 [[nodiscard]] std::string text_of(const wire::WireError&);
 
-// Whether the first bytes of a connection can still be TChannel: an init frame is short (and known to be too
-// long from its first two bytes).
+// True if the first two bytes of a connection announce a frame that is too long for an init frame, so the
+// connection cannot be TChannel.
 [[nodiscard]] bool init_too_large(std::string_view first_bytes) noexcept;
 inline constexpr std::string_view init_too_large_text =
     "an init frame has at most 4096 bytes; is this TChannel?";

@@ -1,5 +1,5 @@
-// Calls of this process and their answers, and the output with its two lanes. Calls for other services are in
-// tchannel_link_foreign.cpp.
+// Calls of this process and their responses, and the output with its two lanes. Calls for other services are
+// in tchannel_link_foreign.cpp.
 #include "daemon/net/tchannel_link.hpp"
 
 #include <netinet/in.h>
@@ -36,7 +36,7 @@ void tune_for_gossip(int fd) {
   // A host that vanished acknowledges nothing. Without a limit the kernel would go on for a quarter of an
   // hour, and calls would still be put on this connection after the host is back.
   ::setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &unacknowledged_ms, sizeof unacknowledged_ms);
-  // What the kernel holds cannot be overtaken any more: a ping behind a large body would wait for all of it.
+  // Bytes in the kernel cannot be overtaken, so a ping behind a large body would wait for all of it.
   ::setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof unsent_bytes);
 }
 
@@ -143,7 +143,7 @@ bool TchannelLink::on_frame(const FrameView& frame) {
     case FrameType::init_res:
     case FrameType::claim:
     case FrameType::ping_res:
-    case FrameType::error: break;  // the connection's own
+    case FrameType::error: break;  // handled by the connection
   }
   return true;  // gossip must not wait: a peer that sends too fast is refused, its frames are never left
                 // unread
@@ -208,7 +208,7 @@ void TchannelLink::send(std::uint32_t id, Outbound& call, tchannel::CallRequest 
 }
 
 void TchannelLink::on_response(const FrameView& frame) {
-  if (!outbound_.contains(frame.id)) return;  // too late: nobody waits any more
+  if (!outbound_.contains(frame.id)) return;  // a late response: the call has already ended
   auto result = answers_.take(frame);
   if (std::holds_alternative<Assembler::Pending>(result)) return;
   if (const auto* broken = std::get_if<Assembler::Broken>(&result)) {
@@ -259,7 +259,7 @@ void TchannelLink::wants_flush() {
   });
 }
 
-// The connection ends with its last call.
+// A draining connection closes when its last call ends.
 void TchannelLink::flush_if_ending() {
   if (connection_.ending()) wants_flush();
 }
@@ -268,7 +268,7 @@ void TchannelLink::flush() {
   flush_posted_ = false;
   if (is_open() && connection_.backlog() == 0) take_app_frames();
   connection_.flush();
-  // Answers come on top of the calls that write_bytes bounds; a peer that reads none of them ends here.
+  // write_bytes limits only calls, not responses. A peer that reads no responses is disconnected here.
   if (connection_.backlog() <= 2 * options_->write_bytes) return;
   on_misbehaved("the peer does not read");
   close({Errc::connection_lost, "the peer does not read: too much is queued", is_open()});
@@ -279,7 +279,7 @@ void TchannelLink::on_written() {
   if (app_bytes() > 0) wants_flush();
 }
 
-// One piece of whole frames: frames of different calls may stand in any order, parts of frames may not.
+// Takes one chunk of whole frames. Frames of different calls may be interleaved, parts of frames may not.
 void TchannelLink::take_app_frames() {
   std::size_t end = app_taken_;
   while (end < app_out_.size()) {

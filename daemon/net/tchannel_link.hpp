@@ -1,8 +1,8 @@
 // Whole calls in both directions over one TChannel connection of the control thread: gossip, Ringpop's tools
-// and nodes, and what ringsides ask each other.
+// and nodes, and calls between ringsides.
 //
-// `done` of a call never comes from inside call(), drain() or an answer. What a link does with every odd
-// thing that a peer can send: daemon/decisions/0002-tchannel-edges.md.
+// A call's `done` is never called from inside call(), drain() or the sending of a response. For the handling
+// of irregular input from a peer, see daemon/decisions/0002-tchannel-edges.md.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +29,7 @@ using CallDone = std::function<void(CallResult)>;  // called exactly once
 
 struct TchannelOptions : TchannelSelf, CallLimits {
   std::size_t write_bytes = limits::tchannel_write_bytes;
-  std::size_t app_bytes = limits::tchannel_app_bytes;  // of the app lane alone
+  std::size_t app_bytes = limits::tchannel_app_bytes;  // for the app lane alone
   Duration connect_time = limits::peer_connect_time;
   Duration init_time = limits::tchannel_init_time;
   Duration idle_time = limits::idle_time;
@@ -39,15 +39,15 @@ class TchannelLink;
 
 class TchannelLinkEvents {
  public:
-  virtual void on_opened(TchannelLink&) = 0;  // the handshake is over: identity() is known
+  virtual void on_opened(TchannelLink&) = 0;  // the handshake is complete: identity() is known
   virtual void on_closed(TchannelLink&) = 0;  // once, and no event after it
   virtual void on_call(IncomingCall&&) = 0;
   virtual void on_misbehaved(TchannelLink&, const std::string& what) = 0;  // the peer broke a rule
-  // A call for a service that is not this process's own is not put together: its frames are handed on, and
-  // answered by answer_foreign(). False: every call is for this process.
+  // True: a call for a service other than this process's own is not assembled. Its frames are passed on, and
+  // answer_foreign() sends the response. False: every call is for this process.
   [[nodiscard]] virtual bool takes_foreign() const { return false; }
   virtual void on_foreign_frame(TchannelLink&, std::string_view /*frame*/) {}
-  virtual void on_foreign_written(TchannelLink&, std::size_t /*bytes*/) {}  // of answers to foreign calls
+  virtual void on_foreign_written(TchannelLink&, std::size_t /*bytes*/) {}  // of responses to foreign calls
 
  protected:
   ~TchannelLinkEvents() = default;
@@ -70,16 +70,16 @@ class TchannelLink final : public TchannelEvents,
   void drain(const std::string& why);  // no new calls in either direction; closes when the open ones are done
   void turn_away(const std::string& why);  // tells the peer, then disconnects
   void close(CallFailure failure) { connection_.close(std::move(failure)); }  // open calls fail with it
-  // Frames that answer foreign calls. `taken`: bytes of foreign frames that were handed on and are not held
-  // any more.
+  // Sends the response frames of foreign calls. `taken`: bytes of foreign frames that were passed on and are
+  // no longer held.
   void answer_foreign(std::string_view frames, std::size_t taken);
 
   [[nodiscard]] bool is_open() const { return connection_.is_open(); }
   [[nodiscard]] bool is_closed() const { return connection_.is_closed(); }
-  // False too when a call got no answer in time and nothing has come since: a host that has lost its address
-  // acknowledges nothing, and a fresh connection finds out sooner than this one breaks.
+  // Also false if a call has timed out and nothing has arrived since. A host that has lost its address
+  // acknowledges nothing, and a new connection detects that sooner than this one fails.
   [[nodiscard]] bool takes_calls() const { return connection_.takes_calls() && !peer_drains_ && !silent_; }
-  // After it closed: it was open, and neither side had said that it would end.
+  // Valid after closing: the link was open, and neither side had announced its end.
   [[nodiscard]] bool broke() const { return broke_; }
   [[nodiscard]] const TchannelIdentity& identity() const { return identity_; }
   [[nodiscard]] const std::string& dialled() const { return dialled_; }
@@ -87,7 +87,7 @@ class TchannelLink final : public TchannelEvents,
   [[nodiscard]] bool secured() const { return connection_.secured(); }
   [[nodiscard]] std::string local_host() const { return connection_.local_host(); }
   [[nodiscard]] const std::vector<std::string>& peer_names() const { return connection_.peer_names(); }
-  [[nodiscard]] Instant last_active() const { return last_active_; }  // bytes came in
+  [[nodiscard]] Instant last_active() const { return last_active_; }  // when bytes last arrived
   [[nodiscard]] bool unused() const override {
     return outbound_.empty() && served_.size() == 0 && foreign_.empty() && app_bytes() == 0;
   }
@@ -102,9 +102,9 @@ class TchannelLink final : public TchannelEvents,
     Lane lane;
     std::optional<tchannel::CallRequest> unsent{};  // until the link is open
   };
-  struct Foreign {          // forgotten when both have come
-    bool asked = false;     // the last frame of the request
-    bool answered = false;  // the last of the answer: what still comes of the request is dropped
+  struct Foreign {          // erased when both are true
+    bool asked = false;     // the last frame of the request has arrived
+    bool answered = false;  // the last frame of the response has arrived; further request frames are dropped
   };
 
   [[nodiscard]] TchannelSelf introduction() const override { return *options_; }
@@ -152,11 +152,11 @@ class TchannelLink final : public TchannelEvents,
   const std::string dialled_, remote_;
   TchannelConnection connection_;
   TchannelIdentity identity_;
-  Timer idle_timer_;  // while it is open; then of the drain
+  Timer idle_timer_;  // the idle timeout while open, then the drain timeout
   Instant last_active_ = Clock::now();
   bool peer_drains_ = false;
   bool broke_ = false;
-  bool silent_ = false;  // since a call of ours was not answered in time
+  bool silent_ = false;  // an outgoing call has timed out, and nothing has arrived since it was sent
   bool flush_posted_ = false;
 
   tchannel::Assembler answers_;
@@ -164,10 +164,10 @@ class TchannelLink final : public TchannelEvents,
   ServedCalls served_;
   std::map<std::uint32_t, Foreign> foreign_;
   std::size_t foreign_held_ = 0;       // bytes of frames that were handed on and are held by the worker
-  std::size_t foreign_unwritten_ = 0;  // bytes of answers to them in app_out_
-  std::size_t foreign_writing_ = 0;    // and on their way to the kernel
+  std::size_t foreign_unwritten_ = 0;  // bytes of responses to them in app_out_
+  std::size_t foreign_writing_ = 0;    // bytes of such responses on their way to the kernel
   std::string
-      app_out_;  // whole frames that wait until nothing else is queued; those before app_taken_ have left
+      app_out_;  // whole frames that wait until nothing else is queued; those before app_taken_ are sent
   std::size_t app_taken_ = 0;
 };
 

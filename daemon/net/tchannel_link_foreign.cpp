@@ -1,7 +1,7 @@
-// Calls on a link that are for this node's app: a Ringpop peer that takes this node for the owner sends them
-// over the connection that it gossips on. Their frames are handed on to a worker as they are, and the
-// answering frames come back the same way. Gossip must not wait for them: a peer that sends too fast is
-// refused, its frames are never left unread.
+// Calls on a link that are for this node's app. A Ringpop peer that considers this node the owner sends them
+// over its gossip connection. Their frames are passed to a worker unchanged, and the response frames return
+// the same way. Gossip must not wait for them, so a peer that sends too fast is refused; its frames are never
+// left unread.
 #include <algorithm>
 
 #include "daemon/net/tchannel_link.hpp"
@@ -19,7 +19,7 @@ bool TchannelLink::is_foreign(const FrameView& frame) const {
   if (!events_.takes_foreign()) return false;
   const auto head = tchannel::parse_request_head(frame.payload);
   return head && head->service != ringpop::service &&
-         head->service != ringside_service;  // a malformed one is for the assembler to complain of
+         head->service != ringside_service;  // the assembler reports a malformed head
 }
 
 void TchannelLink::on_foreign(const FrameView& frame) {
@@ -38,7 +38,7 @@ void TchannelLink::on_foreign(const FrameView& frame) {
   }
   if (frame.type == FrameType::call_req && connection_.ending())
     return refuse_foreign(frame.id, ErrorCode::declined, "the connection is draining");
-  if (foreign_.size() > 2 * options_->in_flight)  // refused, and it goes on beginning calls without end
+  if (foreign_.size() > 2 * options_->in_flight)  // the peer keeps starting calls despite refusals
     return break_off(frame.id, "too many half-sent calls");
   if (foreign_.size() > options_->in_flight)
     return refuse_foreign(frame.id, ErrorCode::busy, "too many open calls");
@@ -52,7 +52,7 @@ void TchannelLink::hand_on(const FrameView& frame) {
   events_.on_foreign_frame(*this, tchannel::bytes_of(frame));
 }
 
-// The worker may know of it already: it is told the same as when the caller gives up.
+// The worker may already have frames of the call, so it gets a cancel, as if the caller had given up.
 void TchannelLink::refuse_foreign(std::uint32_t id, ErrorCode code, const std::string& message) {
   tchannel::write(connection_.out(), id, tchannel::Error{code, {}, message});
   wants_flush();
@@ -71,7 +71,7 @@ void TchannelLink::answer_foreign(std::string_view frames, std::size_t taken) {
   while (!frames.empty()) {
     const auto step =
         tchannel::next_frame({reinterpret_cast<const std::uint8_t*>(frames.data()), frames.size()});
-    const auto& frame = std::get<FrameView>(step);  // our own worker wrote it
+    const auto& frame = std::get<FrameView>(step);  // a worker of this process wrote it
     const auto found = foreign_.find(frame.id);
     if (found != foreign_.end() && !found->second.answered) {
       app_out_.append(frames.substr(0, frame.size));
@@ -79,7 +79,7 @@ void TchannelLink::answer_foreign(std::string_view frames, std::size_t taken) {
       found->second.answered = frame.type == FrameType::error || !*tchannel::parse_more(frame.payload);
       if (found->second.answered && found->second.asked) foreign_.erase(found);
     } else {
-      events_.on_foreign_written(*this, frame.size);  // nobody waits for it any more
+      events_.on_foreign_written(*this, frame.size);  // the call has already ended
     }
     frames.remove_prefix(frame.size);
   }

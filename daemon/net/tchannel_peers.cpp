@@ -47,8 +47,8 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
 
   [[nodiscard]] std::size_t dialled_links() const { return links.size() - accepted_links; }
 
-  // In a large cluster most connections wait for the next ping, minutes later: the one that has been idle for
-  // longest is closed. False: all are in use.
+  // Drains the connection that has been idle longest; in a large cluster most wait minutes for the next ping.
+  // Returns false if all are in use.
   [[nodiscard]] bool make_room() const {
     TchannelLink* idlest = nullptr;
     for (const auto& [link, entry] : links) {
@@ -88,7 +88,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     return *link;
   }
 
-  // It may still be on the stack.
+  // The link may still be in use further up the stack.
   void destroy_later(LinkPtr link) {
     ended.push_back(std::move(link));
     boost::asio::post(io, [weak = weak_from_this()] {
@@ -116,7 +116,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
 
   void tunnel(TchannelLink& link, TunnelNews news) {
     const auto found = links.find(&link);
-    if (found == links.end()) return;  // one of identify()
+    if (found == links.end()) return;  // the link of identify()
     found->second.tunnelled = true;
     news.connection = found->second.number;
     news.answer = [&context = io, weak = link.weak_from_this()](std::string frames, std::size_t taken) {
@@ -131,7 +131,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     if (&link == identifying.get()) return on_identified(link);
     const auto& identity = link.identity();
     if (!identity.instance.empty() && identity.instance == options->instance) {
-      // The end that dialled closes the connection when it has read the answer.
+      // The dialling side closes the connection when it has read the init res.
       if (identity.dialled) link.close({Errc::oneself, "this member itself answers there"});
       return;
     }
@@ -143,7 +143,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     if (!identity.host_port.empty() && identity.host_port != link.dialled())
       by_address.emplace(identity.host_port, &link);
     if (!closed && events.met) events.met(identity);
-    retire_plain(link);  // plain may have been wanted when it was dialled
+    retire_plain(link);  // plain connections may have been permitted when it was dialled
   }
 
   void on_closed(TchannelLink& link) override {
@@ -163,7 +163,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
 
   // --- who a peer is
 
-  // A connection of its own, for the handshake alone.
+  // Uses a separate connection, only for the handshake.
   void identify(const std::string& address, const Identified& done) {
     const auto to = dialable(address);
     if (!to || identifying) return;
@@ -179,7 +179,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     if (!closed) done(link.identity());
   }
 
-  // A plain connection ends with its open calls when plain ones are not wanted any more.
+  // Drains a plain connection if plain connections are no longer permitted.
   void retire_plain(TchannelLink& link) const {
     const bool may_stay = link.dialled().empty() ? security.takes_plain : security.dials_plain;
     if (!may_stay && !link.secured()) link.drain("this member speaks TLS from now on");
@@ -189,7 +189,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     return events.name_of ? events.name_of(address) : std::string();
   }
 
-  // Why the certificate of a link does not go with the address that its peer calls its own; empty: it does.
+  // Returns why the link's certificate does not match the address that its peer announced; empty if it does.
   [[nodiscard]] std::string wrong_name(const TchannelLink& link) const {
     const auto& names = link.peer_names();
     const auto& announced = link.identity().host_port;
@@ -199,7 +199,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
            " is, and its certificate is for " + names.front();
   }
 
-  // False: it is of another cluster, and has been turned away.
+  // Returns false if the peer belongs to another cluster. The link has then been refused.
   bool belongs_here(TchannelLink& link) {
     const ClusterId theirs = link.identity().cluster;
     if (may_be_one(options->cluster, theirs)) return true;
@@ -227,7 +227,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     place(address, std::move(request), deadline, std::move(guarded), lane, over, secured);
   }
 
-  // One that would arrive after its deadline has been lost by then.
+  // A call that would arrive after its deadline fails with a timeout at the deadline.
   void call_late(const std::string& address, tchannel::CallRequest request, Instant arrives, Instant deadline,
                  CallDone done, Lane lane, Over over, bool secured) {
     const std::uint64_t number = next_number++;
@@ -267,7 +267,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   std::map<const TchannelLink*, Entry> links;
   std::size_t accepted_links = 0;
   std::multimap<std::string, TchannelLink*> by_address;
-  LinkPtr identifying;  // null: no identify() is under way
+  LinkPtr identifying;  // null: no identify() is in progress
   Identified identified;
   std::vector<LinkPtr> ended;  // until nothing on the stack can use them
 };
@@ -307,7 +307,7 @@ void TchannelPeers::set_faults(FaultsPtr faults) {
 
 void TchannelPeers::meet(const std::string& address) {
   if (state_->closed || state_->find(address) != nullptr) return;
-  // Whether nobody is there, or too many are: the next ping to it will say so.
+  // The result is ignored: the next ping reports an unreachable peer or too many connections.
   static_cast<void>(state_->dial(address, state_->security.dials_with()));
 }
 

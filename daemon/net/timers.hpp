@@ -34,7 +34,7 @@ class Timers {
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
-// Calls `fire` once when its time has come, unless it is moved, cancelled or destroyed before. The callback
+// Calls `fire` once at the deadline, unless the timer is reset, cancelled or destroyed first. The callback
 // may set the timer again or destroy it.
 class Timer : private DeadlineQueue::Entry {
  public:
@@ -47,7 +47,7 @@ class Timer : private DeadlineQueue::Entry {
   void after(Duration delay) { at(Clock::now() + delay); }
   void cancel() { timers_.queue_.cancel(*this); }
   [[nodiscard]] bool pending() const { return queued(); }
-  [[nodiscard]] Instant due() const { return Entry::at(); }  // as set last
+  [[nodiscard]] Instant due() const { return Entry::at(); }  // the deadline that was set last
 
  private:
   friend class Timers;

@@ -27,7 +27,7 @@ constexpr std::size_t buffer_memory_bytes =
     buffer_list_bytes + limits::uring_buffers * limits::uring_buffer_bytes;
 // From Linux 6.13 on, one system call may serve only this many sockets.
 constexpr std::size_t served_at_once = 20;
-// A round begins when so many are filled. With longer rounds the next process waits for work.
+// A round begins when this many buffers are filled. Longer rounds would leave the next process idle.
 constexpr std::size_t round_buffers = 64;
 // IORING_FEAT_NO_IOWAIT and IORING_ENTER_NO_IOWAIT of Linux 6.15, which liburing 2.3 does not know.
 constexpr unsigned feature_no_iowait = 1U << 17;
@@ -218,8 +218,9 @@ std::array<bool, 2> Uring::wait(std::array<int, 2> descriptors, int timeout_ms) 
   return readable;
 }
 
-// The kernel receives only during enter(), so new bytes stay in their sockets until then. The queue's own descriptor
-// shows only the work that is due now, and its eventfd tells of new work late (findings/liburing-eventfd-comes-late.sh).
+// The kernel receives only during enter(), so new bytes stay in their sockets until then. The queue's own
+// descriptor shows only the work that is due now, and its eventfd signals new work late
+// (findings/liburing-eventfd-comes-late.sh).
 void Uring::sleep_in_poll(std::array<int, 2> descriptors, int timeout_ms) {
   std::array<pollfd, 4> watched{{{queues_->wakeup, POLLIN, 0},
                                  {queues_->uring.ring_fd, POLLIN, 0},
@@ -251,7 +252,7 @@ io_uring_sqe& Uring::prepare() {
 // Submits what is prepared, lets the kernel work, and returns the number of completions.
 std::size_t Uring::enter(unsigned wait_for, int timeout_ms) {
   io_uring& uring = queues_->uring;
-  // io_uring_submit() cannot pass the flag against iowait.
+  // io_uring_submit() cannot pass IORING_ENTER_NO_IOWAIT.
   io_uring_smp_store_release(uring.sq.ktail, uring.sq.sqe_head = uring.sq.sqe_tail);
   const unsigned flags =
       IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG | (queues_->sleeps_in_poll() ? 0 : enter_no_iowait);

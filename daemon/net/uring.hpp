@@ -1,7 +1,7 @@
-// An io_uring(7) for the sockets of one thread: one system call receives from all of them, and one sends to all.
+// An io_uring(7) for the sockets of one thread: one system call receives from all, and one sends to all.
 //
-// The kernel works only during the calls of this class (IORING_SETUP_DEFER_TASKRUN), and no call runs code of its
-// users. send() and stop() return when the kernel has finished, so it never refers to memory that has been freed.
+// The kernel works only during calls of this class (IORING_SETUP_DEFER_TASKRUN), and no call runs user code.
+// send() and stop() return when the kernel has finished, so it never refers to memory that has been freed.
 #pragma once
 
 #include <array>
@@ -37,8 +37,8 @@ class Uring {
     friend class Uring;
     void append(std::string_view);
 
-    int socket_ = -1;          // that is being received from
-    std::uint32_t place_ = 0;  // in filled_, from 1; 0: not there
+    int socket_ = -1;          // the socket being received from
+    std::uint32_t place_ = 0;  // 1-based position in filled_; 0: not in it
     std::string_view bytes_;   // in the shared buffers, or the end of kept_
     std::string kept_;
   };
@@ -49,11 +49,11 @@ class Uring {
     std::size_t sent = 0;  // what the socket has taken without waiting; 0 after an error
   };
 
-  // Before Linux 6.15 a thread that sleeps in io_uring_enter(2) counts as waiting for a disk, so an idle host would show
-  // 100 % iowait. There it sleeps in poll(2).
+  // Before Linux 6.15 a thread that sleeps in io_uring_enter(2) counts as waiting for a disk, so an idle host
+  // would show 100 % iowait. On those kernels the thread sleeps in poll(2).
   enum class Sleep : std::uint8_t { as_kernel_allows, in_poll };
 
-  // On any thread. Needs Linux 6.1. The error says why the kernel refuses and what to change.
+  // May be called on any thread. Needs Linux 6.1. The error says why the kernel refuses and what to change.
   static Result<std::unique_ptr<Uring>, std::string> open(Sleep = Sleep::as_kernel_allows);
   // The calling thread is the only one that may use or destroy it from now on.
   void enable();
@@ -68,12 +68,12 @@ class Uring {
   void forget(Inbox&);  // stops it, and next() does not return it
   void send(std::span<Send>);
 
-  // Waits until an inbox has news or one of `descriptors` is readable, and returns which of them are. They are the
-  // same in all calls. `timeout_ms`: as of poll(2). May return early.
+  // Waits until an inbox has an update or one of `descriptors` is readable, and returns which are readable.
+  // `descriptors` must be the same in all calls. `timeout_ms` is as in poll(2). May return early.
   std::array<bool, 2> wait(std::array<int, 2> descriptors, int timeout_ms);
   [[nodiscard]] bool has_news() const { return taken_ < filled_.size(); }
-  // An inbox with news, whose bytes the caller must consume or keep. nullptr: there are no more, and the kernel has
-  // its buffers back.
+  // Returns the next inbox with an update; the caller must consume or keep its bytes. Returns nullptr when
+  // there are no more, and then gives the buffers back to the kernel.
   Inbox* next();
 
  private:
@@ -89,10 +89,10 @@ class Uring {
   enum class Descriptor : std::uint32_t { unwatched, watched, readable };
   std::unique_ptr<Queues> queues_;
   std::vector<Inbox*> filled_;
-  std::size_t taken_ = 0;  // of filled_
+  std::size_t taken_ = 0;  // entries of filled_ that next() has passed
   std::vector<std::uint16_t> used_buffers_;
-  std::size_t receives_ = 0, sends_ = 0;     // that the kernel has not finished
-  std::array<Descriptor, 2> descriptors_{};  // of wait()
+  std::size_t receives_ = 0, sends_ = 0;     // operations that the kernel has not finished
+  std::array<Descriptor, 2> descriptors_{};  // the states of the descriptors of wait()
 };
 
 }  // namespace ringside::net

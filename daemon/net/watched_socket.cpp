@@ -68,7 +68,7 @@ void WatchedSocket::on_received() {
 
 ssize_t WatchedSocket::receive(char* to, std::size_t room) {
 #ifdef __SANITIZE_THREAD__
-  // ThreadSanitizer learns from system calls that a message is sent before it is received. It cannot see io_uring.
+  // ThreadSanitizer infers from system calls that a send precedes its receive. It cannot see io_uring.
   [[maybe_unused]] const auto nothing = ::read(socket_, to, 0);
 #endif
   std::size_t count = bytes().copy(to, room);

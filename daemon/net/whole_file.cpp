@@ -24,7 +24,7 @@ bool write_all(int fd, std::string_view text) {
   return true;
 }
 
-// A rename is on the disk when its folder is.
+// A rename is durable only after its folder has been synced.
 bool flush_folder(const std::string& path) {
   const auto folder = std::filesystem::path(path).parent_path().string();
   const int fd = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);

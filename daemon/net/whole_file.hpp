@@ -1,4 +1,4 @@
-// Files that are either the old one or the new one, whenever the power fails. Any thread.
+// Atomic file replacement: after a power failure a file has either its old or its new content. Any thread.
 #pragma once
 
 #include <string>
@@ -8,8 +8,8 @@
 
 namespace ringside::net {
 
-// For this user's eyes only (0600): written beside it, flushed to the disk, and renamed. The error is one
-// sentence; then nothing is left beside it.
+// Writes a temporary file with mode 0600 next to `path`, syncs it to disk, and renames it. The error is one
+// sentence. After an error the temporary file is removed.
 [[nodiscard]] Result<void, std::string> write_whole(const std::string& path, std::string_view text);
 
 }  // namespace ringside::net

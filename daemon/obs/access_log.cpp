@@ -58,7 +58,7 @@ class Failures {
     log(Level::error, "access_log_not_written",
         {{"cause", cause}, {"writes", static_cast<std::int64_t>(count_.load())}});
   }
-  [[nodiscard]] std::uint64_t count() const noexcept { return count_; }  // since the process began
+  [[nodiscard]] std::uint64_t count() const noexcept { return count_; }  // since process start
 
  private:
   std::atomic<std::uint64_t> count_{0};

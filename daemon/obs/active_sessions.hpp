@@ -14,7 +14,7 @@ namespace ringside::obs {
 
 class ActiveSessions {
  public:
-  // Sessions are counted from now on. Before, no memory is used. Of one thread only.
+  // Starts counting sessions. No memory is used before this. Call from one thread only.
   void enable() {
     if (memory_) return;
     memory_ = std::make_unique<Slot[]>(limits::session_slots);

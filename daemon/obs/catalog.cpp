@@ -1,5 +1,5 @@
-// The one table of metrics. Rows with the same name are adjacent and differ in their label. prometheus-cpp
-// writes the text format. Its counters are not used: ours have one writer each and need no locked
+// The only table of metrics. Rows with the same name are adjacent and differ in their label. prometheus-cpp
+// writes the text format. Its counters are not used: ringside's have one writer each and need no locked
 // instruction.
 #include "daemon/obs/catalog.hpp"
 
@@ -364,7 +364,7 @@ double open_fds() {
   std::error_code ignored;
   const std::filesystem::directory_iterator descriptors("/proc/self/fd", ignored);
   const auto count = std::distance(begin(descriptors), end(descriptors));
-  return static_cast<double>(count == 0 ? 0 : count - 1);  // one of them is the folder we read
+  return static_cast<double>(count == 0 ? 0 : count - 1);  // excludes the iterator's own descriptor
 }
 
 // Reads one row's value, summed over the workers.

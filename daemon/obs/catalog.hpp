@@ -15,25 +15,25 @@
 
 namespace ringside::obs {
 
-// Requests, by what became of them.
+// Requests, by outcome.
 struct RequestMetrics {
   Counter requests_local;      // answered by this node's app: ringside_requests_total{path="local"}
   Counter requests_forwarded;  // sent to another node's ringside: {path="forwarded"}
   Counter requests_received;   // arrived from another node's ringside: {path="received"}
-  Counter errors_executed_no;  // answers made here, by whether an app may have run the request
+  Counter errors_executed_no;  // error responses from ringside, by whether an app may have run the request
   Counter errors_executed_maybe;
-  Counter requests_abandoned;  // their client disconnected before the end of the answer
+  Counter requests_abandoned;  // their client disconnected before the end of the response
   Counter retries;
-  Counter replays;   // answered with the kept answer to an earlier request
+  Counter replays;   // served from the stored response to an earlier request
   Counter reroutes;  // forwarded again because the ring had changed
   Counter breakers_opened;
   Gauge breakers_open;
-  Histogram request_seconds;  // request head to response head, as the entry sees it
+  Histogram request_seconds;  // request head to response head, measured at the entry node
 };
 
 // Connections of clients and members.
 struct ConnectionMetrics {
-  Counter tls_accepted, tls_refused, tls_too_many;  // handshakes of members that dialled us
+  Counter tls_accepted, tls_refused, tls_too_many;  // handshakes of members that dialled this node
   Counter links_other_cluster;  // connections for requests from members of another cluster
   Counter client_tls_refused, proxy_headers_refused;  // of clients
   Counter bad_requests;                               // refused by the parser or the API's own checks
@@ -47,16 +47,16 @@ struct ConnectionMetrics {
   Gauge app_connections;
 };
 
-// Requests under way, by the limit that counts them, and refusals because of one.
+// Requests in flight, by the limit that counts them, and rejections by these limits.
 struct LoadMetrics {
   Gauge in_flight;       // active requests; a reply counts until a second after its head
   Gauge streams;         // replies that last longer
   Gauge at_app;          // with app.max_concurrency: requests at the app,
   Gauge app_queue;       // and requests that wait for it
-  Gauge app_open;        // requests and calls at this node's app or waiting for it, to the end of the answer
-  Gauge app_streams;     // of these, answers that last longer than a second
+  Gauge app_open;        // requests and calls at this node's app or queued for it, until the response ends
+  Gauge app_streams;     // of these, responses that last longer than a second
   Counter app_reads;     // reads from connections to the app
-  Counter app_timeouts;  // requests that it has not answered in time
+  Counter app_timeouts;  // requests that timed out at the app
   Counter drain_cut;     // aborted because drain.timeout was over
   Counter alarms_sent, alarms_failed;  // of keys, to the app
   // Refused because of overload, by the limit that was reached
@@ -67,29 +67,29 @@ struct LoadMetrics {
   Counter full_route;  // refused because of that cap
 };
 
-// Requests that wait, take another way or become tunnels.
+// Requests that wait, take a detour or become tunnels.
 struct WaitingMetrics {
   Gauge app_waiting;           // requests that wait for the app to come back
-  Counter app_wait_refused;    // there was no room for more
+  Counter app_wait_refused;    // the queue was full
   Gauge owner_waiting;         // requests and calls that wait for an owner of their key
-  Counter owner_wait_refused;  // there was no room for more
+  Counter owner_wait_refused;  // the queue was full
   Counter detours;             // requests sent through another member
   Counter proxy_egress;        // sent to a ringpop-node as /proxy/req
   Counter proxy_send_success, proxy_send_error;
   Counter upgrades;                          // requests that became a tunnel
   Gauge upgrades_open;                       // of these
-  Counter upgrades_moved, upgrades_drained;  // closed by us
+  Counter upgrades_moved, upgrades_drained;  // closed by this node
 };
 
 // TChannel calls relayed, by how they ended.
 struct CallMetrics {
   Counter calls_ok, calls_app_error, calls_error, calls_refused, calls_cancelled;
   Counter call_request_bytes, call_response_bytes;  // forwarded frames
-  Gauge calls_in_flight;                            // without the end of their answer
+  Gauge calls_in_flight;                            // their response has not ended yet
   Gauge tchannel_links;                             // with other members, dialled and accepted
 };
 
-// Requests of the API that last.
+// Long-lived API requests.
 struct ApiMetrics {
   Gauge event_streams;         // open subscriptions to GET /v1/events
   Counter event_resets;        // of these, got the whole state because missed events were no longer stored
@@ -100,7 +100,7 @@ struct ApiMetrics {
   Counter full_event_streams, full_log_streams, full_long_polls;  // refused: there are too many
 };
 
-// The state of keys. Written by whoever has the table's lock.
+// The state of keys. Written under the table's lock.
 struct StateMetrics {
   Gauge store_up;
   Gauge keys, bytes;  // in memory
@@ -108,7 +108,7 @@ struct StateMetrics {
   Counter reads;      // rows read from the store
   Counter writes, writes_refused, writes_locked, writes_rejected;
   Counter store_failures;
-  Histogram write_seconds;  // of a transaction with all changes that had gathered
+  Histogram write_seconds;  // per transaction, which batches all pending changes
 };
 
 // Written by one worker.
@@ -122,11 +122,11 @@ struct WorkerMetrics : RequestMetrics,
 // Messages and records of gossip.
 struct GossipMetrics {
   Counter pings_sent, pings_received, ping_reqs_sent, ping_reqs_received, joins_received;
-  Counter ping_failures;  // a direct ping without a good answer
+  Counter ping_failures;  // a direct ping without a valid response
   Counter full_syncs, reverse_full_syncs;
   Counter refutations;
   Counter deaths_proved;
-  Counter dampings;   // of ourselves
+  Counter dampings;   // of this node
   Counter overslept;  // this process was not scheduled in time
   // gossip records
   Counter refused_above_cap, refused_ahead_of_time, refused_bad_address, refused_too_many_new,
@@ -153,7 +153,7 @@ struct MemberMetrics {
   Gauge address_unreachable;  // others cannot connect to the advertised address
   Gauge insecure;             // listeners may be off the loopback without protection
   Gauge members_alive, members_suspect, members_faulty, members_leave, members_tombstone;
-  Gauge members_unverified;                           // known by gossip, not reached by a ping of ours
+  Gauge members_unverified;                           // known from gossip, but not reached by a ping yet
   Counter members_file_written, members_file_failed;  // of node.data_dir
   Gauge ring_servers;
   Gauge tchannel_connections;
@@ -167,7 +167,7 @@ struct ProxyMetrics {
   Gauge proxy_in_flight;  // received and not answered
 };
 
-// The app, and who is told what happens.
+// The app, and the delivery of events.
 struct AppMetrics {
   Counter app_probes_passed, app_probes_failed;
   Counter app_changes;  // up, restarting, down
@@ -175,9 +175,9 @@ struct AppMetrics {
   Gauge draining;  // 1 from the announcement on
   Counter statsd_dropped;
   Counter events;                                               // sent by GET /v1/events and webhooks
-  Counter webhook_delivered, webhook_retried, webhook_refused;  // POSTs, by their end
+  Counter webhook_delivered, webhook_retried, webhook_refused;  // POSTs, by result
   Counter webhook_resets;                                       // too many events waited
-  Gauge ringpop_node_misfits;  // ringpop-node members while we use names or labels
+  Gauge ringpop_node_misfits;  // ringpop-node members while this node uses names or labels
 };
 
 // Written by the control thread.

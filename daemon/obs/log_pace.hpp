@@ -1,4 +1,4 @@
-// Limits a log line that strangers can trigger to one in limits::quiet_between_complaints. A metric counts
+// Limits a log line that outsiders can trigger to one per limits::quiet_between_complaints. A metric counts
 // every case.
 #pragma once
 

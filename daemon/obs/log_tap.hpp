@@ -1,6 +1,6 @@
-// Follows the log in addition to stderr (GET /v1/logs): the last lines, then new ones, from a level of the
-// reader's own. Lines wait for a reader up to a limit; beyond it the oldest are dropped, and the reader
-// learns how many. Thread-safe; logging never waits for a reader.
+// Follows the log in addition to stderr (GET /v1/logs): the last lines, then new ones, at a level that the
+// reader chooses. Each reader has a bounded queue. When it is full, the oldest lines are dropped and their
+// count is reported. Thread-safe; logging never waits for a reader.
 #pragma once
 
 #include <cstddef>
@@ -18,8 +18,8 @@ struct LogQueue;
 
 class LogTap {
  public:
-  // Starts with the last lines (recent_log()). `wake` is called on the log's own thread for these, and
-  // whenever lines arrive after there were none. It must only post.
+  // Starts with the last lines (recent_log()). `wake` is called from the constructor for these, and on the
+  // log thread whenever a line arrives in an empty queue. It must only post.
   LogTap(Level least, std::function<void()> wake);
   ~LogTap();  // no wake() comes after it
   LogTap(const LogTap&) = delete;

@@ -133,7 +133,7 @@ class Translate {
     if (std::holds_alternative<ringpop::Ping>(send.body)) add(R::ping_send);
   }
 
-  // Ringpop sends them for each batch, we for each step.
+  // Ringpop sends these once per batch, ringside once per step.
   void end() {
     if (applied_ == 0) return;
     add(R::changes_apply, applied_);

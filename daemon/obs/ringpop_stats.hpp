@@ -1,5 +1,5 @@
 // Ringpop's statistics (spec J): one table of names, and the conversion of the SWIM core's measures and
-// notices. Pure; statsd.hpp sends them. Where ringpop-go and ringpop-node count differently, we follow
+// notices. Pure; statsd.hpp sends them. Where ringpop-go and ringpop-node count differently, ringside follows
 // ringpop-go. Control thread.
 #pragma once
 

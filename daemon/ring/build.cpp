@@ -1,8 +1,8 @@
-// How a ring is made: out of the one before it, of which one built anew is the case that nothing was before.
-// Ids follow the order of addresses, so servers that stay keep their order among each other, and so do their
-// points and names: what comes is hashed, sorted and merged in, what goes is left out, and nothing that stays
-// is hashed or sorted again. Every node that knows the same servers has the same points in the same order
-// (spec F.4 to F.6).
+// Builds a ring from the previous one; a build from scratch starts from an empty ring. Ids follow the order
+// of addresses, so retained servers keep their relative order, and so do their points and names. Added
+// servers are hashed, sorted and merged in, removed servers are dropped, and retained servers are not hashed
+// or sorted again. All nodes that know the same servers have the same points in the same order (spec F.4 to
+// F.6).
 #include "daemon/ring/build.hpp"
 
 #include <algorithm>
@@ -21,13 +21,13 @@ namespace {
 
 constexpr MemberId gone{std::numeric_limits<std::uint32_t>::max()};
 
-// What became of the servers between two rings.
+// The mapping of servers between two rings.
 struct Difference {
-  std::vector<MemberId> now;    // by the id before: the id now, or `gone`
-  std::vector<MemberId> added;  // ids now, ascending
+  std::vector<MemberId> now;    // old id -> new id, or `gone`
+  std::vector<MemberId> added;  // new ids, ascending
 };
 
-// Of two with one address the first is kept.
+// If two servers share an address, the first is kept.
 std::vector<Server> sorted_by_address(std::vector<Server> servers) {
   std::vector<std::size_t> order(servers.size());
   std::iota(order.begin(), order.end(), std::size_t{0});
@@ -43,7 +43,7 @@ std::vector<Server> sorted_by_address(std::vector<Server> servers) {
   return sorted;
 }
 
-// A server that has changed its name or weight is another one: its points are others.
+// A server with a new name or weight is treated as a new server, because its points differ.
 Difference changed_servers(std::span<const Server> before, std::span<const Server> after) {
   Difference result;
   result.now.assign(before.size(), gone);
@@ -129,7 +129,7 @@ std::uint32_t digest_of(std::span<const MemberId> by_name, std::span<const Serve
 }
 
 // How many hashes each server owns. A point owns those after its predecessor up to itself; the first point's
-// predecessor is the last, one turn back.
+// predecessor is the last point, wrapping around.
 std::vector<std::uint64_t> shares(std::span<const Point> points, std::size_t servers) {
   std::vector<std::uint64_t> owned(servers);
   if (points.empty()) return owned;
@@ -143,7 +143,7 @@ std::vector<std::uint64_t> shares(std::span<const Point> points, std::size_t ser
 
 }  // namespace
 
-// Without '#', points can collide (port 2100 point 1x, port 21001 point x); Ringpop has it so (spec F.4).
+// Without '#', points can collide (port 2100 point 1x, port 21001 point x); as in Ringpop (spec F.4).
 void append_points(const Server& server, MemberId id, std::uint32_t count, std::vector<Point>& points) {
   const std::string prefix = server.name == server.address ? server.address : server.name + "#";
   std::string text;

@@ -8,7 +8,7 @@
 
 namespace ringside::ring {
 
-// The first `count` points of a server, in no order.
+// The first `count` points of a server, unsorted.
 void append_points(const Server&, MemberId id, std::uint32_t count, std::vector<Point>&);
 
 // The order of points on a ring whose ids follow the order of addresses: hash, then address.

@@ -10,7 +10,7 @@ namespace ringside::ring {
 
 Points::Points(std::vector<Point> sorted) : points_(std::move(sorted)), count_(points_.size()) {
   if (count_ == 0) return;
-  // No hash is above the padding's, so every search ends there at the latest.
+  // The padding has the maximum hash, so no search runs past it.
   points_.reserve(count_ + padding);
   points_.insert(points_.end(), padding, {std::numeric_limits<std::uint32_t>::max(), points_.front().server});
 

@@ -1,10 +1,10 @@
-// The points of a ring in the order of their hashes, and an index over them: the hash space is cut into equal
-// slices, one or two points to each, and the index says where each slice begins. Hashes are spread evenly, so
-// from there it is seldom more than two steps to a key's point, whatever the size of the ring, where a binary
-// search has a step for each doubling and half of its branches mispredicted. A search that finds no point
-// behind the hash ends on the padding, which is the first point again: that is the turn around the end.
+// The points of a ring sorted by hash, with an index. The hash space is cut into equal slices of one or two
+// points each, and the index holds the start of each slice. Hashes are spread evenly, so a key's point is
+// seldom more than two steps from there, whatever the size of the ring. A binary search would need a step for
+// each doubling and mispredict half of its branches. A search that finds no point at or after the hash ends
+// on the padding, which repeats the first point's server. This implements the wrap-around.
 //
-// Hash and server of a point lie together, because a lookup reads both; apart they are a cache line more.
+// A point stores hash and server together, because a lookup reads both. This saves a cache line.
 #pragma once
 
 #include <cstddef>
@@ -24,28 +24,28 @@ struct Point {
 
 class Points {
  public:
-  // What a vector of points should have room for behind them, or it is copied once more.
+  // Spare capacity that the constructor's vector should have, to avoid a reallocation.
   static constexpr std::size_t padding = 4;
 
   Points() = default;
-  // Sorted by hash. Of points with one hash the first given owns it.
+  // The points must be sorted by hash. If several have the same hash, the first one owns it.
   explicit Points(std::vector<Point> sorted);
 
   [[nodiscard]] bool empty() const noexcept { return count_ == 0; }
   [[nodiscard]] std::span<const Point> all() const noexcept { return {points_.data(), count_}; }
 
-  // The server that owns the hash: of the first point at or after it, else of the first point. Not empty.
+  // The server of the first point at or after the hash, wrapping around. Requires !empty().
   [[nodiscard]] MemberId owner(std::uint32_t hash) const noexcept { return points_[search(hash)].server; }
-  // Where that point stands in all(). Not empty.
+  // The index of that point in all(). Requires !empty().
   [[nodiscard]] std::size_t position(std::uint32_t hash) const noexcept {
     const std::size_t at = search(hash);
     return at == count_ ? 0 : at;
   }
 
  private:
-  // The first point at or after the hash; count_ if there is none. How many of the next four are below the
-  // hash is a sum, not a chain of jumps: without it the lookup takes half as long again. The padding lets the
-  // last point look as far.
+  // The first point at or after the hash; count_ if there is none. The next four points are compared by a sum
+  // instead of branches; with branches a lookup takes 50% longer. The padding makes it safe to read past the
+  // last point.
   [[nodiscard]] std::size_t search(std::uint32_t hash) const noexcept {
     std::size_t at = slices_[hash >> shift_];
     for (;;) {
@@ -58,7 +58,7 @@ class Points {
     }
   }
 
-  std::vector<Point> points_;  // and behind them the padding
+  std::vector<Point> points_;  // followed by the padding
   std::vector<std::uint32_t>
       slices_;  // by the top bits of a hash: the first point that is not below the slice
   std::size_t count_ = 0;

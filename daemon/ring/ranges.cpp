@@ -17,15 +17,15 @@ struct Arc {
   std::uint32_t owner;
 };
 
-// The whole space in ascending order. A point owns what lies behind its predecessor up to itself, the first
-// one also what is left at the end.
+// The whole space in ascending order. A point owns the hashes after its predecessor, up to and including its
+// own. The first point also owns the hashes after the last point.
 std::vector<Arc> arcs(std::span<const Point> points) {
   std::vector<Arc> result;
   if (points.empty()) return {{{0, last_hash}, nobody}};
   result.reserve(points.size() + 1);
   std::uint64_t next = 0;
   const auto up_to = [&](std::uint32_t last, std::uint32_t owner) {
-    if (last < next) return;  // of points with one hash the first owns it
+    if (last < next) return;  // on a collision the first point owns the hash
     const auto from = static_cast<std::uint32_t>(next);
     next = std::uint64_t{last} + 1;
     if (!result.empty() && result.back().owner == owner)
@@ -46,10 +46,10 @@ std::optional<std::size_t> place(std::uint32_t owner) {
   return owner == nobody ? std::nullopt : std::optional<std::size_t>(owner);
 }
 
-// The servers of the ring that would be, and its points, their ids places in `shares`.
+// The servers and points of the planned ring. The points' ids are indexes into `shares`.
 struct Mixture {
   std::vector<Share> shares;
-  std::vector<std::uint32_t> place_of;  // by the id before
+  std::vector<std::uint32_t> place_of;  // indexed by the id in the old ring
   std::vector<Point> points;
 };
 
@@ -57,7 +57,7 @@ Mixture mix(const Snapshot& ring, std::span<const Server> added, std::span<const
             std::uint32_t points_each) {
   struct Candidate {
     Server server;
-    std::optional<std::uint32_t> id;  // before
+    std::optional<std::uint32_t> id;  // in the old ring
     std::uint32_t points = 0;
   };
   std::vector<Candidate> candidates;
@@ -121,7 +121,7 @@ std::set<std::string> former_owners(const Snapshot& before, const Snapshot& now,
     for (std::uint64_t hash = gained.from; hash <= gained.to;) {
       const Point& point = before.points()[before.position(static_cast<std::uint32_t>(hash))];
       owners.insert(before.server(point.server).address);
-      if (point.hash < hash) break;  // around the end of the space
+      if (point.hash < hash) break;  // wrapped around
       hash = std::uint64_t{point.hash} + 1;
     }
   }

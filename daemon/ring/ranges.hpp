@@ -1,5 +1,5 @@
-// The hash space as the members share it: which hashes a server owns, how two such shares differ, and what
-// would move if others were in the ring. Exact, to the last of the 2^32 hashes.
+// The division of the hash space: which hashes a server owns, how two shares differ, and what would move if
+// the ring had other members. The results are exact over all 2^32 hashes.
 #pragma once
 
 #include <compare>
@@ -19,20 +19,20 @@ namespace ringside::ring {
 inline constexpr std::uint64_t hash_space = std::uint64_t{1} << 32;
 inline constexpr std::uint32_t last_hash = std::numeric_limits<std::uint32_t>::max();
 
-// Hashes, both ends belong to it. What goes around the end of the space is two ranges.
+// An inclusive range of hashes. An interval that wraps around is represented as two ranges.
 struct Range {
   std::uint32_t from = 0;
   std::uint32_t to = 0;
   friend auto operator<=>(const Range&, const Range&) = default;
 };
 
-// What a server owns: ascending, with something between any two.
+// The ranges that a server owns, in ascending order. No two are adjacent.
 [[nodiscard]] std::vector<Range> ranges(const Snapshot&, MemberId);
 
-// What is in `a` and not in `b`; of lists as ranges() gives them, and one itself.
+// The hashes in `a` and not in `b`. The arguments and the result have the form that ranges() returns.
 [[nodiscard]] std::vector<Range> difference(std::span<const Range> a, std::span<const Range> b);
 
-// Servers of `before`, by address, that owned hashes which the server at `address` owns in `now` and did not before.
+// The addresses of the servers in `before` whose hashes the server at `address` has gained in `now`.
 [[nodiscard]] std::set<std::string> former_owners(const Snapshot& before, const Snapshot& now,
                                                   std::string_view address);
 
@@ -43,15 +43,15 @@ struct Share {
   std::uint64_t before = 0, after = 0;  // hashes it owns
 };
 struct Move {
-  std::optional<std::size_t> from, to;  // places in Plan::shares; nothing: nobody owns the hashes
+  std::optional<std::size_t> from, to;  // indexes into Plan::shares; nullopt: no owner
   std::uint64_t hashes = 0;
 };
 struct Plan {
-  std::vector<Share> shares;  // those that are there and those that come, by address
+  std::vector<Share> shares;  // existing and added servers, sorted by address
   std::vector<Move> moves;    // by `from`, then `to`; each pair once
 };
-// What would change if `added` were in the ring beside those that stay, each with `points` times its weight.
-// Of those whose address is not known, and empty, each owns the hashes that it shares with others.
+// Computes the effect of removing `removed` and adding `added`, each with `points` times its weight. An added
+// server whose address is unknown (empty) wins all hash collisions with other servers.
 [[nodiscard]] Plan plan(const Snapshot&, std::span<const Server> added, std::span<const MemberId> removed,
                         std::uint32_t points);
 

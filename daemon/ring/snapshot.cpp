@@ -1,4 +1,4 @@
-// How a ring is asked (spec F.5); build.cpp has how it is made.
+// Ring lookups (spec F.5). Construction is in build.cpp.
 #include "daemon/ring/snapshot.hpp"
 
 #include <algorithm>
@@ -39,8 +39,7 @@ std::optional<MemberId> Snapshot::find_name(std::string_view name) const noexcep
   return *at;
 }
 
-// At 1,000 servers the text is of 2.7 MB. It is written in place: put together with append() it took twice as
-// long.
+// With 1,000 servers the text is 2.7 MB. It is written in place, because append() took twice as long.
 std::uint32_t Snapshot::replica_checksum() const {
   constexpr std::size_t digits_max = 10;
   std::size_t bytes_max = 0;

@@ -20,13 +20,13 @@ std::vector<Range> owned(const Snapshot& ring, std::string_view self) {
 
 Tenure::Tenure() : pieces_{{last_hash, 0}} {}
 
-// Both the old pieces and the new ranges ascend: they are walked through together.
+// The old pieces and the new ranges are both sorted, so one pass merges them.
 Tenure Tenure::after(const Snapshot& ring, std::string_view self, std::int64_t now, std::int64_t seen) const {
   Tenure next;
   next.pieces_.clear();
   next.highest_ = std::max({now, seen, highest_});
   auto old = pieces_.begin();
-  const auto cover = [&](std::uint32_t last, bool ours) {  // from where the last one ended
+  const auto cover = [&](std::uint32_t last, bool ours) {  // continues from the previous call
     for (;; ++old) {
       const std::uint32_t end = std::min(last, old->last);
       next.add(end, !ours ? 0 : old->since != 0 ? old->since : next.highest_);
@@ -49,8 +49,8 @@ std::int64_t Tenure::since(std::uint32_t hash) const noexcept {
   return std::ranges::lower_bound(pieces_, hash, {}, &Piece::last)->since;
 }
 
-// Neighbours of one time are one piece. An end that repeats the one before it adds nothing: a piece that was
-// walked to its end is met again by the range that begins behind it.
+// Merges adjacent pieces with the same time. A repeated end is ignored: the range that begins after a fully
+// consumed piece visits that piece again.
 void Tenure::add(std::uint32_t last, std::int64_t since) {
   if (!pieces_.empty() && pieces_.back().last >= last) return;
   if (!pieces_.empty() && pieces_.back().since == since)
@@ -59,7 +59,7 @@ void Tenure::add(std::uint32_t last, std::int64_t since) {
     pieces_.push_back({last, since});
 }
 
-// Of too many times, each range keeps its latest.
+// If there are too many pieces, each range keeps only its latest time.
 void Tenure::bound(std::size_t ranges) {
   if (pieces_.size() <= 2 * ranges + 1 + limits::tenures) return;
   std::vector<Piece> all;

@@ -1,7 +1,7 @@
-// Since when this server has owned each of its hashes: a value beside each ring, derived from the one before
-// when the ring changes, and read for each request. Hashes that the server keeps keep their time; hashes that
-// it gains get the time of the change. So an app, or its database, can tell an owner from the previous one:
-// best effort, because a member knows its own ring only (proto/spec/forwarding.md, section "Fencing").
+// Records since when this server has owned each of its hashes. Each ring has a Tenure, which is derived from
+// the previous one and read for each request. Retained hashes keep their time; gained hashes get the time of
+// the change. So an app, or its database, can distinguish an owner from the previous one. This is best
+// effort, because a member knows only its own ring (proto/spec/forwarding.md, section "Fencing").
 #pragma once
 
 #include <cstdint>
@@ -15,22 +15,22 @@ namespace ringside::ring {
 
 class Tenure {
  public:
-  // Owns nothing, and always has.
+  // The initial value: no hash is owned.
   Tenure();
 
-  // Of the server at `self` in the ring that comes now. `now`: milliseconds since 1970, above 0. No time that
-  // it ever gives is below one that it has given or was shown, wherever the clock goes: `seen` is the highest
-  // of those that others gave.
+  // Returns the tenure of the server at `self` in the new ring. `now`: milliseconds since 1970, above 0.
+  // `seen`: the highest time that other members have issued. A new time is never below one issued or seen
+  // earlier, even if the clock steps back.
   [[nodiscard]] Tenure after(const Snapshot& ring, std::string_view self, std::int64_t now,
                              std::int64_t seen) const;
 
-  // Since when it has owned this hash, in milliseconds since 1970; 0: it does not.
+  // Since when the server has owned this hash, in milliseconds since 1970; 0: not owned.
   [[nodiscard]] std::int64_t since(std::uint32_t hash) const noexcept;
 
  private:
   // The whole space in ascending order, cut where the time changes.
   struct Piece {
-    std::uint32_t last;  // hash that belongs to it
+    std::uint32_t last;  // inclusive
     std::int64_t since;  // 0: not owned
   };
   void add(std::uint32_t last, std::int64_t since);

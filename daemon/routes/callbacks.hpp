@@ -1,8 +1,8 @@
-// The app's callbacks: the paths at which ringside calls the app for an alarm, a drain, an event or an actor of Dapr.
-// The app trusts these requests, so no request of a client may reach such a path.
+// The app's callbacks: the paths at which ringside calls the app for an alarm, a drain, an event or an actor
+// of Dapr. The app trusts these requests, so no request of a client may reach such a path.
 //
-// Servers and routers lead many spellings of a path to one handler. Unlike a route (path.hpp), a callback therefore
-// matches all of them. The rules are in proto/spec/forwarding.md, section "Callbacks". Pure.
+// Servers and routers map many spellings of a path to one handler. Unlike a route (path.hpp), a callback
+// therefore matches all of them. The rules are in proto/spec/forwarding.md, section "Callbacks". Pure.
 #pragma once
 
 #include <string>
@@ -44,12 +44,12 @@ class Callback {
 
 using Callbacks = std::vector<Callback>;
 
-// The first one that matches; nullptr: none. Allocates only if the path has a % or contains a callback's name, or for
-// the callback "/".
+// The first one that matches; nullptr: none. Allocates only if the path has a % or contains a callback's
+// name, or for the callback "/".
 [[nodiscard]] const Callback* find_callback(const Callbacks&, std::string_view method,
                                             std::string_view target);
-// The same, also for the path without the prefix that a field SCRIPT_NAME names (RFC 3875 4.1.13): a server may trust that
-// field because it comes from its own host.
+// The same, also for the path without the prefix that a field SCRIPT_NAME names (RFC 3875 4.1.13): a server
+// may trust that field because it comes from its own host.
 [[nodiscard]] const Callback* find_callback(const Callbacks&, const http::RequestHead&);
 
 }  // namespace ringside::routes

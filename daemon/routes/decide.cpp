@@ -11,7 +11,7 @@ namespace {
 
 using Kind = Decision::Kind;
 
-// HTTP/1.0 has no Host. A client without one is no browser that DNS rebinding has led here.
+// HTTP/1.0 has no Host. A client without one is not a browser, so DNS rebinding does not apply.
 bool answers_for(const std::vector<std::string>& hosts, const http::RequestHead& head) {
   if (hosts.empty() || (head.http10 && head.authority.empty())) return true;
   const auto host = host_and_port(head.authority).host;
@@ -73,7 +73,8 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
   Values values;
   out.entry = table.find(head, values);
   if (out.entry != nullptr && out.entry->key && !table.sessions().empty()) {
-    // A key may be made of a session's id. The app sees the key, and it must not change with the session's host.
+    // A key may be made of a session's id. The app sees the key, and it must not change with the session's
+    // host.
     http::RequestHead unmarked = head;
     Store store;
     remove_marks(unmarked, table.sessions(), store);

@@ -1,5 +1,5 @@
-// Decides where a request on the ingress listener goes: the rules of the listener and its routes in one
-// function, for the workers and for `ringside route`, which explains it.
+// Decides where a request on the ingress listener goes. One function applies the listener's rules and its
+// routes. The workers use it, and so does `ringside route`, which explains the decision.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +34,7 @@ struct Decision {
 // `hosts`: ingress.hosts. If there are routes, they alone decide which requests are served and what their
 // keys are: a client's Ringside-Key opens no other path and changes no owner, but a route can use it with
 // {header:Ringside-Key}. Without routes the header names the key. Replaces `out` and reuses its memory.
-// `client`: its address, if the table wants it. Else it may be empty.
+// `client`: its address, if the table needs it; otherwise it may be empty.
 void decide(const http::RequestHead&, const std::vector<std::string>& hosts, const Table&,
             std::string_view client, Decision& out);
 

@@ -20,7 +20,7 @@ namespace ringside::routes {
 // The segments that the variables matched, in the order of Path::variables(); views into the path.
 using Values = std::array<std::string_view, limits::route_variables>;
 
-// Letters, digits and _, not first a digit.
+// Letters, digits and _, not starting with a digit.
 [[nodiscard]] bool is_variable_name(std::string_view name);
 
 class Path {

@@ -34,7 +34,7 @@ struct Rule {
   bool upgrade = false;              // connections may switch to another protocol
   std::string node{};                // the member that serves it, written like a key; instead of `key`
   std::optional<Session> session{};  // each request goes to the host of its session; instead of `key`
-  bool held = false;                 // its GETs are long polls: they wait for news by design
+  bool held = false;                 // its GETs are long polls: they wait for updates by design
   bool stay = false;                 // a key stays at its host while it is in use
   [[nodiscard]] bool takes_upgrades() const { return upgrade || stay || session; }
   friend bool operator==(const Rule&, const Rule&) = default;

@@ -71,7 +71,7 @@ bool is_flag(std::string_view part, std::string_view flag) {
   return http::equals_ignore_case(http::trim(part), flag);
 }
 
-// Whether `NAME; ATTRIBUTES` has it.
+// Whether `NAME; ATTRIBUTES` contains the attribute `flag`.
 bool has_flag(std::string_view cookie, std::string_view flag) {
   bool found = false;
   cookie.remove_prefix(std::min(cookie.find(';'), cookie.size()));
@@ -125,8 +125,8 @@ void find_cookies(const http::RequestHead& head, std::string_view name, std::vec
   }
 }
 
-// Replaces each cookie of the request by `rewrite(its text)`, and drops it if that is empty. A field without such a change
-// keeps its bytes.
+// Replaces each cookie of the request by `rewrite(its text)`, and drops it if that is empty. A field without
+// such a change keeps its bytes.
 template <class Rewrite>
 void rewrite_cookies(http::RequestHead& head, Store& store, Rewrite rewrite) {
   for (auto field = head.fields.begin(); field != head.fields.end();) {

@@ -31,8 +31,8 @@ struct Session {
     own_cookie,  // a cookie that ringside sets, for apps without an id of their own
   };
   Source source = Source::own_cookie;
-  // Of the cookie, header or parameter. Of ringside's own cookie: `NAME; Path=/shop; Max-Age=3600; Secure`, where only the
-  // name is required; empty: the default.
+  // The name of the cookie, header or parameter. For ringside's own cookie: `NAME; Path=/shop; Max-Age=3600;
+  // Secure`, where only the name is required; empty: the default.
   std::string name{};
   friend bool operator==(const Session&, const Session&) = default;
 };
@@ -67,8 +67,8 @@ using Store = std::forward_list<std::string>;
 // The id that the app sets in a response, without a mark; empty: none.
 [[nodiscard]] std::string_view new_session_id(const http::ResponseHead&, const Session&);
 
-// Removes the marks from the cookies and headers of these sessions. A mark in the query stays: the app has made it part
-// of its id.
+// Removes the marks from the cookies and headers of these sessions. A mark in the query stays: the app has
+// made it part of its id.
 void remove_marks(http::RequestHead&, std::span<const Session>, Store&);
 // Removes ringside's own cookies of these sessions.
 void remove_own_cookies(http::RequestHead&, std::span<const Session>, Store&);
@@ -82,8 +82,8 @@ enum class Marked : std::uint8_t {
 Marked add_marks(http::ResponseHead&, const Session&, std::string_view mark, Store&,
                  std::span<const MarkedId> kept = {});
 
-// Adds a Set-Cookie with ringside's own cookie. `secure`: the client uses TLS. The cookie is also Secure if the
-// session says so, or if browsers would reject it otherwise.
+// Adds a Set-Cookie with ringside's own cookie. `secure`: the client uses TLS. The cookie is also Secure if
+// the session says so, or if browsers would reject it otherwise.
 void set_own_cookie(http::ResponseHead&, const Session&, std::string_view id, std::string_view mark,
                     bool secure, Store&);
 

@@ -32,7 +32,7 @@ struct Fault {
   std::string text{};        // one sentence
 };
 
-// The path of a target: all before the query.
+// The path of a target: everything before the query.
 [[nodiscard]] inline std::string_view path_of(std::string_view target) {
   return target.substr(0, target.find('?'));
 }
@@ -47,7 +47,7 @@ class Table {
 
   [[nodiscard]] const std::vector<Entry>& entries() const { return entries_; }
   [[nodiscard]] bool wants_client() const { return wants_client_; }  // a key has the client's address
-  // Of all routes; no two share their ids. A client sends its cookies on the other routes too.
+  // The sessions of all routes; no two share their ids. A client sends its cookies on the other routes too.
   [[nodiscard]] const std::vector<Session>& sessions() const { return sessions_; }
 
  private:

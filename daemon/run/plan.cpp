@@ -26,7 +26,7 @@ std::string url_of(const Address& address) {
   return (address.tls ? "" : "http://") + address.to_string();
 }
 
-// The app gets none of our variables but those that it needs to use the API.
+// The app gets only those RINGSIDE_ variables that it needs to use the API.
 config::Environment app_environment(const PlanInput& input, const Plan& plan) {
   config::Environment all;
   const auto app = parse_address(plan.app);
@@ -105,7 +105,7 @@ class Maker {
     plan_.daemon_arguments.push_back(std::string(flag) + "=" + value);
   }
 
-  // Without a port of the user's, each instance has its own: Dapr's usual one, or those behind it.
+  // Unless the user sets a port, each instance gets its own: Dapr's default port or a following one.
   void choose_dapr(const std::string& wanted) {
     plan_.dapr = wanted;
     if (wanted != config::dapr_address) return;

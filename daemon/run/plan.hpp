@@ -20,7 +20,7 @@ struct Plan {
   std::string peer;  // host:port for other instances on this machine
   std::string app;   // its address
   std::string dapr;  // host:port of listen.dapr; empty: none
-  std::vector<std::string> daemon_arguments;  // behind `ringside agent`
+  std::vector<std::string> daemon_arguments;  // after `ringside agent`
   config::Environment app_environment;
 };
 
@@ -45,10 +45,10 @@ struct Ports {
 // or any free ports if these are in use. The error is one sentence.
 [[nodiscard]] Result<Plan, std::string> make_plan(const PlanInput&, const Ports&);
 
-// Whether the other instances on this machine are the seeds: unless the user has set join.seeds.
+// Whether the other instances on this machine are the seeds. True unless the user has set join.seeds.
 [[nodiscard]] bool finds_by_itself(const config::Loaded&);
 
-// Whether the slot's folder is the data folder: unless the user has set node.data_dir.
+// Whether the slot's folder is the data folder. True unless the user has set node.data_dir.
 [[nodiscard]] bool keeps_by_itself(const config::Loaded&);
 
 // The text as a valid member name or app-id: other characters become '-', and at most `most` are kept.

@@ -18,7 +18,7 @@ constexpr int tries = 1000;
 bool is_free(const sockaddr* at, socklen_t size) {
   const int fd = ::socket(at->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd < 0) return errno == EAFNOSUPPORT;
-  const int on = 1;  // as the listeners do: closing connections of an earlier process are no obstacle
+  const int on = 1;  // as the listeners do: ignore closing connections of an earlier process
   ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   const bool free = (::bind(fd, at, size) == 0 && ::listen(fd, 1) == 0) || errno == EADDRNOTAVAIL;
   ::close(fd);

@@ -77,7 +77,7 @@ bool take_descriptors(const Recipe& recipe) {
 
 Result<pid_t> start_process(const Command& command) {
   const Recipe recipe(command);
-  std::array<int, 2> report{};  // closed by a successful exec, else it brings errno
+  std::array<int, 2> report{};  // closed by a successful exec; otherwise carries errno
   if (::pipe2(report.data(), O_CLOEXEC) != 0) return system_error(errno);
   const pid_t child = ::fork();
   if (child == 0) become(recipe, report[1]);
@@ -135,7 +135,7 @@ std::string own_program() {
   std::array<char, 4096> path{};
   const ssize_t length = ::readlink("/proc/self/exe", path.data(), path.size());
   const std::string found(path.data(), length > 0 ? static_cast<std::size_t>(length) : 0);
-  // After an upgrade the file is another one or missing; the running program is still available here.
+  // After an upgrade the file is replaced or missing, but /proc/self/exe is still the running program.
   return ::access(found.c_str(), X_OK) == 0 ? found : "/proc/self/exe";
 }
 

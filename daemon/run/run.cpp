@@ -149,7 +149,7 @@ class Runner {
   Slot* slot_;
   std::ostream& err_;
   pid_t daemon_ = 0, app_ = 0;
-  bool app_told_ = false;  // to end
+  bool app_told_ = false;  // the app was told to exit
   bool app_killed_ = false;
   std::optional<End> app_end_;  // of its first process, while others of its group live
   // A dead process belongs to the group until its parent collects it. The parent may be another process, so

@@ -1,4 +1,4 @@
-// Runs a daemon and an app as Supervisor decides: has the processes, the signals and the clock. One thread.
+// Runs a daemon and an app as Supervisor decides. Owns the processes, the signals and the clock. One thread.
 // Can be process 1 of a container.
 #pragma once
 

@@ -48,7 +48,7 @@ struct flock write_lock() {
   return lock;
 }
 
-// Whether a running instance has this file, which may be open for reading only.
+// Whether a running instance holds the lock on this file, which may be open read-only.
 bool is_held(int file) {
   struct flock lock = write_lock();
   lock.l_type = F_RDLCK;
@@ -95,7 +95,7 @@ std::string base_folder(const config::Environment& environment) {
 
 int watch_folder(const std::string& folder) {
   const int watch = ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
-  // There is no event for a released lock, but for the descriptor that is closed with it.
+  // inotify has no event for a released lock, but it has one for the close that releases it.
   if (watch >= 0) ::inotify_add_watch(watch, folder.c_str(), IN_MODIFY | IN_CLOSE_WRITE);
   return watch;
 }
@@ -144,7 +144,7 @@ bool Slot::reserve(std::uint16_t port) {
   // An app's folder beside this file never begins with a dot.
   const std::string path = folder_ + "/../.port-" + std::to_string(port);
   const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-  if (file < 0) return true;  // as without this protection
+  if (file < 0) return true;  // proceed without the reservation
   struct flock lock = write_lock();
   const bool free = ::fcntl(file, F_OFD_SETLK, &lock) == 0;
   if (free)

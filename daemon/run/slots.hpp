@@ -23,7 +23,7 @@ namespace ringside::run {
 struct Instance {
   int slot = 0;
   std::string name;
-  std::string peer;  // host:port for other members; empty: they are not to find it
+  std::string peer;  // host:port for other members; empty: not discoverable
   std::string api;
   pid_t pid = 0;
   friend bool operator==(const Instance&, const Instance&) = default;

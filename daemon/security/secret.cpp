@@ -33,7 +33,7 @@ std::string cannot_read(const std::string& path, const std::string& cause) {
   return "cannot read " + path + ": " + cause;
 }
 
-// In a container the file often belongs to a user of the host. Empty if its folder is closed to this user, too.
+// In a container the file often belongs to a user of the host. Empty if its folder is inaccessible too.
 std::string owner_hint(const std::string& path) {
   struct stat info{};
   if (::stat(path.c_str(), &info) != 0) return "";

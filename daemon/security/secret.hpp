@@ -31,9 +31,9 @@ struct SecretText {
 // The same for a file that is not secret: its permissions do not matter.
 [[nodiscard]] Result<SecretText, std::string> read_public_file(const std::string& path);
 
-// What is wrong with this mode of a secret file; empty: nothing. On a read-only mount the platform sets the
-// mode (Compose and Kubernetes: 0444, 0644) and nobody can change it, so any mode is accepted
-// (decisions/0041).
+// Returns an error message if this mode is unsafe for a secret file, else an empty string. On a read-only
+// mount the platform sets the mode (Compose and Kubernetes: 0444, 0644) and nobody can change it, so any mode
+// is accepted (decisions/0041).
 [[nodiscard]] std::string mode_fault(mode_t mode, bool read_only_mount, const std::string& path);
 
 // Lines with their numbers from 1, without surrounding blanks. Empty lines and those that start with # are
@@ -46,12 +46,12 @@ using Digest = std::array<unsigned char, 32>;
 [[nodiscard]] bool equal(const Digest&, const Digest&) noexcept;                    // in constant time
 [[nodiscard]] std::string hex(std::span<const unsigned char>);
 
-// SHA-256 (FIPS 180-4) of bytes that come in pieces. For one thread. Aborts the process if OpenSSL has no memory.
+// Incremental SHA-256 (FIPS 180-4). For one thread. Aborts the process if OpenSSL has no memory.
 class Sha256 {
  public:
   Sha256();
   void add(std::string_view bytes);
-  [[nodiscard]] Digest digest(std::string_view rest) const;  // of the bytes so far, and then these
+  [[nodiscard]] Digest digest(std::string_view rest) const;  // of the bytes added so far, followed by `rest`
 
  private:
   struct Free {

@@ -85,7 +85,7 @@ struct Tls::Impl {
   Proof proof = Proof::keys;
   ContextPtr client, server;
   ClusterKeys keys;      // empty: certificates
-  std::string instance;  // sent as the server's name, so that we recognize ourselves (decisions/0040)
+  std::string instance;  // sent as the server name, to detect a connection to itself (decisions/0040)
   std::uint64_t records_per_key = 0;
 };
 
@@ -138,7 +138,7 @@ struct TlsSession::Impl {
     const auto told = ERR_peek_error();
     if (ERR_GET_LIB(told) == ERR_LIB_SSL) {
       const int reason = ERR_GET_REASON(told);
-      // The alert that check_instance() sends to ourselves. Nobody else knows that name.
+      // The alert of check_instance(). Only this process knows that name, so it has dialled itself.
       if (reason == SSL_R_TLSV1_UNRECOGNIZED_NAME) return TlsErrc::oneself;
       if (reason >= SSL_AD_REASON_OFFSET) return TlsErrc::refused;  // an alert of the other side
       switch (reason) {
@@ -198,8 +198,8 @@ TlsSession::Impl& session_of(SSL* ssl) {
   return *static_cast<TlsSession::Impl*>(SSL_get_app_data(ssl));
 }
 
-// Client: the key to dial with. `digest` is set when the server has asked again with a suite of another hash,
-// which our key does not support.
+// Client: returns the key to dial with. `digest` is set when the server has asked for a second hello. The
+// handshake fails if its suite has another hash, which the key does not support.
 int use_key(SSL* ssl, const EVP_MD* digest, const unsigned char** id, std::size_t* size, SSL_SESSION** out) {
   const ClusterKey& key = session_of(ssl).tls.keys.front();
   if (digest != nullptr && EVP_MD_get_type(digest) != NID_sha256) return 0;
@@ -228,8 +228,8 @@ int find_key(SSL* ssl, const unsigned char* id, std::size_t size, SSL_SESSION** 
   return *out == nullptr ? 0 : 1;
 }
 
-// Server: detects a hello of our own process. Otherwise an attacker in between could make a member believe
-// that it talks to another one (the Selfie attack on PSKs).
+// Server: detects a hello from this same process. Otherwise a man in the middle could make a member believe
+// that it is talking to another member (the Selfie attack on PSKs).
 int check_instance(SSL* ssl, int*, void*) {
   auto& session = session_of(ssl);
   const char* name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
@@ -291,8 +291,8 @@ std::vector<CertificatePtr> all_certificates(BIO* bio) {
   return found;
 }
 
-// Loads a certificate and its key into the context. Returns what is wrong with them, or nothing. With `name`
-// it must be the certificate of that member.
+// Loads a certificate and its key into the context. Returns an error message, empty on success. If `name` is
+// not empty, the certificate must be that member's.
 std::string load_certificate(SSL_CTX* context, const CertificateFiles& files, const std::string& name) {
   ERR_clear_error();
   const auto cert = reader(files.cert), key = reader(files.key);
@@ -315,7 +315,7 @@ std::string load_certificate(SSL_CTX* context, const CertificateFiles& files, co
   return "";
 }
 
-// The same for the authorities that must have signed the other side's certificate.
+// Loads the authorities that must have signed the other side's certificate. Returns an error message or "".
 std::string trust(SSL_CTX* context, const std::string& ca, const std::string& ca_file) {
   const auto authorities = all_certificates(reader(ca).get());
   if (authorities.empty()) return ca_file + " holds no certificate in PEM";

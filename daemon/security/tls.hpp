@@ -41,13 +41,13 @@ class TlsSession {
     ended,   // the other side has sent close_notify
     failed,  // error() says why; take_output() may still have an alert for the other side
   };
-  struct Impl;  // of tls.cpp
+  struct Impl;  // defined in tls.cpp
   explicit TlsSession(std::unique_ptr<Impl>);
   ~TlsSession();
   TlsSession(const TlsSession&) = delete;
   TlsSession& operator=(const TlsSession&) = delete;
 
-  // Ciphertext, cut anywhere. Afterwards check state(), read() and take_output().
+  // Takes ciphertext, which may be split anywhere. Afterwards check state(), read() and take_output().
   void receive(std::string_view ciphertext);
   // Up to `room` bytes of plaintext; 0: none has arrived.
   [[nodiscard]] std::size_t read(char* to, std::size_t room);
@@ -80,10 +80,10 @@ using TlsPtr = std::shared_ptr<const Tls>;
 class Tls : public std::enable_shared_from_this<Tls> {
  public:
   struct Options {
-    // Records of 16 KiB or less under one key before it is renewed (RFC 8446 5.5).
+    // How many records (16 KiB or less each) are sent under one key before it is renewed (RFC 8446 5.5).
     std::uint64_t records_per_key = limits::tls_records_per_key;
   };
-  struct Impl;  // of tls.cpp
+  struct Impl;  // defined in tls.cpp
   // `keys` must not be empty.
   [[nodiscard]] static TlsPtr with_keys(ClusterKeys, const Options&);
   [[nodiscard]] static TlsPtr with_keys(ClusterKeys keys) { return with_keys(std::move(keys), Options()); }
@@ -91,9 +91,9 @@ class Tls : public std::enable_shared_from_this<Tls> {
   // is one sentence with file, cause and remedy.
   [[nodiscard]] static Result<TlsPtr, std::string> with_certificates(const CertificateFiles&,
                                                                      const std::string& name);
-  // Only for accept(): HTTPS clients, which need no certificate. Without `ca`. The error is one sentence.
+  // Only for accept() of HTTPS clients, which need no certificate. `ca` is unused. The error is one sentence.
   [[nodiscard]] static Result<TlsPtr, std::string> for_clients(const CertificateFiles&);
-  // Only for dial_server(): authorities in PEM, and the name of their file; empty: those of this host.
+  // Only for dial_server(). `ca`: authorities in PEM, read from `ca_file`. Empty `ca_file`: the host's own.
   [[nodiscard]] static Result<TlsPtr, std::string> of_client(const std::string& ca,
                                                              const std::string& ca_file);
   explicit Tls(std::unique_ptr<Impl>);

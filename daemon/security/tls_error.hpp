@@ -8,13 +8,13 @@ namespace ringside::security {
 enum class TlsErrc {
   not_tls = 1,  // the other side does not use TLS
   closed,       // it closed the connection during the handshake
-  refused,      // it refused us
-  unknown_key,  // we do not have its cluster key
-  unverified,   // it has not proved that it knows our key, or its certificate is not trusted
+  refused,      // it refused this node
+  unknown_key,  // this node does not have its cluster key
+  unverified,   // it has not proved that it knows this node's key, or its certificate is not trusted
   untrusted,    // the certificate of an HTTPS server is not trusted
   wrong_name,   // its certificate belongs to another member
-  oneself,      // we have connected to ourselves
-  no_protocol,  // it supports none of our protocols inside TLS
+  oneself,      // this node has connected to itself
+  no_protocol,  // it supports none of this node's protocols inside TLS
   too_slow,     // the handshake took longer than limits::tls_handshake_time
   broken,       // data that cannot be decrypted, or is not TLS
 };

@@ -15,7 +15,7 @@ struct RoleRow {
 constexpr std::array roles{RoleRow{Role::read, "read"}, RoleRow{Role::app, "app"}, RoleRow{Role::ops, "ops"}};
 
 struct Entry {
-  Role role = Role::none;  // none: the word before the token is no role
+  Role role = Role::none;  // none: the word before the token is not a role
   std::string_view token;
 };
 

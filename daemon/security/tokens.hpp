@@ -1,6 +1,6 @@
-// The API's tokens. A file holds one a line: `ROLE TOKEN`, or only a token for the role app. Each role can
-// have limits::api_tokens_per_role, so that a token can be replaced while the old one is valid. Only digests
-// are kept. Immutable and thread-safe.
+// The API's tokens. A file holds one per line: `ROLE TOKEN`, or only a token for the role app. Each role can
+// have up to limits::api_tokens_per_role tokens, so that a token can be replaced while the old one is valid.
+// Only digests are kept. Immutable and thread-safe.
 #pragma once
 
 #include <memory>

@@ -16,8 +16,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A lost partition is looked for by about three members in 30 s, and the first look only makes the wronged
-// refute; a member with a slow network in its bones probes rarely for a while.
+// About three members check for a lost partition in 30 s, and the first check only makes wrongly accused
+// members refute. A member that has measured a slow network probes rarely for a while.
 constexpr Duration heal_limit = 300s;
 
 class Chaos {

@@ -1,6 +1,6 @@
-// One run of the swarm: a cluster, the faults that the seed has planned, and then what must be true once they
-// are over. Chaos first; when it ends everything is mended and the cluster has to heal; a calm cluster then
-// has to pass examinations in which every answer is known (exams.cpp). The same seed is the same run.
+// One swarm test: starts a cluster, injects the faults planned by the seed, and checks the result. After the
+// chaos phase all faults are removed and the cluster has to heal. The stable cluster then has to pass checks
+// with known outcomes (exams.cpp). The same seed gives the same run.
 #pragma once
 
 #include <cstdint>
@@ -13,9 +13,9 @@
 namespace ringside::sim {
 
 struct ChaosResult {
-  std::vector<std::string> violations;  // empty: a good run
-  std::vector<std::string> faults;      // that were planned
-  Duration healed_after{};              // from the end of the faults to one view
+  std::vector<std::string> violations;  // empty: the run passed
+  std::vector<std::string> faults;      // the planned faults
+  Duration healed_after{};              // from the end of the faults to convergence
   Duration simulated{};
   std::uint64_t events = 0;
   std::uint64_t trace_hash = 0;

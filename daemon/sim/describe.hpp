@@ -1,4 +1,4 @@
-// Messages and notices as one word for the trace hash and as one line for people.
+// Messages and notices as an integer for the trace hash and as a readable line.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,7 @@
 
 namespace ringside::sim {
 
-// How many records it carries and which checksum: if two runs differ in what a node knows, this differs.
+// Covers the message's record count and checksum, so it differs between runs in which a node's state differs.
 [[nodiscard]] std::uint64_t fingerprint(const ringpop::Request& request);
 [[nodiscard]] std::uint64_t fingerprint(const ringpop::Response& response);
 

@@ -1,5 +1,5 @@
-// What is going to happen, in order of time and, at the same instant, in order of being planned. That order
-// is total, so a run depends on its seed alone.
+// Pending events, ordered by time and then by insertion. That order is total, so a run depends only on its
+// seed.
 #pragma once
 
 #include <algorithm>

@@ -33,7 +33,7 @@ class Exams {
   Exams(const Exams&) = delete;
   Exams& operator=(const Exams&) = delete;
 
-  // Each exam builds on the one before; after the first failure the rest says nothing.
+  // Each exam builds on the one before; after the first failure the rest is skipped.
   std::vector<std::string> run() {
     (void)(rest() && everybody_is_probed() && a_cut_link_accuses_nobody() &&
            a_refusing_firewall_accuses_nobody() && the_unreachable_own_no_keys() &&
@@ -70,7 +70,7 @@ class Exams {
     return world_.run_until([this] { return world_.converged(); }, limit) || fail("no single view " + when);
   }
 
-  // All observers have this of the address.
+  // Whether all other running nodes have this status for the address.
   [[nodiscard]] bool all_say(const std::string& address, Status status) const {
     return std::ranges::all_of(world_.running(), [&](HostId id) {
       if (world_.address(id) == address) return true;
@@ -170,8 +170,8 @@ class Exams {
     return accuses_nobody(alone, "while it heard nobody at all") && agree(60s, "after one was isolated");
   }
 
-  // One falls asleep with a suspect on its mind and wakes long after it should have given it up. The suspect
-  // has defended itself meanwhile.
+  // A node is frozen while it suspects another, and resumes long after the suspect timeout. The suspect has
+  // refuted meanwhile.
   bool who_slept_accuses_nobody() {
     const auto ids = world_.running();
     const HostId sleeper = ids.back(), suspect = ids.front();
@@ -258,7 +258,7 @@ class Exams {
   bool nothing_is_left_open() {
     for (const HostId id : world_.running()) world_.stop_gossip(id);
     world_.run_for(15s);
-    // One may look for lost partitions at this very moment; that is over in milliseconds.
+    // A node may be checking for lost partitions right now; that takes milliseconds.
     const auto closed = [this](HostId id) { return world_.open_calls(id) + world_.unanswered(id) == 0; };
     world_.run_until([&] { return std::ranges::all_of(world_.running(), closed); }, 1s, 1ms);
     for (const HostId id : world_.running()) {

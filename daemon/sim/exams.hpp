@@ -1,6 +1,5 @@
-// Examinations of a calm cluster that agrees and has no faults any more: in each, what must come is known,
-// and when. They come after the chaos of a run, on whatever it has left in the nodes; each leaves the cluster
-// agreed for the next one.
+// Checks on a converged cluster without faults. The outcome and timing of each are known. They run after the
+// chaos phase, on the state that it has left in the nodes. Each leaves the cluster converged for the next.
 #pragma once
 
 #include <string>
@@ -10,7 +9,7 @@
 
 namespace ringside::sim {
 
-// What was wrong; empty: nothing. At least four nodes must be running, all with this configuration.
+// Returns the violations, if any. At least four nodes must be running, all with this configuration.
 [[nodiscard]] std::vector<std::string> examine(World& world, const swim::Config& config);
 
 }  // namespace ringside::sim

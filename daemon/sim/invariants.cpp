@@ -50,7 +50,7 @@ void Invariants::on_proof(HostId observer, const swim::DeathProved& proof) {
 
 void Invariants::on_change(HostId observer, const swim::MemberChanged& change) {
   const std::string what = world_.address(observer) + " about " + change.address;
-  // As it calls itself: it may not have noticed yet that it has another address.
+  // Uses the node's own view of its address: it may not have noticed an address change yet.
   if (change.address == world_.node(observer).self()) own_[change.address] = change.incarnation;
   const View view{observer, world_.life(observer), change.address};
   if (!change.before && change.after == ringpop::Status::tombstone)
@@ -59,13 +59,13 @@ void Invariants::on_change(HostId observer, const swim::MemberChanged& change) {
     known_.erase(view);
   } else {
     const Known now{change.incarnation, *change.after, world_.elapsed()};
-    const bool namesake = change.name == world_.config(observer).name;  // given up at once, it is us
+    const bool namesake = change.name == world_.config(observer).name;  // own name: declared faulty at once
     const auto proved = proved_.find(view);
     const bool proof = proved != proved_.end() && proved->second == change.incarnation;
     const bool own_timer = change.source == world_.address(observer) && !namesake && !proof;
     const auto [known, is_new] = known_.try_emplace(view, now);
     if (!is_new) check_order(observer, what, known->second, now, own_timer);
-    // Other labels for the same (a healing look tells of suspects without any) start no new time.
+    // A change of labels alone does not restart the time (a heal reports suspects without labels).
     const bool the_same = known->second.status == now.status && known->second.incarnation == now.incarnation;
     if (!the_same) known->second = now;
   }

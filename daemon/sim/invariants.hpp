@@ -1,14 +1,14 @@
-// What must hold in every run (the figures are those of the fault catalogue's list of invariants):
+// What must hold in every run (numbered as in the fault catalogue's list of invariants):
 //   1 no member's known incarnation ever falls;
 //   2 equal membership means equal checksum, equal ring and equal owners;
 //   5 only the node itself raises its incarnation.
-// And of the order in which a member's states follow each other:
+// Invariants on the order of a member's states:
 //   - within one incarnation a member never returns from a worse status to a better one;
 //   - a tombstone does not bring a removed member back;
 //   - a suspect does not become faulty before its timeout, unless its death is proved;
-//   - no death is proved of an incarnation that runs, unless a firewall refused connections;
-//   - whenever the ring is another one, the node says so.
-// It listens to all notices; compare_views() looks at all nodes as they are now.
+//   - a running incarnation is never proved dead, unless a firewall refused connections;
+//   - a node reports every change of its ring.
+// Invariants observes all notices; compare_views() checks the current state of all nodes.
 #pragma once
 
 #include <cstdint>
@@ -23,11 +23,11 @@ namespace ringside::sim {
 
 class Invariants {
  public:
-  explicit Invariants(World& world);  // takes the world's on_notice; must outlive its runs
+  explicit Invariants(World& world);  // sets the world's on_notice; must outlive its runs
 
   void compare_views();
   [[nodiscard]] const std::vector<std::string>& violations() const { return violations_; }
-  // How often a node that was running was declared this by others.
+  // How often other nodes declared a running node suspect or faulty.
   [[nodiscard]] std::size_t wrongly_suspect() const { return wrongly_suspect_; }
   [[nodiscard]] std::size_t wrongly_faulty() const { return wrongly_faulty_; }
 
@@ -38,19 +38,19 @@ class Invariants {
   [[nodiscard]] std::uint32_t servers_checksum(HostId id) const;
 
   World& world_;
-  using View = std::tuple<HostId, std::uint32_t, std::string>;  // observer, which life of it, subject
+  using View = std::tuple<HostId, std::uint32_t, std::string>;  // observer, its life number, subject
   struct Known {
     std::int64_t incarnation = 0;
     ringpop::Status status = ringpop::Status::alive;
-    Duration since{};  // that it has this status at this incarnation
+    Duration since{};  // when it got this status at this incarnation
   };
   void check_order(HostId observer, const std::string& what, const Known& known, const Known& now,
                    bool own_timer);
   std::map<View, Known> known_;
   std::map<View, std::int64_t> proved_;  // the incarnation
   std::map<std::pair<HostId, std::uint32_t>, std::uint32_t>
-      rings_;                                // checksums, as the node told of a change
-  std::map<std::string, std::int64_t> own_;  // the highest a node has given to itself
+      rings_;                                // checksums at each node's last RingInputChanged
+  std::map<std::string, std::int64_t> own_;  // each node's highest own incarnation
   std::vector<std::string> violations_;
   std::size_t wrongly_suspect_ = 0;
   std::size_t wrongly_faulty_ = 0;

@@ -19,7 +19,7 @@ class KeySample {
  public:
   KeySample(std::size_t keys, std::uint32_t points);
 
-  // A server that some view may know, from now on; its number is the count of those before it.
+  // Adds a server that views may contain from now on. Servers are numbered from 0 in the order of addition.
   void add(const ring::Server&);
   [[nodiscard]] std::size_t keys() const { return keys_.size(); }
   // The first server of the key for which `is_in(number)` holds.
@@ -41,7 +41,7 @@ class KeySample {
   };
   std::vector<Key> keys_;
   std::uint32_t points_;
-  std::vector<std::string> addresses_;  // by number: of two at one hash the lower address owns it
+  std::vector<std::string> addresses_;  // by number; the lower address wins a hash collision
 };
 
 }  // namespace ringside::sim

@@ -1,7 +1,7 @@
 // The links between the simulated hosts, as calls over TCP see them: a message arrives after a delay, or
-// never (loss that TCP could not hide, a cut link), and then its caller times out. Cuts are one-way. What
-// else can befall a message is drawn for each: a longer way (and so another order), a second arrival, a
-// connection that breaks under it, a firewall that refuses it.
+// never (loss that TCP could not hide, a cut link), and then its caller times out. Cuts are one-way. Other
+// faults are decided per message: extra delay (and so reordering), duplication, a connection reset, or
+// refusal by a firewall.
 #pragma once
 
 #include <algorithm>
@@ -24,12 +24,12 @@ class Network {
  public:
   explicit Network(Rng rng) : rng_(rng) {}
 
-  // In 1,000 messages each.
+  // Rates per 1,000 messages.
   void set_loss_per_mille(std::uint32_t loss) { loss_per_mille_ = loss; }
   void set_resets_per_mille(std::uint32_t resets) { resets_per_mille_ = resets; }
   void set_duplicates_per_mille(std::uint32_t duplicates) { duplicates_per_mille_ = duplicates; }
   void set_late_per_mille(std::uint32_t late) { late_per_mille_ = late; }
-  void set_delay(Duration delay) { delay_ = delay; }  // of every message, besides
+  void set_delay(Duration delay) { delay_ = delay; }  // added to every message
   void cut(HostId from, HostId to) { cuts_.emplace(from, to); }
   void mend(HostId from, HostId to) { cuts_.erase({from, to}); }
   void mend_all() {
@@ -37,7 +37,7 @@ class Network {
     refusals_.clear();
     shut_.clear();
   }
-  // A firewall between two hosts that answers in the other's place: connections are refused, both ways.
+  // A firewall between two hosts that refuses connections in both directions.
   void refuse(HostId some, HostId other) {
     refusals_.insert(std::minmax(some, other));
     has_refused_ = true;
@@ -52,9 +52,9 @@ class Network {
   [[nodiscard]] bool refuses(HostId from, HostId to) const {
     return shut_.contains(to) || refusals_.contains(std::minmax(from, to));
   }
-  [[nodiscard]] bool has_refused() const { return has_refused_; }  // at any time
+  [[nodiscard]] bool has_refused() const { return has_refused_; }  // a firewall was ever set up
 
-  // How long one message takes; nothing when it never arrives.
+  // Returns the delay of one message; nullopt: the message is lost.
   std::optional<Duration> pass(HostId from, HostId to) {
     Duration delay = delay_ + std::chrono::microseconds(delays_us[rng_.below(delays_us.size())]);
     if (draw(late_per_mille_)) delay += Millis(static_cast<std::int64_t>(rng_.below(late_max_ms)));

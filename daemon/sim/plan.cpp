@@ -48,7 +48,7 @@ constexpr Kind kinds[] = {
 static_assert(std::size(kinds) == fault_kinds);
 
 constexpr std::int64_t hour_ms = 3600 * 1000;
-// What clocks do: wrong by minutes, by an hour, or a board without a battery that wakes up years ago.
+// Typical clock errors: minutes, an hour, or years on a board without a battery.
 constexpr std::int64_t clock_steps[] = {-hour_ms, hour_ms, -60'000, 60'000, -10 * 365 * 24 * hour_ms};
 
 std::int64_t between(Rng& rng, std::int64_t least, std::int64_t most) {
@@ -90,7 +90,7 @@ Plan draw_plan(std::uint64_t seed) {
   if (!rng.chance(3, 4)) use_ringpop_messages(plan.config);
   plan.config.proof_of_death = !rng.chance(1, 4);
   plan.config.damping.enabled =
-      false;  // so many faults, and all running members must be in the ring at the end
+      false;  // despite the many faults, all running members must be in the ring at the end
   plan.config.reap.faulty = rng.chance(1, 2) ? 30s : 120s;
   plan.config.reap.tombstone = 20s;
   for (const Kind& kind : kinds) {

@@ -1,6 +1,6 @@
-// What goes wrong in a run, as data. The seed first picks which kinds of faults there are at all in this run
-// and how strong they are ("swarm testing": a run with everything at once hides what two faults do to each
-// other), then when they happen and which hosts they hit.
+// The faults of a run, as data. The seed first picks the kinds of faults in this run and their strength
+// ("swarm testing": a run with all kinds at once hides the interaction of two faults). It then picks their
+// times and hosts.
 #pragma once
 
 #include <cstdint>
@@ -21,17 +21,17 @@ enum class FaultKind : std::uint8_t {
   resets,        // connections that break, per mille
   cut,           // one link, both ways
   one_way,       // one link, one way
-  deaf,          // one host sends and hears nothing
-  partition,     // some from the others
-  stall,         // nothing gets out of one host or into it, and its timers run
-  freeze,        // one host does nothing
-  slow,          // one host takes long over everything
-  crash,         // one host, and it stays away until the end
-  restart,       // one host goes and comes back
+  deaf,          // one host can send but receives nothing
+  partition,     // one group of hosts is cut off from the rest
+  stall,         // one host neither sends nor receives, but its timers run
+  freeze,        // one host is paused
+  slow,          // one host handles every event slowly
+  crash,         // one host crashes and stays down until the end
+  restart,       // one host stops and starts again
   move,          // the same, at another address
   clock,         // one wall clock steps
-  mass_restart,  // all of them, within ten seconds
-  flip_flop,     // one host is cut off and back, again and again
+  mass_restart,  // all hosts restart within ten seconds
+  flip_flop,     // one host is repeatedly cut off and reconnected
   churn,         // one leaves, a new one joins
   app,           // one app is down for a while
   power_cut,     // one host is without power for a while: connections are not refused
@@ -45,7 +45,7 @@ inline constexpr std::size_t fault_kinds = static_cast<std::size_t>(FaultKind::u
 struct Fault {
   FaultKind kind = FaultKind::loss;
   Duration at{}, lasts{};
-  std::size_t who = 0, other = 0;  // hosts; of a partition `who` is the size of the first side
+  std::size_t who = 0, other = 0;  // hosts; for a partition, `who` is the size of the first side
   std::int64_t amount = 0;         // per mille, or milliseconds
 };
 

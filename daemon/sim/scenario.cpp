@@ -1,4 +1,4 @@
-// See scenario.hpp. Once a simulated second it looks at all rings, and only if one has changed.
+// See scenario.hpp. The rings are compared once per simulated second, if one has changed.
 #include "daemon/sim/scenario.hpp"
 
 #include <algorithm>
@@ -95,8 +95,8 @@ class Run {
                       " after the last one's start");
   }
 
-  // A suspicion that happens to be under way when the time is up is no disagreement that lasts. What it costs
-  // is not of the time that was asked for.
+  // A suspicion that is in progress when the time is up is not a lasting disagreement. Its traffic is outside
+  // the requested time and is not counted.
   void settle() {
     for (const auto& [since, leaver] : leavers_) world_.kill(leaver);
     leavers_.clear();
@@ -107,7 +107,7 @@ class Run {
       report_.agreed_after = world_.elapsed() - end;
   }
 
-  // What was ordered and is due.
+  // Injects the scenario's faults that are due.
   void act() {
     while (killed_ < scenario_.kill && killed_ + 1 < hosts_.size() &&
            passed() >=
@@ -185,7 +185,7 @@ class Run {
     world_.start(joiner, seeds);
   }
 
-  // One that is not on its way out.
+  // Returns a random running host that is not leaving.
   HostId some_running() {
     auto running = world_.running();
     std::erase_if(running, [this](HostId host) {
@@ -277,8 +277,8 @@ class Run {
   std::map<std::string, std::size_t> dying_;  // address -> its row in the report
   std::set<HostId> frozen_;
   Duration next_freeze_{}, next_churn_{};
-  std::vector<std::pair<Duration, HostId>> leavers_;  // and when they took their leave
-  std::size_t first_side_ = 0;                        // of the cut: so many of the hosts
+  std::vector<std::pair<Duration, HostId>> leavers_;  // with the time at which each began to leave
+  std::size_t first_side_ = 0;                        // number of hosts on the first side of the cut
   bool cut_ = false, cut_is_over_ = false;
   bool rings_changed_ = false, disagree_ = false;
 };

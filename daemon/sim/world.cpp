@@ -169,7 +169,7 @@ Now World::now_at(const Host& h) const {
 
 void World::when_awake(HostId id, EventQueue::Action action) {
   Host& h = host(id);
-  if (h.frozen_until > now_) {  // by then it may be frozen again, or still be busy with what came before
+  if (h.frozen_until > now_) {  // by then it may be frozen again, or still be busy with earlier events
     queue_.plan(h.frozen_until,
                 [this, id, action = std::move(action)]() mutable { when_awake(id, std::move(action)); });
     return;
@@ -208,7 +208,7 @@ void World::send(HostId from, swim::Send message) {
   });
 
   const auto place = places_.find(message.to);
-  if (place == places_.end()) {  // never heard of: some machine that refuses
+  if (place == places_.end()) {  // unknown address: the connection is refused
     answer_later(from, caller, make_error_code(Errc::refused));
     return;
   }
@@ -289,9 +289,9 @@ void World::complete(Caller caller, Result<ringpop::Response> answer) {
 
 void World::plan_wake(HostId id) {
   Host& h = host(id);
-  // A suspect's time may be over at the moment in which others confirm it.
+  // A confirmation may move a suspect's deadline into the past.
   const Instant deadline = std::max(now_, h.node->next_deadline());
-  if (deadline >= h.wake_at) return;  // an earlier wake looks again
+  if (deadline >= h.wake_at) return;  // the earlier wake checks again
   h.wake_at = deadline;
   queue_.plan(deadline,
               [this, id, deadline] { when_awake(id, [this, id, deadline] { wake(id, deadline); }); });

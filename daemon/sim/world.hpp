@@ -1,9 +1,9 @@
 // A whole cluster in one process: a virtual clock, one queue of events, and hosts that run the production
-// swim::Node. The same seed gives the same run to the last bit. It is the shell of the simulated nodes: it
-// times calls out at their deadline, refuses connections to the dead, and breaks those that were open when a
-// host dies. A host without power does not refuse connections: calls to it time out.
+// swim::Node. The same seed gives the same run to the last bit. World is the shell of the simulated nodes: it
+// times calls out at their deadline, refuses connections to dead hosts, and breaks those that were open when
+// a host dies. A host without power does not refuse connections: calls to it time out.
 //
-// Single-threaded; knows no real time.
+// Single-threaded; uses no real clock.
 #pragma once
 
 #include <cstdint>
@@ -36,23 +36,23 @@ class World {
   void kill(HostId id);                           // its port refuses connections, and open ones break
   void power_off(HostId id);                      // calls to it time out, until start()
   void move(HostId id, std::string address);      // of a host that is not running
-  void renumber(HostId id, std::string address);  // running or not; its node does not know yet
-  void notice_address(HostId id);                 // but now it does
-  void freeze(HostId id, Duration time);          // it does nothing, and what is sent to it waits
+  void renumber(HostId id, std::string address);  // running or not; its node is not notified
+  void notice_address(HostId id);                 // notifies the node after renumber()
+  void freeze(HostId id, Duration time);          // pauses the host; messages to it are queued
   void thaw(HostId id);
-  void stall(HostId id, Duration time);             // its timers run, but nothing gets out of it or into it
-  void slow(HostId id, Duration per_event);         // it takes so long over every event
+  void stall(HostId id, Duration time);             // its timers run, but it neither sends nor receives
+  void slow(HostId id, Duration per_event);         // each event takes `per_event`
   void set_clock_offset(HostId id, Millis offset);  // of its wall clock
   void stop_gossip(HostId id);
   void leave(HostId id);
   void set_app(HostId id, swim::App app);  // of a running host; start() takes Config::app_state
 
-  // The links between two groups, both ways; or all of them again.
+  // Cuts the links between two groups, in both directions.
   void cut(std::span<const HostId> some, std::span<const HostId> others);
   [[nodiscard]] Network& network() { return network_; }
 
   void run_for(Duration time);
-  // Looks every `step` whether it is so; false when it has not come about within `limit`.
+  // Polls `is_so` every `step`. Returns false if it does not become true within `limit`.
   bool run_until(const std::function<bool()>& is_so, Duration limit, Duration step = Millis(100));
 
   [[nodiscard]] Duration elapsed() const { return now_ - Instant{}; }
@@ -79,9 +79,9 @@ class World {
   std::function<void(HostId, const swim::Send&)> on_send;
   std::function<void(HostId, const swim::Reply&)> on_reply;
 
-  // Where a node did not keep what node.hpp promises its shell.
+  // Violations of the contract that node.hpp defines between a node and its shell.
   [[nodiscard]] const std::vector<std::string>& broken_promises() const { return broken_promises_; }
-  // Calls that are under way, and requests without an answer.
+  // The number of calls in flight, and of unanswered requests.
   [[nodiscard]] std::size_t open_calls(HostId id) const { return host(id).open.size(); }
   [[nodiscard]] std::size_t unanswered(HostId id) const { return host(id).asked.size(); }
 
@@ -97,7 +97,7 @@ class World {
     std::unique_ptr<swim::Node> node;  // null: not running
     bool dark = false;                 // without power
     std::vector<std::string> seeds;
-    std::uint32_t life = 0;  // counts the starts, so that an event of an earlier life is told apart
+    std::uint32_t life = 0;  // counts the starts, so that an event of an earlier life is recognized
     Instant wake_at = never;
     Instant frozen_until{};
     Instant stalled_until{};
@@ -115,7 +115,7 @@ class World {
 
   void flush(HostId id);
   void send(HostId from, swim::Send send);
-  // A message on its way; nothing happens when it is lost.
+  // Transmits a message. If it is lost, `arrival` is not run.
   void carry(HostId from, HostId to, EventQueue::Action arrival);
   void let_in(HostId to, EventQueue::Action arrival);
   void deliver(Caller caller, HostId to, swim::Send message);

@@ -12,7 +12,7 @@ constexpr std::int64_t one = 65536;
 constexpr std::array<std::int64_t, 16> decay{65536, 62757, 60097, 57549, 55109, 52773, 50535, 48393,
                                              46341, 44376, 42495, 40693, 38968, 37316, 35734, 34219};
 constexpr int steps = static_cast<int>(decay.size());  // in a half-life
-constexpr std::int64_t halvings_max = 32;              // nothing is left then
+constexpr std::int64_t halvings_max = 32;              // the score is 0 after this many
 
 int after(int points, std::int64_t sixteenths) {
   const std::int64_t halvings = sixteenths / steps;

@@ -27,7 +27,7 @@ class DampScore {
 
   explicit DampScore(Millis half_life) : half_life_(half_life) {}
   void add(Instant now, int points);
-  void raise_to(Instant now, int points);  // unless it is higher
+  void raise_to(Instant now, int points);  // never lowers the score
   [[nodiscard]] int at(Instant now) const;
   // The earliest time at which the score is at most `points`, to a sixteenth of the half-life.
   [[nodiscard]] Instant falls_to(int points) const;
@@ -51,12 +51,12 @@ class FlapMemory {
   std::map<std::string, DampScore, std::less<>> scores_;
 };
 
-// The score that several members have counted: the second highest, so that no single member decides; of one
-// score that one. Sorts the scores.
+// Returns the second highest of the scores that members reported, so that no single member decides. If there
+// is only one score, returns it. Sorts the scores.
 [[nodiscard]] int agreed_score(std::span<int> scores);
 
-// Whether one more member may be damped: the share allows it, or it is the only one, and two others stay in
-// the ring.
+// Whether one more member may be damped. Two other members must stay in the ring. The damped members must fit
+// in the share, but a nonzero share always allows one.
 [[nodiscard]] bool may_damp(std::size_t members, std::size_t damped, std::size_t others_in_ring,
                             int max_share_percent);
 

@@ -57,7 +57,7 @@ DeathProbe::Next DeathProbe::on_helper(HelperSays says) {
   }
   if (refused() && refused_helpers_ >= std::clamp(helpers_, 1, refused_helpers_wanted)) return Next::dead;
   if (left_ > 0) return Next::wait;
-  // If all helpers are gone too, we may be the last member or cut off ourselves: no proof.
+  // If all helpers are gone too, this node may be the last member or be cut off: no proof.
   const bool nobody_left = helpers_ == 0 && refused();
   return somebody_said_no_ || nobody_left ? Next::unreachable : Next::inconclusive;
 }

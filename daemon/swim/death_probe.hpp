@@ -1,9 +1,9 @@
 // Confirmation of a death (daemon/decisions/0020). If a process ends, its host refuses new connections at
-// once, and nobody has to wait for the suspect timeout of SWIM. So a broken or refused connection starts a
-// probe of this member outside of the rotation: a ping over a fresh connection, then ping-reqs. The member is
-// dead if we and two helpers were refused. Silence proves nothing; silent members become suspect as usual.
+// once, so the suspect timeout of SWIM is not needed. A broken or refused connection starts a probe of this
+// member outside of the rotation: a ping over a fresh connection, then ping-reqs. The member is dead if this
+// node and two helpers were refused. Silence proves nothing; silent members become suspect as usual.
 //
-// It counts and decides; node_death.cpp sends and declares. Control thread only.
+// DeathProbe decides; node_death.cpp sends the calls and applies the verdict. Control thread only.
 #pragma once
 
 #include <cstddef>
@@ -36,20 +36,20 @@ class DeathProbe {
     inconclusive,
   };
 
-  // `incarnation`: the member's, now. The result says nothing about a later one.
+  // `incarnation`: the member's current incarnation. The result says nothing about a later one.
   DeathProbe(std::uint64_t number, std::int64_t incarnation) : number_(number), incarnation_(incarnation) {}
 
   // `alone`: there are no helpers. Then two refusals, `refusal_pause` apart, are the proof.
   [[nodiscard]] Next on_ping(Instant now, PingResult result, bool alone);
-  void ask(std::size_t helpers);  // so many ping-reqs were sent; at least one
+  void ask(std::size_t helpers);  // records the number of ping-reqs sent; at least one
   [[nodiscard]] Next on_helper(HelperSays says);
   [[nodiscard]] Instant next_ping() const { return next_ping_; }  // `never` unless on_ping() said to wait
   void pinging() { next_ping_ = never; }
 
-  [[nodiscard]] std::uint64_t number() const { return number_; }  // tells late answers apart
+  [[nodiscard]] std::uint64_t number() const { return number_; }  // identifies late answers
   [[nodiscard]] std::int64_t incarnation() const { return incarnation_; }
-  [[nodiscard]] bool refused() const { return refusals_ > 0; }            // our own connection was
-  [[nodiscard]] int refused_helpers() const { return refused_helpers_; }  // helpers whose connection was
+  [[nodiscard]] bool refused() const { return refusals_ > 0; }            // this node was refused
+  [[nodiscard]] int refused_helpers() const { return refused_helpers_; }  // helpers that were refused
   [[nodiscard]] int silent_helpers() const { return silent_helpers_; }
 
   static constexpr Duration refusal_pause = Millis(100);
@@ -68,7 +68,7 @@ class DeathProbe {
   bool somebody_said_no_ = false;
 };
 
-// The death probes under way: one for each member, limits::inquests in all.
+// The death probes in progress: at most one per member and limits::inquests in total.
 class DeathProbes {
  public:
   // Returns nullptr if the member has one already or there are too many; then the rotation will probe it.

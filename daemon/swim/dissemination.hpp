@@ -19,7 +19,7 @@ namespace ringside::swim {
 
 class Dissemination {
  public:
-  // Everything recorded up to a moment. A change that replaced another one later is not covered.
+  // Covers all changes recorded so far. A later change that replaces one of them is not covered.
   struct Mark {
     std::uint64_t serial = 0;
   };
@@ -30,8 +30,8 @@ class Dissemination {
   void record(ringpop::Change change);  // replaces the recorded change of the same address
   void forget(std::string_view address);
 
-  // As sender of a ping or ping-req: all changes. They count as sent when the call has succeeded, so members
-  // that do not answer use up nothing.
+  // As sender of a ping or ping-req: all changes. They count as sent when the call has succeeded, so
+  // unanswered calls do not count towards the limit.
   [[nodiscard]] std::vector<ringpop::Change> all() const;
   [[nodiscard]] Mark mark() const { return {last_serial_}; }
   void delivered(Mark);
@@ -39,7 +39,7 @@ class Dissemination {
   // As receiver: all changes except those that the requester declared itself. They count as sent (spec D.3).
   struct Told {
     std::vector<ringpop::Change> changes;
-    std::size_t filtered = 0;  // the requester's own
+    std::size_t filtered = 0;  // omitted changes that the requester declared
   };
   Told answer_to(std::string_view requester, std::int64_t requester_incarnation);
 
@@ -53,17 +53,16 @@ class Dissemination {
     int told = 0;
   };
   using Changes = std::map<std::string, Recorded, std::less<>>;  // by address
-  Changes::iterator told_once_more(Changes::iterator at);  // drops it after the last time; returns the next
+  Changes::iterator told_once_more(Changes::iterator at);        // drops it at the limit; returns the next
 
   Changes changes_;
   std::uint64_t last_serial_ = 0;
   int limit_ = 0;
 };
 
-// When a change has to be sent at once to a few members, instead of with the next pings (decision 0051):
-// until a death is known everywhere, requests go to the dead member. It happens at most once a period, so
-// that the loss of half a cluster causes no flood. A member that takes its place in the ring announces itself
-// in the same way.
+// Schedules sending a change at once to a few members, instead of with the next pings (decision 0051). Until
+// a death is known everywhere, requests go to the dead member. This happens at most once a period, so that
+// the loss of half a cluster causes no flood. A member that enters the ring announces itself in the same way.
 class UrgentGossip {
  public:
   explicit UrgentGossip(Duration period) : period_(period) {}
@@ -87,8 +86,8 @@ class UrgentGossip {
 // fetched from peers (reverse ones, D.4).
 class FullSyncs {
  public:
-  // `at_once`: so many are sent without a pause, as when many members start together; and fetched at once.
-  // `pause`: between two that are sent, for each row of the list.
+  // `at_once`: the burst size for sent lists, as when many members start together, and the limit of
+  // concurrent fetches. `pause`: the interval between two sent lists, per row of the list.
   FullSyncs(int at_once, Millis pause) : at_once_(at_once), pause_(pause) {}
 
   bool may_send(Instant now, std::size_t rows) {

@@ -1,7 +1,7 @@
-// How partitions that have lost each other are merged (spec H). After a long cut each side considers the
-// other one faulty, at incarnations that the other side would not accept as alive. So each side first
-// suspects these members at the incarnation that is held against them: they refute, with a higher one. Then
-// the lists are merged.
+// Merges partitions that have lost each other (spec H). After a long cut each side considers the other one
+// faulty, at incarnations that the other side would not accept as alive. So each side first suspects these
+// members at the incarnation at which they are considered faulty. They refute with a higher one. Then the
+// lists are merged.
 //
 // Timing and comparison of lists are decided here; node_heal.cpp sends. Control thread only.
 #pragma once
@@ -18,20 +18,19 @@
 
 namespace ringside::swim {
 
-// When to look for lost partitions. Each member looks now and then, so that the whole cluster looks about
+// Schedules checks for lost partitions. Each member checks at random, so that the whole cluster checks about
 // heal_base_probability times in a period, whatever its size. A member that considers more others faulty than
-// alive was most likely cut off itself: it looks every heal.lonely_period, and less often the longer that
-// lasts.
+// alive was most likely cut off itself. It checks every heal.lonely_period, and less often over time.
 class HealClock {
  public:
   explicit HealClock(const Config& config);
   void start(Instant now) { next_ = now + period_; }
   [[nodiscard]] Instant next_deadline() const { return next_; }
-  // At next_deadline(): whether to look now. `members`: those that gossip, with ourselves.
+  // At next_deadline(): whether to check now. `members`: those that gossip, including this node.
   bool take(Instant now, std::size_t members, Rng& rng);
   void set_lonely(Instant now, bool lonely);
   [[nodiscard]] bool lonely() const { return lonely_since_.has_value(); }
-  void repaired(Instant now);  // members will have refuted in a moment: look again soon
+  void repaired(Instant now);                            // members are about to refute: check again soon
   void saw_hosts(std::size_t hosts) { hosts_ = hosts; }  // number of seeds
 
  private:
@@ -48,7 +47,7 @@ class Heal {
  public:
   // Targets are the hosts that are unknown, faulty or gone.
   Heal(const Membership& members, std::span<const std::string> hosts, int failures_max, Rng& rng);
-  // Empty: the attempt is over.
+  // Returns the next target; empty: the attempt is over.
   [[nodiscard]] std::string take_target();
   // The members that a reached target can ping itself need no attempt.
   void reached(const std::string& target, std::span<const ringpop::Change> its_members);
@@ -59,7 +58,7 @@ class Heal {
   [[nodiscard]] const std::string& last_error() const { return last_error_; }
 
  private:
-  std::vector<std::string> targets_;  // the next one last
+  std::vector<std::string> targets_;  // taken from the back
   std::vector<std::string> reached_;
   std::size_t failures_ = 0;
   std::size_t failures_max_;

@@ -117,7 +117,7 @@ Joiner::Step Joiner::on_own_address(Instant now, Rng& rng, std::string_view addr
 Joiner::Step Joiner::group_moved_on(Instant now, Rng& rng) {
   Step step;
   step.joined = count(SeedState::joined);
-  step.complete = step.joined >= wanted();  // also without any seed left: we are alone
+  step.complete = step.joined >= wanted();  // also without any seed left: this node is alone
   if (!step.complete && count(SeedState::asked) > 0) return step;
 
   const bool round_over = count(SeedState::untried) == 0;

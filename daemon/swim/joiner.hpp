@@ -1,6 +1,6 @@
-// Joining a cluster through seeds (spec E.4), and the member lists that are fetched afterwards. It decides
-// whom to ask and when a join is complete; node_join.cpp sends the requests and merges the answers. Control
-// thread only.
+// Joining a cluster through seeds (spec E.4), and the member lists that are fetched afterwards. This file
+// decides which seeds to ask and when a join is complete; node_join.cpp sends the requests and merges the
+// answers. Control thread only.
 #pragma once
 
 #include <cstdint>
@@ -17,18 +17,18 @@
 namespace ringside::swim {
 
 // Seeds are asked in parallel groups, those on other hosts first, with a back-off between groups, until
-// join_size of them have answered. It never gives up. Unlike Ringpop it is also content with a whole round in
-// which at least one seed answered: one dead seed of two must not keep a member out.
+// join_size of them have answered. Retries are unlimited. Unlike in Ringpop, the join also completes after a
+// whole round in which at least one seed answered: one dead seed of two must not keep a member out.
 class Joiner {
  public:
   explicit Joiner(const Config& config);
 
-  // Starts, or continues with another list; our own address is skipped. While joining, the same list changes
-  // nothing, and with another list only the calls under way are kept.
+  // Starts the join, or continues it with another list. This node's own address is skipped. During a join,
+  // the same list has no effect, and another list keeps only the calls in flight.
   void set_seeds(Instant now, std::string_view self, std::span<const std::string> seeds);
-  // A peer has called us while we wait for the next round: it is alive, so ask it at once.
+  // Offers a peer that called this node between two rounds. The peer is alive, so it is asked at once.
   void offer(Instant now, std::string_view self, std::string_view address, std::size_t seeds_max);
-  // The members have become known in another way.
+  // Called when the members have become known in another way.
   void stop() { phase_ = Phase::idle; }
   [[nodiscard]] bool was_offered(std::string_view address) const;
 
@@ -41,18 +41,19 @@ class Joiner {
     bool complete = false;
     int joined = 0;
   };
-  // `error` is empty if the seed answered with its members. `turned_away`: it is there and refuses us.
+  // `error` is empty if the seed answered with its members. `turned_away`: the seed is up and rejects this
+  // node.
   Step on_answer(Instant now, Rng& rng, std::string_view seed, std::string error, bool turned_away = false);
   // The seed is this member itself under another address: it is removed from the list.
   Step on_own_address(Instant now, Rng& rng, std::string_view seed);
 
-  [[nodiscard]] std::optional<Instant> began() const { return began_; }  // the first set_seeds()
-  [[nodiscard]] int rounds() const { return rounds_; }                   // that have ended
+  [[nodiscard]] std::optional<Instant> began() const { return began_; }  // of the first set_seeds()
+  [[nodiscard]] int rounds() const { return rounds_; }                   // completed rounds
   [[nodiscard]] bool named_ourselves() const { return named_ourselves_; }
   [[nodiscard]] const std::string& last_error() const {
     return last_error_;
   }  // one sentence with the address
-  // A seed refused us, and none has answered since.
+  // Whether a seed rejected this node and no seed has answered since.
   [[nodiscard]] bool was_turned_away() const { return turned_away_; }
 
  private:
@@ -76,22 +77,22 @@ class Joiner {
   std::optional<Instant> began_;
   int rounds_ = 0;
   std::vector<std::string> listed_;  // as given to set_seeds()
-  std::vector<Seed> seeds_;          // these, and peers that were offered
+  std::vector<Seed> seeds_;          // listed_ and the offered peers
   Instant next_group_ = never;
   Millis backoff_cap_{0};
   std::string last_error_;
   bool named_ourselves_ = false, turned_away_ = false;
 };
 
-// When a member that has just joined asks others for their whole lists (decision 0049). Its own list is as
-// old as its join, and while many start together everybody has changes to tell, so there are no full syncs
-// (spec D.3). It asks soon after the join and when its list has grown, a few times; then while the members
-// that it pings show another checksum. What it learns is not spread on. Ringpop does not do this.
+// Schedules the fetches of whole member lists after a join (decision 0049). The node's list is as old as its
+// join. While many members start together, all have pending changes, so there are no full syncs (spec D.3).
+// The node fetches a few times: soon after the join and when its list has grown. Later it fetches while
+// pinged members report another checksum. The fetched changes are not gossiped. Ringpop does not do this.
 class CatchUp {
  public:
   CatchUp(bool enabled, Duration period) : enabled_(enabled), left_(enabled ? 8 : 0), period_(period) {}
 
-  void start(Instant now) {  // we have joined
+  void start(Instant now) {  // the join is complete
     ends_at_ = now + 50 * period_;
     grew(now);
   }
@@ -109,8 +110,7 @@ class CatchUp {
     --left_;
   }
 
-  std::string
-      last_peer;  // that was asked: two lists of different members vouch for a new one (newcomers.hpp)
+  std::string last_peer;  // the last peer asked; two members' lists vouch for a new member (newcomers.hpp)
 
  private:
   void plan(Instant now) {
@@ -118,10 +118,10 @@ class CatchUp {
   }
 
   bool enabled_;
-  int left_;  // lists that are fetched because ours has grown
+  int left_;  // remaining fetches that growth of the list may trigger
   Duration period_;
   Instant ends_at_ = Instant::min();
-  Instant calm_since_{};  // our list has not grown and no peer was asked
+  Instant calm_since_{};  // time of the last growth of the list or the last fetch
   Instant next_ = never;
 };
 

@@ -10,7 +10,7 @@
 
 namespace ringside::swim {
 
-// The local health multiplier: 0 is healthy. Failures that may be our own fault raise the score, answers
+// The local health multiplier: 0 is healthy. Failures that may be this node's fault raise the score, answers
 // lower it, and the protocol period and timeouts are multiplied by 1 + score.
 class LocalHealth {
  public:
@@ -29,7 +29,8 @@ class LocalHealth {
 class PauseDetector {
  public:
   PauseDetector(Instant now, Duration tolerance) : last_(now), tolerance_(tolerance) {}
-  // Call it for each input, with the time at which an input was due. Returns how late it is; zero if in time.
+  // Call for each input, with the time at which an input was due. Returns the delay; zero if within
+  // tolerance.
   Duration late(Instant now, Instant due) {
     const Instant expected = std::max(last_, due);
     last_ = now;
@@ -38,7 +39,7 @@ class PauseDetector {
     resumed_ = now;
     return late;
   }
-  // The process was paused after this time: a call made then proves nothing by its failure.
+  // Whether the process was paused after `sent`. If so, the failure of a call sent then proves nothing.
   [[nodiscard]] bool paused_since(Instant sent) const { return sent < resumed_; }
 
  private:

@@ -17,9 +17,9 @@ struct Member {
   std::int32_t label_checksum = 0;  // of `labels`; every change is compared by it
   std::int64_t incarnation = 0;
   ringpop::Labels labels;
-  bool unverified = false;       // known by gossip only, not reached by us yet (newcomers.hpp)
+  bool unverified = false;       // known by gossip only, not reached yet (newcomers.hpp)
   bool holds_place = false;      // dead, but in the ring until its successor with the same name is reached
-  std::uint32_t rtt_micros = 0;  // of our direct pings, smoothed; 0: none was answered yet
+  std::uint32_t rtt_micros = 0;  // of direct pings, smoothed; 0: none was answered yet
   bool has_served = false;       // it has been in the ring
 };
 
@@ -27,7 +27,7 @@ struct Member {
   return {member.status, member.incarnation, member.label_checksum};
 }
 
-// Whether the member owns keys in our ring.
+// Whether the member owns keys in this node's ring.
 [[nodiscard]] inline bool in_ring(const Member& member) {
   return member.holds_place || (reachable(member.status) && !member.unverified);
 }
@@ -47,7 +47,7 @@ inline constexpr const char* is_unreachable = "unreachable";
   return {};
 }
 
-// Whether the member gossips: in the ring, or out of it for a reason that its label says.
+// Whether the member gossips: in the ring, or out of it for a reason given by its label.
 [[nodiscard]] inline bool lives(ringpop::Status status, const ringpop::Labels& labels) {
   return reachable(status) || (status == ringpop::Status::leave && !label_of(labels, app_label).empty());
 }
@@ -69,7 +69,7 @@ inline constexpr const char* store_label = "__store";
 // The label that names the actor types of the member's app (Config::actor_types).
 inline constexpr const char* actors_label = "__actors";
 
-// The label of a member with another weight than 1: a number in digits. Anything else counts as 1.
+// The label of a member with a weight other than 1: a number in digits. Anything else counts as 1.
 inline constexpr const char* weight_label = "__weight";
 [[nodiscard]] inline int weight_of(const ringpop::Labels& labels) {
   const std::string_view text = label_of(labels, weight_label);

@@ -1,5 +1,5 @@
-// The member list: address -> row, ourselves included. apply() merges a batch of gossip and reports what has
-// changed; node.cpp does what follows (gossip, timers, notices). Control thread only.
+// The member list: address -> row, including this node. apply() merges a batch of gossip and reports what has
+// changed; node.cpp handles the effects (gossip, timers, notices). Control thread only.
 #pragma once
 
 #include <algorithm>
@@ -21,9 +21,9 @@
 
 namespace ringside::swim {
 
-// The rows in the order of addresses, which is the same on every machine. Simulated clusters hold a million
-// rows, and walk and search them all the time: so there is an index by address, and the order is an array. A
-// row never moves.
+// The rows sorted by address, so that the order is the same on every machine. Simulated clusters hold a
+// million rows and constantly iterate and search them, so there is an index by address and a sorted array. A
+// row never moves in memory.
 class Rows {
  public:
   struct Row {
@@ -62,24 +62,24 @@ class Rows {
   boost::unordered_flat_map<std::string_view, Row*> index_;
 };
 
-// Whether it is an ip:port that others can dial, in its canonical spelling: another spelling would be a
-// second member.
+// Whether `address` is an ip:port that others can dial, in its canonical spelling: another spelling would be
+// a second member.
 [[nodiscard]] bool dialable(std::string_view address);
 
 struct Update {  // one change that won; `change` points into the batch
   const ringpop::Change* change;
   std::optional<ringpop::Status> before;  // empty: the member is new
-  bool returned = false;                  // it is back in the ring and had not left on purpose
-  bool says_unreachable = false;          // it reports so now and did not before
+  bool returned = false;                  // back in the ring after an involuntary absence
+  bool says_unreachable = false;          // newly reports itself unreachable
 };
 
 struct Applied {
   std::vector<Update> updates;
   std::size_t newcomers = 0;
   bool ring_changed = false;
-  // The highest incarnation of a wrong change about ourselves; to be refuted with a higher one (spec C.4).
+  // The highest incarnation of a wrong change about this node; refute with a higher one (spec C.4).
   std::optional<std::int64_t> refute_above;
-  bool called_faulty = false, called_alive = false;  // by these changes
+  bool called_faulty = false, called_alive = false;  // what these changes claimed about this node
   ChangesRefused refused;
 };
 
@@ -100,37 +100,37 @@ class Membership {
   Applied apply(std::span<const ringpop::Change> changes, std::int64_t incarnation_max,
                 std::size_t newcomers_max = std::numeric_limits<std::size_t>::max(),
                 Newcomers newcomers = Newcomers::vouched);
-  // The unverified member was reached. Returns whether the ring changed.
+  // Marks the unverified member as reached. Returns whether the ring changed.
   bool verify(std::string_view address);
   // The dead member keeps its place in the ring until give_up_places() with its name (Unverified).
   void hold_place(std::string_view address);
   bool give_up_places(std::string_view name);  // returns whether the ring changed
-  // The member, if there is one, has answered a ping after this time.
+  // Records the round-trip time of a ping. Ignores an unknown address.
   void measured(std::string_view address, Duration took);
-  // Changes our own row, with a higher incarnation. Returns whether the ring changed.
+  // Changes this node's row, with a higher incarnation. Returns whether the ring changed.
   bool set_self(ringpop::Status status, std::int64_t incarnation, const ringpop::Labels& labels);
-  // We have another address, which no row has; the old row becomes faulty.
+  // Moves this node to a new address, which no row may have. The old row becomes faulty.
   void move_self(const std::string& address, std::int64_t incarnation);
   void evict(std::string_view address);
-  // The dead members to remove so that the new live members of this batch have room; first those that were
-  // never reached.
+  // Returns the dead members to remove to make room for the new live members of this batch. Tombstones come
+  // first, then members that were never reached.
   [[nodiscard]] std::vector<std::string> in_the_way_of(std::span<const ringpop::Change> changes) const;
 
   [[nodiscard]] const std::string& self() const { return self_; }
   [[nodiscard]] const Member& me() const { return *me_; }
   [[nodiscard]] const Rows& rows() const { return rows_; }
   [[nodiscard]] const Member* find(std::string_view address) const;
-  [[nodiscard]] bool pingable(std::string_view address) const;  // reachable and not ourselves
+  [[nodiscard]] bool pingable(std::string_view address) const;  // reachable and not this node
   [[nodiscard]] std::vector<const std::string*> pingable_but(std::string_view address) const;  // the others
   [[nodiscard]] std::size_t pingable_count() const { return pingable_count_; }
-  // The others that gossip: in the ring, or out of it because their app is down.
+  // The number of other members that gossip: in the ring, or out of it because their app is down.
   [[nodiscard]] std::size_t living_count() const { return living_count_; }
   [[nodiscard]] std::size_t faulty_count() const { return faulty_count_; }
-  [[nodiscard]] std::size_t reachable_count() const {  // with ourselves
+  [[nodiscard]] std::size_t reachable_count() const {  // including this node
     return pingable_count_ + (reachable(me_->status) ? 1 : 0);
   }
   [[nodiscard]] std::uint32_t checksum(ChecksumDialect dialect) const;
-  // The whole list, with ourselves as the source: the body of a full sync or a join answer (spec D.3).
+  // The whole list, with this node as the source: the body of a full sync or a join answer (spec D.3).
   [[nodiscard]] std::vector<ringpop::Change> as_changes() const;
   [[nodiscard]] std::vector<MemberRow> as_rows() const;
 
@@ -151,7 +151,7 @@ class Membership {
     ChecksumDialect dialect;
     std::uint32_t checksum;
   };
-  mutable std::optional<Cache> cache_;  // dropped by every change, filled when asked for
+  mutable std::optional<Cache> cache_;  // reset by every change, filled on demand
 };
 
 }  // namespace ringside::swim

@@ -1,4 +1,4 @@
-// How far gossip is believed. A faulty or malicious member could fill the list with members that do not
+// Limits on the trust in gossip. A faulty or malicious member could fill the list with members that do not
 // exist, or report healthy members as dead. Control thread only.
 #pragma once
 
@@ -31,34 +31,34 @@ class NewcomerQuota {
     std::size_t taken;
   };
   [[nodiscard]] static bool over(const Minute& minute, Instant now);
-  [[nodiscard]] bool full(Instant now) const;  // invented senders do not get a quota each
+  [[nodiscard]] bool full(Instant now) const;  // forged senders must not get a quota each
 
   std::size_t per_minute_;
   std::map<std::string, Minute, std::less<>> minutes_;
 };
 
 // New members that are known by gossip only (decision 0023). They are in the member list and its checksum,
-// but own no keys until they have answered a ping of ours, which is sent at once. If they do not answer they
-// are pinged again, less and less often. When hundreds start together there would be too many pings: so a new
-// member is also accepted if the lists of two different members contain it as reached.
+// but own no keys until they have answered a ping from this node. The first ping is sent at once; retries
+// back off. When hundreds start together there would be too many pings, so a new member is also accepted if
+// the lists of two different members mark it as reached.
 //
 // A member that returns under its name at another address reports both in one message: its old address is
 // dead, the new one is alive. No key should move, so the dead one keeps its place in the ring until the first
 // ping to its successor has ended.
 class Unverified {
  public:
-  explicit Unverified(std::size_t at_once) : at_once_(at_once) {}  // pings
+  explicit Unverified(std::size_t at_once) : at_once_(at_once) {}  // concurrent pings
 
-  // `vouched_soon`: the next list may make the ping unnecessary, so it waits for that.
+  // `vouched_soon`: the next list may make the ping unnecessary, so the ping is delayed.
   void add(Instant now, const std::string& address, bool vouched_soon = false);
-  // The list of `sender` contains it as reached. Returns true if another member's list has done so before.
+  // Records that the list of `sender` marks the member as reached. Returns true if another member's list did.
   [[nodiscard]] bool vouched(std::string_view address, std::string_view sender);
-  // The next member to ping now; call it until it returns nothing.
+  // Returns the next member to ping now. Call it until it returns nullopt.
   [[nodiscard]] std::optional<std::string> take(Instant now);
-  void failed(Instant now, std::string_view address);  // the ping after take()
-  bool remove(Instant now, std::string_view address);  // returns whether it was here
+  void failed(Instant now, std::string_view address);  // the ping after take() has failed
+  bool remove(Instant now, std::string_view address);  // returns whether it was present
 
-  // A dead member of this name keeps its place in the ring for this successor.
+  // Records that a dead member with this name keeps its place in the ring for this successor.
   void set_place(std::string_view successor, std::string name);
   [[nodiscard]] std::string take_place(std::string_view successor);  // returns the name; empty: there is none
 
@@ -80,16 +80,16 @@ class Unverified {
   std::size_t at_once_;
   std::map<std::string, Entry, std::less<>> entries_;
   std::set<std::pair<Instant, std::string>> due_;  // without those that are being pinged
-  Instant freed_{};  // when there was room for another ping, last: nothing is due before that
+  Instant freed_{};  // when a ping slot last became free; nothing is due earlier
 };
 
 // Members whose death reports only cause suspicion (decision 0027). A member that was cut off considers all
 // others dead. When a partition heals, such reports would remove healthy members from rings. So reports of
-// suspect and faulty members, and of those that have returned lately, leave the accused the time of a suspect
-// to refute.
+// suspect and faulty members, and of those that have returned lately, give the accused member the suspect
+// timeout to refute.
 class UntrustedReporters {
  public:
-  explicit UntrustedReporters(Millis lasts) : lasts_(lasts) {}  // after a return; 0: all reports are believed
+  explicit UntrustedReporters(Millis lasts) : lasts_(lasts) {}  // after a return; 0: all reports are trusted
 
   void returned(Instant now, const std::string& address);  // a suspect or faulty member is alive again
   // Returns the changes with `suspect` for deaths that only untrusted members report; empty: there are none.

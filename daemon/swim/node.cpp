@@ -1,5 +1,5 @@
-// Inputs of a Node, and changes of the member list. All changes go through apply() or set_self(), so what has
-// to follow (gossip, timers, notices) is written once.
+// Inputs of a Node, and changes of the member list. All changes go through apply() or set_self(), so their
+// effects (gossip, timers, notices) are implemented once.
 #include "daemon/swim/node.hpp"
 
 #include <algorithm>
@@ -70,7 +70,7 @@ Node::State::State(std::string self_address, Config c, Rng r, Now now)
           DampScore(config.damping.half_life),
           OwnReach(config.verify_newcomers)},
       heals{HealClock(config)} {
-  dissemination.record(self_change());  // our first pings carry exactly this (spec D.5)
+  dissemination.record(self_change());  // the first pings carry exactly this (spec D.5)
 }
 
 std::int64_t Node::State::incarnation_max(Now now) const {
@@ -91,7 +91,7 @@ bool Node::State::apply(Now now, std::span<const ringpop::Change> changes, Learn
   const bool counts = how == Learned::by_gossip && !changes.empty() && sender != members.self();
   const std::size_t newcomers_max =
       counts ? trust.quota.left(now.steady, sender) : std::numeric_limits<std::size_t>::max();
-  // The operator has named the seeds, so their lists are believed. Other lists are worth no more than gossip.
+  // The operator has named the seeds, so their lists are trusted. Other lists are treated like gossip.
   const Newcomers newcomers = !config.verify_newcomers  ? Newcomers::vouched
                               : how == Learned::by_join ? Newcomers::as_told
                                                         : Newcomers::unverified;
@@ -114,7 +114,7 @@ bool Node::State::apply(Now now, std::span<const ringpop::Change> changes, Learn
   if (applied.refute_above) {
     if (applied.called_faulty) count_own_return(now, out);
     set_self(now, members.me().status, *applied.refute_above, out);
-    local.health.add(1);  // somebody got no answer from us
+    local.health.add(1);  // a member got no answer from this node
     own.reach.request(now.steady);
     out.notices.emplace_back(Refuted{members.me().incarnation, applied.called_alive});
   }
@@ -138,7 +138,7 @@ void Node::State::follow_up(Now now, const Update& update, Learned how, Newcomer
       trust.unverified.add(now.steady, change.address, how == Learned::by_catch_up && !change.unverified);
   }
   if (update.returned) flaps.returned(now.steady, name);
-  // Also if it returns only to leave.
+  // This includes a member that returns with status `leave`.
   const bool was_accused =
       update.before && update.before != ringpop::Status::alive && update.before != ringpop::Status::leave;
   const bool is_cleared = change.status == ringpop::Status::alive || change.status == ringpop::Status::leave;
@@ -162,8 +162,8 @@ void Node::State::follow_up(Now now, const Update& update, Learned how, Newcomer
   if (update.says_unreachable) out.notices.emplace_back(MemberUnreachable{name, change.address});
 }
 
-// A member that has died keeps its place in the ring while we ping a new one with its name (newcomers.hpp).
-// The whole batch has to be known for this: it contains the two in any order.
+// A dead member keeps its place in the ring while a new member with its name is pinged (newcomers.hpp). This
+// needs the whole batch, which may contain the two in any order.
 void Node::State::keep_places(std::span<const Update> updates) {
   for (const Update& update : updates) {
     const std::string& address = update.change->address;
@@ -183,7 +183,7 @@ void Node::State::keep_places(std::span<const Update> updates) {
   }
 }
 
-// The list of a seed vouches for the members that the seed has reached; of other members' lists it takes two.
+// The list of a seed vouches for the members that the seed has reached. Otherwise two lists are needed.
 void Node::State::take_vouched(Now now, std::span<const ringpop::Change> changes, Learned how,
                                std::string_view sender, Outbox& out) {
   if (how != Learned::by_join && how != Learned::by_catch_up) return;
@@ -198,13 +198,13 @@ void Node::State::spread(const ringpop::Change& change, Learned how) {
   if (how == Learned::by_join || how == Learned::by_catch_up) return dissemination.forget(change.address);
   ringpop::Change told = change;
   told.unverified = false;
-  // The sender of the list is no accuser.
+  // The sender of the list is not an accuser.
   if (how == Learned::by_list && told.status == ringpop::Status::suspect) told.source.clear();
   dissemination.record(std::move(told));
 }
 
-// A confirmation is the same change with another source (Lifeguard). It is spread on, so that others hear of
-// it. Peers that do not count sources see nothing new in it.
+// A confirmation is the same change with another source (Lifeguard). It is gossiped, so that other members
+// count it. Peers that do not count sources see nothing new in it.
 void Node::State::take_confirmations(std::span<const ringpop::Change> changes) {
   for (const ringpop::Change& change : changes) {
     if (change.status == ringpop::Status::suspect &&
@@ -265,7 +265,7 @@ void Node::State::detect_pause(Now now, Outbox& out) {
 
 void Node::State::send(Now now, Purpose purpose, const std::string& to, ringpop::Request body, Duration wait,
                        Outbox& out) {
-  // Addresses are reused. Only the seeds say that whoever has an address now belongs to this cluster.
+  // Addresses are reused. Only at a seed address is any member accepted, whatever its name.
   const auto* heal = std::get_if<HealJoin>(&purpose);
   const bool joins = std::holds_alternative<JoinSeed>(purpose);
   const bool is_from_join = joins && !joiner.was_offered(to);

@@ -1,4 +1,4 @@
-// Death probes (death_probe.hpp): their pings and ping-reqs, and what follows from the verdict.
+// Death probes (death_probe.hpp): their pings and ping-reqs, and the effects of the verdict.
 #include "daemon/swim/node_state.hpp"
 
 namespace ringside::swim {
@@ -14,7 +14,7 @@ void Node::State::connection_lost(Now now, const std::string& address, Outbox& o
 }
 
 // The ping of a protocol period was refused or its connection broke: it counts as the first ping of a death
-// probe. Returns false if there can be none.
+// probe. Returns false if no death probe can start.
 bool Node::State::continue_as_death_probe(Now now, const Prober::Target& target,
                                           DeathProbe::PingResult result, Outbox& out) {
   if (!may_probe_death(target.address)) return false;
@@ -95,7 +95,7 @@ void Node::State::advance(Now now, const std::string& address, DeathProbe& probe
   } else if (next == Next::unreachable) {
     local.health.add(alone_with(address) ? 1 : ended.silent_helpers());
     declare(now, address, ringpop::Status::suspect, ended.incarnation(), out);
-    // Nobody is left to confirm the suspicion, but a refusal is not just slowness.
+    // No member is left to confirm the suspicion, but a refusal cannot be caused by slowness.
     if (ended.refused()) transitions.confirm_all(address, ended.incarnation());
   } else if (next == Next::dead) {
     out.notices.emplace_back(DeathProved{address, ended.incarnation(), ended.refused_helpers()});

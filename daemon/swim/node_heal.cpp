@@ -1,5 +1,5 @@
 // Merging partitions (healer.hpp). Each target gets a join, whose answer is its member list, and then one
-// ping with what it has to know. Several attempts may be under way; each has a number.
+// ping with the changes that it needs. Several attempts may be in progress; each has a number.
 #include <algorithm>
 #include <cassert>
 
@@ -8,7 +8,7 @@
 namespace ringside::swim {
 namespace {
 
-constexpr std::size_t heals_max = 4;  // at once
+constexpr std::size_t heals_max = 4;  // concurrent attempts
 
 std::string why(const std::string& target, const Result<ringpop::Response>& answer) {
   if (!answer) return target + ": " + answer.error().message();

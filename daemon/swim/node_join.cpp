@@ -5,7 +5,7 @@
 namespace ringside::swim {
 
 void Node::State::join(Now now, std::span<const std::string> seeds, Outbox& out) {
-  // Once we know other members, gossip finds all members that they know.
+  // Once this node knows other members, gossip finds all members that they know.
   if (ready && members.living_count() > 0) return;
   joiner.set_seeds(now.steady, members.self(), seeds);
   if (joiner.next_deadline() <= now.steady) ask_seeds(now, out);
@@ -17,7 +17,7 @@ void Node::State::ask_seeds(Now now, Outbox& out) {
     send(now, JoinSeed{}, seed, join_request(), config.join_timeout, out);
 }
 
-// A peer that calls us is alive and of our cluster: while we are joining it is as good as a seed.
+// A peer that calls this node is alive and in the same cluster, so it can serve as a seed during the join.
 void Node::State::offer_to_joiner(Now now, const std::string& peer) {
   if (dialable(peer)) joiner.offer(now.steady, members.self(), peer, config.members_max);
 }
@@ -34,7 +34,7 @@ void Node::State::on_answer(Now now, JoinSeed&, const Call& call, const Answer& 
     error = seed + ": " + answer.error().message();
   } else if (const auto* rejection = std::get_if<ringpop::Rejection>(&*answer)) {
     is_ourselves = rejection->type == "ringpop.self-join";
-    // Another member at a remembered address does not show that our cluster is running.
+    // Another member at a remembered address does not show that this cluster is running.
     turned_away = rejection->type != other_member_rejection;
     error = seed + ": " + rejection->message;
   } else if (const auto* response = std::get_if<ringpop::JoinResponse>(&*answer)) {
@@ -61,8 +61,8 @@ void Node::State::take_first_list(Now now, const std::string& peer, const ringpo
   apply(now, response.membership, Learned::by_join, peer, out);
 }
 
-// Members with different checksum formats do agree, but every ping without news ends in a full sync (spec
-// F.1), so it is reported. A list without a checksum says nothing.
+// Members with different checksum formats still converge, but every ping without changes ends in a full sync
+// (spec F.1), so the mismatch is reported. A list without a checksum is skipped.
 void Node::State::note_dialect(const std::string& peer, const ringpop::JoinResponse& response, Outbox& out) {
   if (response.membership_checksum == 0 || other_dialect.size() >= config.members_max) return;
   std::vector<ChecksumLine> lines;
@@ -87,7 +87,7 @@ void Node::State::take_step(Now now, const Joiner::Step& step, Outbox& out) {
 
 void Node::State::become_ready(Now now, int joined, Outbox& out) {
   out.notices.emplace_back(JoinComplete{joined});
-  if (ready) return;  // we were alone and have found others
+  if (ready) return;  // this node was alone and has found others
   ready = true;
   out.measures.push_back({Stat::join_time, micros(now.steady - joiner.began().value_or(now.steady))});
   catch_up.start(now.steady);
@@ -112,7 +112,7 @@ void Node::State::catch_up_now(Now now, Outbox& out) {
   send(now, CatchUpList{}, catch_up.last_peer, join_request(), config.join_timeout, out);
 }
 
-// Without an answer nothing is lost: gossip brings the news too, later.
+// A failure is harmless: gossip delivers the same changes later.
 void Node::State::on_answer(Now now, CatchUpList&, const Call& call, const Answer& answer, Outbox& out) {
   const auto* response = answer ? std::get_if<ringpop::JoinResponse>(&*answer) : nullptr;
   if (response == nullptr) return;

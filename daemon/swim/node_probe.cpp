@@ -41,14 +41,14 @@ void Node::State::start_period(Now now, Outbox& out) {
   send_ping(now, ProbePing{probe}, *target, wait, out);
 }
 
-// Ten times the usual duration of a period, with that of ping-reqs if they were needed.
+// Ten times the usual duration of a period, which includes any ping-reqs.
 Duration Node::State::ping_wait() const {
   const Duration least = std::min(config.ping_timeout_min, config.ping_timeout);
   return std::clamp<Duration>(10 * prober.usual_time(), least, config.ping_timeout);
 }
 
-// If we are cut off, every probe fails, and patience would make each last many seconds. No helper answers, so
-// nobody is accused: it is better to ping often and to be heard as soon as the network is back.
+// If this node is cut off, every probe fails, and the normal timeouts would make each last many seconds. No
+// helper answers, so no member is accused. Frequent pings restore contact as soon as the network is back.
 bool Node::State::unheard(Now now) const {
   constexpr auto a_while = 3s;
   return config.ping_timeout_min < config.ping_timeout && now.steady - local.heard_at > a_while;
@@ -70,7 +70,7 @@ void Node::State::end_period(Now now, Outbox& out, bool reached) {
 
 void Node::State::send_ping(Now now, Purpose purpose, const std::string& target, Duration wait, Outbox& out) {
   std::vector<ringpop::Change> changes = dissemination.all();
-  // Buddy system (Lifeguard): a suspect is told so by every ping, even if the news was sent often enough.
+  // Buddy system (Lifeguard): a suspect is notified by every ping, even after the retransmit limit.
   const Member* member = config.lifeguard.buddy ? members.find(target) : nullptr;
   if (member != nullptr && member->status == ringpop::Status::suspect &&
       std::ranges::find(changes, target, &ringpop::Change::address) == changes.end())
@@ -161,7 +161,7 @@ void Node::State::ask_helpers(Now now, std::uint64_t probe, Outbox& out) {
   const std::string& target = prober.target().address;
   const auto helpers = pick_others(target, config.ping_req_size);
   if (helpers.empty()) {
-    local.health.add(1);  // without helpers the fault may as well be ours
+    local.health.add(1);  // without helpers this node may be at fault
     return conclude(now, Prober::Outcome::unreachable, out);
   }
   const Duration wait = unheard(now) ? 2 * config.ping_timeout_min : config.ping_req_timeout;
@@ -184,7 +184,7 @@ void Node::State::stop_waiting(Now now, Outbox& out) {
 }
 
 void Node::State::conclude(Now now, Prober::Outcome outcome, Outbox& out) {
-  // If the helpers are silent too, the fault may be ours.
+  // If the helpers are silent too, this node may be at fault.
   const bool reached = outcome == Prober::Outcome::reachable;
   if (!reached) local.health.add(prober.silent_helpers());
   const Prober::Target target = prober.target();
@@ -194,8 +194,8 @@ void Node::State::conclude(Now now, Prober::Outcome outcome, Outbox& out) {
     case Prober::Outcome::inconclusive: out.notices.emplace_back(ProbeInconclusive{target.address}); break;
     case Prober::Outcome::unreachable:
       declare(now, target.address, ringpop::Status::suspect, target.incarnation, out);
-      // A helper that has not reached it either has seen what makes others accuse it (Lifeguard). So the suspicion does
-      // not wait until the helper's own rotation comes to it.
+      // A helper that also failed to reach the target confirms the suspicion (Lifeguard). So the suspicion
+      // does not have to wait until the helper probes the target in its own rotation.
       for (const std::string& witness : prober.witnesses())
         transitions.confirm(target.address, target.incarnation, witness);
       break;
@@ -214,7 +214,7 @@ void Node::State::ping_newcomers(Now now, Outbox& out) {
   }
 }
 
-// Silence has no consequence: the member may be starting, and the rotation will probe it too.
+// A timeout causes no suspicion: the member may be starting, and the rotation will probe it too.
 void Node::State::on_answer(Now now, NewcomerPing&, const Call& call, const Answer& answer, Outbox& out) {
   if (!take_pong(now, call, answer, out)) not_reached(now, call.to, out);
 }
@@ -225,7 +225,7 @@ void Node::State::reached(Now now, const std::string& address, Outbox& out) {
   trust.unverified.remove(now.steady, address);
   if (members.verify(address)) out.notices.emplace_back(RingInputChanged{});
   if (!ready || config.name.empty()) return;
-  // It may have our name and have left the ring for us already: then only the conflict is reported.
+  // It may share this node's name and have yielded already. Then only the conflict is reported.
   const Member* member = members.find(address);
   const bool has_yielded = member != nullptr && member->status == ringpop::Status::leave &&
                            address != members.self() && name_of(address, member->labels) == config.name;
@@ -250,7 +250,7 @@ void Node::State::send_urgent(Now now, Outbox& out) {
     send_ping(now, UrgentPing{}, *address, ping_wait(), out);
 }
 
-// Silence has no consequence here either.
+// A timeout causes no suspicion here either.
 void Node::State::on_answer(Now now, UrgentPing&, const Call& call, const Answer& answer, Outbox& out) {
   take_pong(now, call, answer, out);
 }

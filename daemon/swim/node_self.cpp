@@ -1,6 +1,6 @@
-// Our own row in the member list. Only we change it, always with a higher incarnation (SWIM section 4.2, spec
-// C.4). We are in the ring unless we have left, our app is down, we are damped (damping.hpp), nobody can
-// connect to us (own_reach.hpp), or another member uses our name.
+// This node's row in the member list. Only this node changes it, always with a higher incarnation (SWIM
+// section 4.2, spec C.4). The node is in the ring unless it has left, its app is down, it is damped
+// (damping.hpp), no member can connect to it (own_reach.hpp), or another member uses its name.
 #include <algorithm>
 #include <tuple>
 
@@ -11,9 +11,9 @@ namespace {
 
 constexpr const char* nonce_label = "__nonce";  // applications cannot set labels with "__" (spec C.7)
 
-// The operator's labels and ours. A negative label checksum would lose to "no labels", which is what a
-// ringpop-node peer relays of us, so a nonce makes it positive. Without any labels, for ringpop-node's sake,
-// there is no reason either.
+// The operator's labels and the internal ones. A negative label checksum would lose to "no labels", which is
+// what a ringpop-node peer relays about this node, so a nonce makes it positive. If there is no name and no
+// operator's label, the reason is omitted too, for compatibility with ringpop-node.
 ringpop::Labels own_labels(const Config& config, const char* reason) {
   ringpop::Labels::List labels = config.labels.list();
   if (!config.name.empty()) labels.emplace_back(ringpop::identity_label, config.name);
@@ -80,7 +80,7 @@ void Node::State::update_self(Now now, Outbox& out) {
   for (const std::string& address : namesakes()) meet_namesake(now, address, out);
 }
 
-// Until the others know that we own keys, their rings differ from ours.
+// Until the other members know that this node owns keys, their rings differ from its ring.
 void Node::State::announce_self(Now now) {
   if (config.death_fanout > 0 && reachable(members.me().status)) urgent.add(now.steady);
 }
@@ -105,7 +105,7 @@ void Node::State::consider_damping(Now now, Outbox& out) {
   const auto others = static_cast<std::size_t>(
       std::ranges::count_if(members.rows(), [](const auto& row) { return damped(row.member); }));
   if (!may_damp(members.living_count() + 1, others, members.pingable_count(), config.damping.max_share.value))
-    return;  // the next return asks again
+    return;  // checked again at the next return
   own.damped = true;
   own.damped_until = std::max(own.score.falls_to(config.damping.reuse), now.steady + Millis(1));
   out.notices.emplace_back(
@@ -120,7 +120,7 @@ void Node::State::end_damping(Now now, Outbox& out) {
   update_self(now, out);
 }
 
-// Asks members that we have reached; if there are none, any live member, in the ring or not.
+// Asks verified members; if there are none, any live member, in the ring or not.
 void Node::State::check_own_reach(Now now, Outbox& out) {
   std::vector<const std::string*> helpers = pick_others("", config.ping_req_size);
   if (helpers.empty()) {
@@ -136,7 +136,7 @@ void Node::State::check_own_reach(Now now, Outbox& out) {
 void Node::State::on_answer(Now now, ReachHelp& purpose, const Call& call, const Answer& answer,
                             Outbox& out) {
   HelperSays says = take_help(now, call, answer, out);
-  // Nobody could reach us while this process was paused.
+  // No helper could reach this node while the process was paused.
   if (local.pauses.paused_since(call.sent) && says != HelperSays::reachable) says = HelperSays::nothing;
   const auto verdict = own.reach.on_helper(now.steady, purpose.check, says);
   if (!verdict) return;
@@ -153,8 +153,8 @@ bool Node::State::is_kept_out() const {
          });
 }
 
-// The other members learn in one message that the old address is faulty, at the incarnation that we had
-// there, and that the new one is alive. A new member at the old address is not affected.
+// The other members learn in one message that the old address is faulty, at the incarnation that this node
+// had there, and that the new one is alive. A new member at the old address is not affected.
 void Node::State::move(Now now, const std::string& address, Outbox& out) {
   if (address == members.self()) return;
   const std::string old = members.self();
@@ -166,7 +166,7 @@ void Node::State::move(Now now, const std::string& address, Outbox& out) {
   members.move_self(address, incarnation);
   own.reach.moved(now.steady);
   out.notices.emplace_back(RingInputChanged{});
-  if (!ready) {  // nobody has heard of the old address
+  if (!ready) {  // no member knows the old address
     members.evict(old);
     dissemination.forget(old);
     dissemination.record(self_change());
@@ -196,8 +196,8 @@ std::vector<std::string> Node::State::namesakes() const {
 }
 
 // A member that returns under its name at another address finds its old row in the list, and declares it
-// faulty at its incarnation. If that one is alive after all it refutes, and both know that two live members
-// use one name: the one with the lower incarnation leaves the ring until the other one is gone.
+// faulty at that row's incarnation. If the other member is in fact alive it refutes, and both know that two
+// live members use one name. The one with the lower incarnation leaves the ring until the other is gone.
 void Node::State::meet_namesake(Now now, const std::string& address, Outbox& out) {
   const Member* other = members.find(address);
   const bool is_one = other != nullptr && address != members.self() && in_ring(*other) &&
@@ -208,14 +208,14 @@ void Node::State::meet_namesake(Now now, const std::string& address, Outbox& out
   if (!is_new && last->second >= incarnation) return;  // nothing has changed
   last->second = incarnation;
 
-  // Compared with our first incarnation: refuting what a newcomer said about us has raised the present one.
+  // Uses this node's first incarnation: refuting a newcomer's claim has raised the current one.
   const bool is_past = std::tie(incarnation, address) < std::tie(own.born, members.self());
   const bool other_is_later =
       std::tie(incarnation, address) > std::tie(members.me().incarnation, members.self());
   if (is_new && is_past) return declare(now, address, ringpop::Status::faulty, incarnation, out);
   out.notices.emplace_back(NameConflict{config.name, members.self(), address});
-  if (!other_is_later) return;  // it will leave the ring
-  if (is_new) {                 // it considers us its past: refute, and it will leave
+  if (!other_is_later) return;  // the other member will leave the ring
+  if (is_new) {                 // it takes this node for its predecessor: refute, and it will leave
     set_self(now, members.me().status, incarnation, out);
   } else {
     own.yielded = true;

@@ -1,5 +1,5 @@
-// Answers to peers (spec B.1). The order within a ping must be kept: ready? right cluster? apply, answer, and
-// after a full sync fetch the peer's list.
+// Answers to peers (spec B.1). A ping must be handled in this order: check readiness, check the cluster,
+// apply, answer, and after a full sync fetch the peer's list.
 #include <algorithm>
 
 #include "daemon/swim/node_state.hpp"
@@ -13,8 +13,8 @@ ringpop::Rejection not_ready() {
 
 }  // namespace
 
-// Joins are answered before we are ready: two members that start together depend on it. They change nothing
-// here; the joiner makes itself known by its pings.
+// Joins are answered before this node is ready: two members that start together depend on it. A join does not
+// change the list; the joiner makes itself known by its pings.
 void Node::State::serve(Now now, ReplyId id, const ringpop::Join& join, Outbox& out) {
   if (join.source == members.self()) {
     out.replies.push_back(
@@ -74,9 +74,9 @@ void Node::State::serve(Now now, ReplyId id, const ringpop::PingReq& ping_req, O
             ping_req.target, ping_wait(), out);
 }
 
-// The helper's ping never changes the target's status: that is up to the member that asked (spec B.1), which
-// wants to know whether the target's host refuses connections. A connection that broke may have been an old
-// one, so we ping again.
+// The helper's ping never changes the target's status. The requester decides that (spec B.1), and needs to
+// know whether the target's host refuses connections. A connection that broke may have been an old one, so
+// the ping is repeated.
 void Node::State::on_answer(Now now, PingForOther& purpose, const Call& call, const Answer& answer,
                             Outbox& out) {
   const bool answered = take_pong(now, call, answer, out, Stat::ping_for_other_time);
@@ -111,7 +111,7 @@ Node::State::Told Node::State::answer_to(Now now, const std::string& requester, 
   return told;
 }
 
-// Reverse full sync (spec D.4): the peer may know members that we do not.
+// Reverse full sync (spec D.4): the peer may know members that this node does not.
 void Node::State::fetch_list(Now now, const std::string& peer, Outbox& out) {
   if (!dialable(peer) || peer == members.self()) return;
   if (!full_syncs.may_fetch()) {

@@ -1,5 +1,5 @@
 // The parts of a Node and the functions that connect them. They are defined in node.cpp (inputs, changes of
-// the member list), node_probe.cpp, node_death.cpp, node_serve.cpp, node_join.cpp, node_self.cpp (our own
+// the member list), node_probe.cpp, node_death.cpp, node_serve.cpp, node_join.cpp, node_self.cpp (this node's
 // row), node_heal.cpp and node_admin.cpp. Control thread only.
 #pragma once
 
@@ -50,10 +50,10 @@ struct Node::State {
   };
   struct NewcomerPing {};
   struct UrgentPing {};
-  struct ReachHelp {  // a ping-req with ourselves as the target
+  struct ReachHelp {  // a ping-req with this node as the target
     std::uint64_t check;
   };
-  struct PingForOther {  // we are the helper
+  struct PingForOther {  // this node is the helper
     ReplyId asked;
     std::string requester;
     std::int64_t requester_incarnation;
@@ -82,8 +82,8 @@ struct Node::State {
   };
   using Answer = Result<ringpop::Response>;
 
-  // How changes became known. Those of a join or while catching up are not spread on (spec C.3). The sender
-  // of a list is the source of all its rows, so it accuses nobody.
+  // How changes became known. Those of a join or while catching up are not gossiped (spec C.3). The sender of
+  // a list is the source of all its rows, so it does not count as an accuser.
   enum class Learned : std::uint8_t { by_gossip, by_list, by_join, by_catch_up };
 
   State(std::string self, Config config, Rng rng, Now now);
@@ -99,11 +99,11 @@ struct Node::State {
                     Outbox& out);
   void spread(const ringpop::Change& change, Learned how);
   void take_confirmations(std::span<const ringpop::Change> changes);
-  // Declares another member's status at this incarnation, as if by gossip from ourselves.
+  // Declares another member's status at this incarnation, as if by gossip from this node.
   void declare(Now now, const std::string& address, ringpop::Status status, std::int64_t incarnation,
                Outbox& out);
   void run_transition(Now now, const Transitions::Due& due, Outbox& out);
-  void remove(Now now, const std::string& address, Outbox& out);  // from the list, which has it
+  void remove(Now now, const std::string& address, Outbox& out);  // the member must be in the list
   void detect_pause(Now now, Outbox& out);
   void send(Now now, Purpose purpose, const std::string& to, ringpop::Request body, Duration wait,
             Outbox& out);
@@ -118,11 +118,11 @@ struct Node::State {
   void start_period(Now now, Outbox& out);
   void end_period(Now now, Outbox& out, bool reached = true);
   [[nodiscard]] Duration ping_wait() const;   // the adaptive ping timeout
-  [[nodiscard]] bool unheard(Now now) const;  // no peer was heard for a while: most likely we are cut off
+  [[nodiscard]] bool unheard(Now now) const;  // no recent message from any peer: probably cut off
   void send_ping(Now now, Purpose purpose, const std::string& target, Duration wait, Outbox& out);
   // Applies the answer to any ping. Returns false if it is no valid answer of the member that was pinged.
   bool take_pong(Now now, const Call& call, const Answer& answer, Outbox& out, Stat time = Stat::ping_time);
-  // Up to `most` members that we can ping and have reached, without `but`, in random order.
+  // Returns up to `most` pingable, verified members other than `but`, in random order.
   [[nodiscard]] std::vector<const std::string*> pick_others(std::string_view but, int most);
   void send_ping_reqs(Now now, const Purpose& purpose, std::span<const std::string* const> helpers,
                       const std::string& target, Duration wait, Outbox& out);
@@ -180,8 +180,7 @@ struct Node::State {
   void on_answer(Now now, CatchUpList& purpose, const Call& call, const Answer& answer, Outbox& out);
   void note_dialect(const std::string& peer, const ringpop::JoinResponse& response, Outbox& out);
 
-  // node_self.cpp
-  // Our row gets a new incarnation: above the last one, above `above`, and by the clock.
+  // Gives this node's row a new incarnation: above the last one, above `above`, and at least the wall time.
   void set_self(Now now, ringpop::Status status, std::int64_t above, Outbox& out);
   void update_self(Now now, Outbox& out);  // to the status and labels that follow from `own`
   [[nodiscard]] const ringpop::Labels& labels_in(ringpop::Status status) const;
@@ -193,9 +192,9 @@ struct Node::State {
   void end_damping(Now now, Outbox& out);
   void check_own_reach(Now now, Outbox& out);
   void on_answer(Now now, ReachHelp& purpose, const Call& call, const Answer& answer, Outbox& out);
-  [[nodiscard]] bool is_kept_out() const;  // of the ring, because nobody can connect to us
+  [[nodiscard]] bool is_kept_out() const;  // out of the ring because no member can connect
   void move(Now now, const std::string& address, Outbox& out);
-  [[nodiscard]] std::vector<std::string> namesakes() const;  // other members in the ring that use our name
+  [[nodiscard]] std::vector<std::string> namesakes() const;  // others in the ring with this node's name
   void meet_namesake(Now now, const std::string& address, Outbox& out);
 
   // node_heal.cpp
@@ -244,21 +243,20 @@ struct Node::State {
     Unverified unverified;
     UntrustedReporters reporters;
   } trust;
-  FlapMemory flaps;  // of the others
-  std::map<std::string, std::int64_t>
-      met;                              // members with our name, and their incarnation when we last compared
-  std::set<std::string> other_dialect;  // peers that were reported for their checksums
+  FlapMemory flaps;                         // of the others
+  std::map<std::string, std::int64_t> met;  // members with this node's name -> incarnation last compared
+  std::set<std::string> other_dialect;      // peers already reported for their checksum format
 
   // Joining
   Joiner joiner;
   CatchUp catch_up;
-  struct {  // what the join answers said about us and the date
+  struct {  // what the join answers said about this node and the current time
     std::int64_t highest_incarnation = 0;
     std::vector<int> damp_scores;
     bool was_faulty = false;
   } past;
 
-  // The labels of our own row, for each reason to be in the ring or out of it.
+  // The labels of this node's row, for each reason to be in the ring or out of it.
   struct OwnLabels {
     explicit OwnLabels(const Config& config);
     [[nodiscard]] const ringpop::Labels& with(App app) const;
@@ -267,15 +265,15 @@ struct Node::State {
   struct {
     std::int64_t born;  // the first incarnation of this process
     OwnLabels labels;
-    App app, wanted_app;  // the latter counts from next_app_change on
+    App app, wanted_app;  // wanted_app takes effect at next_app_change
     bool app_was_ready;   // in this process
-    DampScore score;      // of our own returns to the ring
+    DampScore score;      // of this node's returns to the ring
     OwnReach reach;
     Instant next_app_change{};
     Instant damped_until = never;
     bool damped = false;   // out of the ring for a while
     bool left = false;     // by leave()
-    bool yielded = false;  // to another member that uses our name
+    bool yielded = false;  // to another member that uses this node's name
   } own;
 
   struct RunningHeal {
@@ -295,7 +293,7 @@ struct Node::State {
     std::size_t unanswered = 0;
   };
   struct {
-    std::vector<TicketId> ticks;  // they wait for the end of the period
+    std::vector<TicketId> ticks;  // completed at the end of the period
     std::optional<Eviction> eviction;
   } admin;
 };

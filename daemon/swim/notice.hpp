@@ -35,18 +35,18 @@ struct ProbeFailed {  // a direct ping got no valid answer
 struct ProbeInconclusive {  // no helper could tell whether the target is alive
   std::string target;
 };
-struct DeathProved {  // the target's host refused our connection and those of `witnesses` helpers
+struct DeathProved {  // the target's host refused this node and `witnesses` helpers
   std::string address;
   std::int64_t incarnation = 0;
   int witnesses = 0;
 };
 struct Refuted {  // gossip about this member was wrong; `incarnation` is the new one
   std::int64_t incarnation = 0;
-  bool was_alive = false;  // it said `alive` at an unknown incarnation: another process uses our address
+  bool was_alive = false;  // it said `alive` at an unknown incarnation: another process has this address
 };
 struct FullSync {
   std::string peer;
-  bool reverse = false;  // we received the list
+  bool reverse = false;  // this node received the list
   std::size_t members = 0;
 };
 struct Damped {  // this member leaves the ring until its score has decayed
@@ -57,14 +57,14 @@ struct DampingEnded {};
 struct NameConflict {  // two live members use one name
   std::string name, address, other_address;
 };
-// Whether other members can connect to the address that we advertise: the first result, and each change.
+// Whether other members can connect to the advertised address: the first result, and each change.
 struct OwnAddressJudged {
   std::string address;
   bool reachable = false;
   std::string helper;    // the member that tried last
   bool refused = false;  // its connection was refused
 };
-struct MemberUnreachable {  // another member reports this of itself
+struct MemberUnreachable {  // another member reports itself unreachable
   std::string name, address;
 };
 struct HealDue {};  // call heal() now, with the current seeds
@@ -72,11 +72,11 @@ struct HealEnded {  // an attempt to find lost partitions is over
   std::size_t reached = 0, failed = 0;
   std::string last_error;
 };
-struct OtherDialect {  // the peer's checksums have ringpop-go's format and ours ringpop-node's, or vice versa
+struct OtherDialect {  // the peer uses the other checksum format (ringpop-go or ringpop-node)
   std::string peer;
   bool peer_is_go = false;
 };
-struct Overslept {  // this process was not scheduled for so long
+struct Overslept {  // this process was not scheduled for `millis`
   std::int64_t millis = 0;
 };
 struct ChangesRefused {  // changes in one message that break a rule

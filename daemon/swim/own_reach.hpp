@@ -1,12 +1,12 @@
-// Whether other members can connect to the address that this member advertises (decision 0058). Behind a
-// firewall or address translation, or with a wrong `advertise`, a member reaches all others but nobody
-// reaches it, and all requests for its keys fail. So it asks others to ping it (a ping-req whose target is
-// itself) after it has joined and when it was declared suspect or faulty. While the answer is no it owns no
-// keys and keeps asking.
+// Checks whether other members can connect to this member's advertised address (decision 0058). Behind a
+// firewall or address translation, or with a wrong `advertise`, a member reaches all others but none reaches
+// it, and all requests for its keys fail. So it asks others to ping it (a ping-req with itself as the target)
+// after it has joined and when it was declared suspect or faulty. While it is unreachable it owns no keys and
+// repeats the check.
 //
-// A refusal is proof. Silence may have other causes, so it counts only after several checks in a row, and
-// only if our own pings were answered meanwhile. It counts and decides; node_self.cpp asks. Control thread
-// only.
+// A refusal is proof. A timeout may have other causes, so it is accepted only after several checks in a row,
+// and only if this node's pings were answered meanwhile. OwnReach decides; node_self.cpp sends. Control
+// thread only.
 #pragma once
 
 #include <algorithm>
@@ -30,7 +30,7 @@ class OwnReach {
   void request(Instant now) {
     if (enabled_ && next_ == never && left_ == 0) next_ = std::max(now, ended_ + pause);
   }
-  // We have another address. Until somebody has reached it, the old verdict decides about the keys.
+  // Called when the address changes. The old verdict applies until a helper has reached the new address.
   void moved(Instant now) {
     abort_check();
     judged_ = false;
@@ -40,12 +40,11 @@ class OwnReach {
     abort_check();
     unreachable_ = false;
   }
-  // A ping of ours was not answered: silence towards us may have the same cause.
+  // Called when a ping from this node timed out. The helpers' timeouts may have the same cause.
   void own_ping_failed() { silences_ = 0; }
   [[nodiscard]] Instant next_deadline() const { return next_; }
 
-  // At next_deadline(): so many helpers are asked; none: it tries again later. Returns the number of the
-  // check.
+  // Starts a check at next_deadline() and returns its number. With no helpers, the check is retried later.
   std::uint64_t begin(Instant now, std::size_t helpers) {
     assert(left_ == 0);
     next_ = helpers == 0 ? now + pause : never;
@@ -91,11 +90,11 @@ class OwnReach {
 
   bool enabled_;
   Instant next_ = never;
-  Instant ended_{};  // the last check
+  Instant ended_{};  // end of the last check
   std::uint64_t number_ = 0;
   std::size_t left_ = 0;                                     // helpers that have not answered
   bool reached_ = false, refused_ = false, silent_ = false;  // what helpers of this check have reported
-  int silences_ = 0;                                         // checks in a row without any answer from us
+  int silences_ = 0;                                         // consecutive checks with a timeout
   bool judged_ = false;
   bool unreachable_ = false;
 };

@@ -8,7 +8,7 @@
 
 namespace ringside::swim {
 
-// All that precedence looks at.
+// The fields that determine precedence.
 struct Standing {
   ringpop::Status status = ringpop::Status::alive;
   std::int64_t incarnation = 0;
@@ -16,9 +16,9 @@ struct Standing {
 };
 
 enum class Verdict : std::uint8_t {
-  ignore,  // what we know is the same or newer
+  ignore,  // the known state is the same or newer
   apply,
-  refute,  // it would win, but it is about ourselves: answer with a higher incarnation
+  refute,  // it would win, but is about this node: answer with a higher incarnation
 };
 
 // `known` is null for a member never seen.

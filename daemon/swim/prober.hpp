@@ -21,11 +21,11 @@
 namespace ringside::swim {
 
 // Round-robin probe target selection (SWIM section 4.3, spec E.2): a shuffled list, so that every member is
-// probed within two rounds, by everybody and equally often.
+// probed within two rounds, by all members and equally often.
 class Rotation {
  public:
-  // Inserts at a random place: the new member is probed in this round or the next. Nobody else's turn is lost
-  // or doubled.
+  // Inserts at a random place: the new member is probed in this round or the next. No other member is skipped
+  // or probed twice.
   void add(std::string address, Rng& rng) {
     const std::size_t place = rng.below(order_.size() + 1);
     order_.push_back(std::move(address));
@@ -67,24 +67,24 @@ class Rotation {
   std::size_t next_ = 0;
 };
 
-// When members with status `leave` are pinged. Members whose app is down still gossip and are pinged like all
-// others; members that left for good are pinged rarely. Neither becomes suspect. A member that has not
+// Schedules pings to members with status `leave`. Members whose app is down still gossip and are pinged like
+// all others; members that left for good are pinged rarely. Neither becomes suspect. A member that has not
 // answered for as long as a faulty member is remembered becomes a tombstone (Ringpop would keep it for ever).
 class LeftMembers {
  public:
   // `pause`: between two pings of a member that does not answer or does not gossip.
   LeftMembers(Millis pause, Millis remembered) : pause_(pause), remembered_(remembered) {}
 
-  // The member has status `leave`. `gossips`: its label says that only its app is down. `ping_now`: the first
-  // ping does not wait. Without labels (beside ringpop-node) a member that has just started looks as if it
-  // left.
+  // Adds a member with status `leave`. `gossips`: its label says that only its app is down. `ping_now`: the
+  // first ping is not delayed. Without labels (with ringpop-node), a member that has just started looks as if
+  // it had left.
   void add(Instant now, std::string_view address, bool gossips, std::int64_t incarnation, bool ping_now);
   void remove(std::string_view address);
   [[nodiscard]] bool wants_ping(Instant now, std::string_view address) const;
   void answered(Instant now, std::string_view address);
   // Returns true if the member has been silent for so long that it can be forgotten.
   [[nodiscard]] bool failed(Instant now, std::string_view address);
-  [[nodiscard]] bool silent(std::string_view address) const;  // it did not answer our last ping
+  [[nodiscard]] bool silent(std::string_view address) const;  // it did not answer the last ping
 
  private:
   struct Left {
@@ -102,7 +102,7 @@ enum class HelperSays : std::uint8_t {
   reachable,
   refused,      // the target's host refused the helper's connection
   unreachable,  // the target did not answer the helper
-  gone,         // the helper itself refuses our connections
+  gone,         // the helper itself refuses connections
   nothing,      // the helper failed otherwise
 };
 
@@ -117,46 +117,46 @@ class Prober {
   explicit Prober(Millis least_period);
 
   void start(Instant first_period);
-  void stop() { started_ = false; }  // a probe under way still ends
+  void stop() { started_ = false; }  // a probe in progress still completes
   [[nodiscard]] bool started() const { return started_; }
   [[nodiscard]] bool resting() const { return phase_ == Phase::resting; }
-  // Start of the next period, or overdue(). `never`: the answers to the probe under way are awaited first.
+  // Start of the next period, or overdue(). `never`: the probe in progress has to end first.
   [[nodiscard]] Instant next_deadline() const;
 
-  // Starts a probe; only while resting. Returns its number, which tells late answers apart.
+  // Starts a probe; only while resting. Returns its number, which identifies late answers.
   std::uint64_t begin(Instant now, Target target, Instant answer_due);
   [[nodiscard]] bool pinging(std::uint64_t probe) const {
     return phase_ == Phase::pinging && probe == number_;
   }
   [[nodiscard]] bool asking(std::uint64_t probe) const { return phase_ == Phase::asking && probe == number_; }
-  // The ping failed; so many ping-reqs were sent.
+  // Records that the ping failed and that `helpers` ping-reqs were sent.
   void ask(Instant now, std::size_t helpers, Instant answers_due);
   [[nodiscard]] Instant answer_due() const { return phase_ == Phase::resting ? never : answer_due_; }
   // Returns the verdict as soon as it is certain. If no helper could tell anything the probe is inconclusive:
   // the network may lose the helpers' answers.
   std::optional<Outcome> on_helper(Instant now, const std::string& helper, HelperSays says);
-  // A helper does not reach the target, and the others have had twice its time. They may be gone themselves, so nobody
-  // waits for their answers any more: the target is unreachable.
+  // Whether a helper has failed to reach the target and the other helpers have had twice its response time.
+  // They may be down too, so their answers are no longer awaited and the target is unreachable.
   [[nodiscard]] bool overdue(Instant now) const { return phase_ == Phase::asking && now >= hurry_until_; }
   void stop_waiting() { silent_helpers_ += static_cast<int>(helpers_left_); }
   [[nodiscard]] const Target& target() const { return target_; }
   // Of the last probe with helpers: those that did not answer, and those that do not reach the target either.
   [[nodiscard]] int silent_helpers() const { return silent_helpers_; }
   [[nodiscard]] const std::vector<std::string>& witnesses() const { return witnesses_; }
-  // The period is over. The next one starts after the delay, and not before `stretch` least periods. `reached`: the target
-  // lives. Only then does the duration say something about the network.
+  // Ends the period. The next one starts after the delay, and not before `stretch` minimum periods.
+  // `reached`: the target is alive. Only then is the duration a measure of the network.
   void end(Instant now, bool reached, int stretch = 1);
-  // The same while no peer is heard: the next period starts soon, and this one's duration does not count.
+  // Like end(), while no peer is heard: the next period starts soon, and this duration is not recorded.
   void end_unheard(Instant now);
   [[nodiscard]] std::span<const Duration> times() const { return took_; }  // of the last periods
-  // Median duration of the periods so far; the least period until there are three.
+  // Median duration of the periods so far; the minimum period until there are three.
   [[nodiscard]] Duration usual_time() const;
   [[nodiscard]] Duration last_time() const { return last_; }
   [[nodiscard]] Duration delay() const { return delay_; }
 
  private:
   enum class Phase : std::uint8_t { resting, pinging, asking };
-  [[nodiscard]] Duration median(std::size_t periods) const;  // of the first in took_
+  [[nodiscard]] Duration median(std::size_t periods) const;  // of the first `periods` in took_
 
   Millis least_period_;
   bool started_ = false;
@@ -174,7 +174,7 @@ class Prober {
   // Durations of the last periods whose target was reached. The delay is twice their median, computed once a
   // second (spec E.1): a slow network is probed less often.
   std::array<Duration, 10> took_;
-  std::size_t taken_ = 0;  // so many are measured
+  std::size_t taken_ = 0;  // number of measured entries in took_
   std::size_t oldest_ = 0;
   Instant began_{};
   Duration last_{};

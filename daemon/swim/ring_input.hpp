@@ -1,5 +1,5 @@
 // The members that the ring is built from: alive or suspect (spec F.6) and verified. If several use one name,
-// the one with the highest incarnation counts: so a member that returns under its name at another address
+// the one with the highest incarnation is used, so a member that returns under its name at another address
 // keeps its keys. Control thread only.
 #pragma once
 

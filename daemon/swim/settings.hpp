@@ -1,5 +1,5 @@
-// The options `gossip.*` and their defaults, the only ones: the configuration of the daemon holds this struct
-// (config/config.hpp), and so does that of the SWIM core. What each means is said in config/options.cpp.
+// The options `gossip.*`. Their defaults are defined only here: both the daemon's configuration
+// (config/config.hpp) and that of the SWIM core hold this struct. config/options.cpp describes each option.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@ namespace ringside::swim {
 
 enum class ChecksumDialect : std::uint8_t { go, node };
 
-// Lifeguard (lifeguard.hpp): each part can be switched off by itself.
+// Lifeguard (local_health.hpp): each part can be switched off by itself.
 struct Lifeguard {
   int health_max = 3;
   int confirmations = 2;
@@ -53,7 +53,7 @@ struct Settings {
   Lifeguard lifeguard;
   bool proof_of_death = true;
   Damping damping;
-  int newcomers = 60;  // a minute; 0: any number
+  int newcomers = 60;  // per minute; 0: no limit
   bool verify_newcomers = true;
   bool label_nonce = true;
 };

@@ -1,4 +1,4 @@
-// What happens to a member by time alone: suspect -> faulty -> tombstone -> removed (SWIM section 4.2, spec
+// Timer-driven status changes of a member: suspect -> faulty -> tombstone -> removed (SWIM section 4.2, spec
 // C.6). There is one timer for each address, set for one incarnation: a higher incarnation starts it again.
 //
 // Suspects follow Lifeguard (LHA-Suspicion): their timeout begins at suspect_factor times the configured one
@@ -21,11 +21,11 @@
 
 namespace ringside::swim {
 
-// The timeout of a suspect with so many confirmations of those `wanted`: between suspect_factor * least and
-// least. The first confirmation has the largest effect.
+// The timeout of a suspect with `confirmations` out of `wanted`: between suspect_factor * least and least.
+// The first confirmation has the largest effect.
 [[nodiscard]] Duration suspicion_time(Duration least, int suspect_factor, int confirmations, int wanted);
 
-// The members that accuse a suspect. Each counts once, and no more count than are wanted.
+// The members that accuse a suspect. Each counts once, up to `wanted` confirmations.
 class Suspicion {
  public:
   // `first` accuser: empty if unknown. `others`: number of members that could confirm it.
@@ -53,16 +53,16 @@ class Transitions {
     std::string_view accuser;
     std::size_t others = 0;  // members that could confirm it
   };
-  // The member has this status now: sets, restarts, keeps or cancels its timer.
+  // Sets, restarts, keeps or cancels the member's timer for its new status.
   void on_status(Instant now, std::string_view address, ringpop::Status status, std::int64_t incarnation,
                  Accusation accusation);
   void cancel(std::string_view address);
-  // Another member accuses the suspect. Returns true if it is a new confirmation.
+  // Records another member's accusation. Returns true if it is a new confirmation.
   bool confirm(std::string_view address, std::int64_t incarnation, std::string_view accuser);
   // Shortens the timeout as if all wanted confirmations had come.
   void confirm_all(std::string_view address, std::int64_t incarnation);
-  // This process was paused: suspects get the time back, and at least `grace`, since their refutations may
-  // still be unread.
+  // Called after a pause of this process. Extends the suspects' timers by the pause and leaves them at least
+  // `grace`, since their refutations may still be unread.
   void paused(Instant now, Duration late, Duration grace);
   // Takes a timer that is due, if any; the caller applies the transition.
   std::optional<Due> pop_due(Instant now);

@@ -1,7 +1,7 @@
-// bench: load on a node for a while, with random keys. Each connection has a thread, which sends its next
-// request when it has the response to the last one (a closed loop). Slower responses therefore mean fewer
-// requests: the latencies are those of the requests that were sent, not of users who arrive at their own
-// pace.
+// bench: sends requests with random keys to a node for a given time. Each connection has a thread, which
+// sends its next request when it has the response to the last one (a closed loop). Slower responses therefore
+// mean fewer requests: the latencies are those of the requests that were sent, not of users who arrive at
+// their own pace.
 #include <algorithm>
 #include <map>
 #include <mutex>
@@ -67,7 +67,7 @@ struct Shared {
       : load(what), end(Clock::now() + what.time), last(end + limits::bench_patience) {}
 
   const Load& load;
-  const Instant end, last;  // of requests, of responses
+  const Instant end, last;  // deadlines for sending requests and for receiving responses
   std::counting_semaphore<dials_at_once> dials{dials_at_once};
   std::mutex mutex;  // guards what follows
   Rng rng{key_seed};
@@ -202,7 +202,7 @@ Load read_load(const Terminal& terminal, const Arguments& arguments) {
 
 int bench(Terminal& terminal, const Arguments& arguments) {
   const Load load = read_load(terminal, arguments);
-  // A node that does not forward yet would only be measured refusing.
+  // If the node does not forward yet, only its refusals would be measured.
   const auto ready = fetch(load.at, request_for(terminal, "/v1/outboundz"), ask_timeout);
   if (!ready) throw stop_for(ready.error());
   if (ready->status != 204)

@@ -90,8 +90,8 @@ std::string joined_words(const std::vector<std::string>& words, const std::strin
   return out;
 }
 
-// In single quotes, for any of the three shells: a quote inside becomes what ends them, a quote, and begins
-// again.
+// Puts the text in single quotes, for all three shells. An embedded quote closes the quoting, is escaped, and
+// reopens it.
 std::string in_quotes(std::string_view text) {
   std::string out = "'";
   for (const char c : text) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
@@ -175,7 +175,7 @@ std::string bash(const std::vector<Completions>& all) {
                               {"WORDS", words}});
 }
 
-// What _arguments gives a meaning to, inside [help] and behind it.
+// Escapes the characters that are special to _arguments, inside [help] and after it.
 std::string for_arguments(std::string_view text) {
   std::string out;
   for (const char c : text) out += std::string(c == '[' || c == ']' || c == ':' || c == '\\' ? "\\" : "") + c;
@@ -199,7 +199,7 @@ _ringside() {
 if [[ $funcstack[1] == _ringside ]]; then _ringside; else compdef _ringside ringside; fi
 )";
 
-// One flag as _arguments wants it: '*--name[help]:what:values', where * says that it may come again.
+// One flag in the syntax of _arguments: '*--name[help]:what:values'. The * allows repetition.
 std::string zsh_flag(const std::string& name, const Entry& entry) {
   std::string spec = "*" + name + "[" + for_arguments(entry.help) + "]";
   if (entry.value.empty()) return in_quotes(spec);

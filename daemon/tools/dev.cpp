@@ -1,5 +1,5 @@
 // dev: a cluster in one terminal. The shell around DevCluster: processes, keys or lines, the clock and the
-// screen. One thread, and those of dev_probe.hpp.
+// screen. It runs on one thread, plus the threads of dev_probe.hpp.
 #include <poll.h>
 #include <sys/signalfd.h>
 #include <termios.h>
@@ -153,7 +153,7 @@ class Dev {
       for (const Child child : run::children) {
         pid_t& known = host(node).pids[static_cast<std::size_t>(child)];
         if (known != pid) continue;
-        if (run::group_lives(pid)) run::signal_group(pid, SIGKILL);  // what the app has started
+        if (run::group_lives(pid)) run::signal_group(pid, SIGKILL);  // the app's child processes
         known = 0;
         if (child == Child::daemon) host(node).ready = host(node).partitioned = false;
         tell([=](DevCluster& core, Instant now, DevOutbox& out) {
@@ -259,7 +259,7 @@ class Dev {
                              while (!take_port(port));
                              return port;
                            }};
-    // These flags were valid without the name, and are with it.
+    // The flags were valid without the name, so they are valid with it.
     const auto loaded = config::load(flags, terminal_.environment, config::read_file);
     const auto plan =
         run::make_plan({flags, *loaded, terminal_.environment, "dev", "dev", "", number, seeds_file}, ports);
@@ -315,7 +315,7 @@ class Dev {
       one.requests = node.requests;
       one.ready = true;
     }
-    // Nodes that have started since belong to a side, too.
+    // Nodes that started after the partition must also be assigned to a side.
     if (!cluster_.partition().empty() && std::ranges::any_of(sample_.nodes, [this](const auto& node) {
           return !host(node.first).partitioned;
         }))
@@ -426,7 +426,7 @@ void refuse_options_of_a_node(const config::Loaded& loaded) {
 }  // namespace
 
 int dev(Terminal& terminal, const Arguments& arguments) {
-  // Our container image sets this variable for its one daemon; here are many, which store nothing.
+  // The container image sets this variable for its single daemon. These daemons are many and store nothing.
   std::erase_if(terminal.environment,
                 [](const auto& variable) { return variable.first == "RINGSIDE_NODE_DATA_DIR"; });
   const config::Loaded loaded = load_settings(terminal, arguments.rest);

@@ -170,8 +170,7 @@ void DevCluster::drain(Instant now, int node, DevOutbox& out) {
   out.emplace_back(SignalChild{node, one.has(Child::daemon) ? Child::daemon : Child::app, SIGTERM});
 }
 
-// All nodes are told to end at once, since nothing in the cluster needs to survive. The second time they are
-// killed.
+// All nodes are told to end at once, since nothing in the cluster needs to survive. A second call kills them.
 void DevCluster::quit(Instant now, DevOutbox& out) {
   const bool again = std::exchange(quitting_, true);
   quit_deadline_ = again ? never : now + limits::dev_quit_time;
@@ -206,7 +205,7 @@ void DevCluster::on_ended(Instant now, int node, Child child, run::End end, DevO
     out.emplace_back(SignalChild{node, Child::app, SIGTERM});
     one.deadline = now + drain_timeout_;
   } else if (child == Child::daemon && one.has(Child::app)) {
-    out.emplace_back(SignalChild{node, Child::app, SIGKILL});  // a host does not lose its daemon alone
+    out.emplace_back(SignalChild{node, Child::app, SIGKILL});  // a host fails as a whole
   }
 }
 

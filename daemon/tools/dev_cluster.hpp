@@ -50,7 +50,7 @@ struct SignalChild {
 struct SwitchLoad {
   bool on;
 };
-struct Partition {  // these nodes are disconnected from the others from now on; none: all are connected
+struct Partition {  // these nodes are disconnected from the others from now on; empty: all are connected
   std::set<int> nodes;
 };
 struct ShowStatus {};

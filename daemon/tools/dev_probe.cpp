@@ -23,7 +23,7 @@ constexpr Millis load_timeout = 1000ms;
 constexpr Millis load_pause = 40ms;  // of each thread, between two requests
 constexpr std::uint64_t load_threads = 4;
 
-// The body of a 200, or nothing.
+// The body of a 200, or nullopt.
 std::optional<std::string> get(const Address& at, const std::string& path) {
   auto response = cli::fetch({at}, {.target = path}, sample_timeout);
   if (!response || response->status != 200) return std::nullopt;

@@ -18,7 +18,7 @@ namespace ringside::tools {
 
 using Nodes = std::map<int, Address>;  // API addresses by number
 
-// What the nodes say of the cluster at one time.
+// The state of the cluster as the nodes report it at one time.
 struct Sample {
   struct Node {
     std::string checksum;        // of its membership
@@ -28,7 +28,7 @@ struct Sample {
     std::string status, app;
     double share = 0;  // of the ring, 0 to 1
     bool from_self =
-        false;  // no other member has told more: a node that is cut off believes that it is alive
+        false;  // only the node's own report is known; a partitioned node believes that it is alive
   };
   std::map<int, Node> nodes;              // those that answered
   std::map<std::string, Member> members;  // by name
@@ -68,9 +68,9 @@ class Background {
 class LoadGenerator {
  public:
   LoadGenerator();
-  void set_nodes(const Nodes&);  // none: pauses
+  void set_nodes(const Nodes&);  // empty: pauses the load
   struct Count {
-    std::uint64_t good = 0, failed = 0;  // with a status below 500, others
+    std::uint64_t good = 0, failed = 0;  // good: a status below 500; failed: all others
   };
   [[nodiscard]] Count take_count();  // since the last call
 

@@ -165,7 +165,7 @@ int echo(Terminal& terminal, const Arguments& arguments) {
   if (listener < 0)
     throw Stop(failed, "cannot listen on " + at.to_string() + ": " + std::strerror(errno) +
                            "; choose another address with --listen");
-  std::vector<std::unique_ptr<Served>> all;  // a parser moves, but does not change places
+  std::vector<std::unique_ptr<Served>> all;  // pointers keep each parser at a fixed address
   std::vector<pollfd> sources;
   for (;;) {
     sources.clear();

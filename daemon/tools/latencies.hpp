@@ -1,5 +1,5 @@
-// A histogram of durations in constant memory: exact to the microsecond below 256 us, to less than a
-// hundredth above.
+// A histogram of durations in constant memory: exact to the microsecond below 256 us, and with an error of
+// less than 1% above.
 #pragma once
 
 #include <algorithm>
@@ -37,7 +37,7 @@ class Latencies {
   static constexpr std::uint64_t steps = 128;       // from each power of two to the next
   static constexpr std::size_t slots = 32 * steps;  // up to three days; the last is also for longer ones
 
-  // Below twice `steps` each number has its own slot; above, the leading bits name it.
+  // Below twice `steps` each number has its own slot; above, the leading bits select the slot.
   static std::size_t slot_of(std::uint64_t micros) {
     if (micros < 2 * steps) return micros;
     const auto dropped = static_cast<std::size_t>(std::bit_width(micros) - std::bit_width(2 * steps - 1));

@@ -7,7 +7,7 @@
 namespace ringside::tools {
 
 struct TarFile {
-  std::string name;  // at most 100 bytes, folders and all
+  std::string name;  // at most 100 bytes, including folders
   std::string text;
 };
 // The files have mode 0600.

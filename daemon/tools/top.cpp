@@ -1,4 +1,4 @@
-// top: the members of the cluster with their requests and errors per second, again and again.
+// top: the members of the cluster with their requests and errors per second, updated periodically.
 #include <unistd.h>
 
 #include <iostream>
@@ -26,7 +26,7 @@ Look look(Terminal& terminal, const Arguments& arguments) {
   return {at, Json::parse(ask(terminal, arguments, "/v1/cluster"))};
 }
 
-// Null: the member has not answered, or not both times, or was started again meanwhile.
+// Returns null unless the member answered both polls and did not restart between them.
 const Json* report_before(const Look& before, const Json& member) {
   for (const Json& each : before.cluster.at("members")) {
     if (each.at("address") != member.at("address") || each.at("report").is_null()) continue;
@@ -37,12 +37,12 @@ const Json* report_before(const Look& before, const Json& member) {
   return nullptr;
 }
 
-// With one digit behind the point.
+// Rounds to one decimal place.
 double rounded(double value) {
   return static_cast<double>(static_cast<std::int64_t>(value * 10 + 0.5)) / 10;
 }
 
-// The upper bound of the histogram's bucket that holds the 99th of 100 requests, in milliseconds.
+// The upper bound of the histogram's bucket that holds the 99th percentile, in milliseconds.
 Json p99_ms(const Json& before, const Json& now) {
   const Json &bounds = now.at("bounds_us"), &counts = now.at("counts");
   std::vector<double> more;

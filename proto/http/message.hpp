@@ -31,7 +31,7 @@ struct Field {
   }
 };
 
-// The fields behind a body. The readers have dropped those that are not allowed there.
+// The fields after a body. The readers have dropped those that are not allowed there.
 using Trailers = std::vector<Field>;
 
 // Trailers that own their bytes. The views stay valid when it is moved.
@@ -51,7 +51,7 @@ enum class BodyKind : std::uint8_t { none, length, chunked, until_close };
 inline constexpr std::uint64_t length_unknown = ~std::uint64_t{0};
 struct Framing {
   BodyKind kind = BodyKind::none;
-  // With BodyKind::length. With none in a reply to HEAD: the length announced for GET, or length_unknown.
+  // With BodyKind::length. With none in a response to HEAD: the length announced for GET, or length_unknown.
   std::uint64_t length = 0;
   friend bool operator==(const Framing&, const Framing&) = default;
 };
@@ -92,7 +92,7 @@ struct ResponseHead {
 // RFC 9110 9.2: methods that may be repeated without changing the outcome.
 [[nodiscard]] bool is_idempotent(std::string_view method) noexcept;
 [[nodiscard]] bool is_safe(std::string_view method) noexcept;
-// RFC 9110 6.4.1: a reply with this status has no body, whatever its fields say.
+// RFC 9110 6.4.1: a response with this status has no body, whatever its fields say.
 [[nodiscard]] constexpr bool has_no_body(int status) noexcept {
   return status < 200 || status == 204 || status == 304;
 }
@@ -105,8 +105,8 @@ void remove_hop_by_hop(std::vector<Field>&, std::string_view kept = {});
 
 // Fields that are not allowed as trailers (RFC 9110 6.5.1): those that decide framing, routing, access or how
 // the content is read, and those of ringsides and proxies (Ringside-*, X-Forwarded-*). Merged into the head
-// they would enable attacks. Ringside-* trailers of an app's response are for the reader itself, which must not pass
-// them on.
+// they would enable attacks. Ringside-* trailers of an app's response are for the reader itself, which must
+// not pass them on.
 enum class TrailersOf : bool { anybody, app };
 [[nodiscard]] bool is_forbidden_trailer(const Field&, TrailersOf = TrailersOf::anybody) noexcept;
 // As in syntax.hpp, but known names are not checked again.
@@ -118,8 +118,8 @@ enum class TrailersOf : bool { anybody, app };
 [[nodiscard]] bool percent_decode(std::string_view, std::string& out);
 // Writes everything but unreserved characters (RFC 3986 2.3) as %XX.
 [[nodiscard]] std::string percent_encode(std::string_view);
-// Any bytes as the value of a field: %XX for what a value cannot hold (controls, space, non-ASCII) and for '%'
-// itself. percent_decode() turns it back. Replaces what is in `out`.
+// Encodes any bytes as a field value: %XX for bytes that a value cannot hold (controls, space, non-ASCII) and
+// for '%' itself. percent_decode() reverses it. Replaces the content of `out`.
 void encode_value(std::string_view, std::string& out);
 
 }  // namespace ringside::http

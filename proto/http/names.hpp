@@ -71,7 +71,7 @@ enum class Name : std::uint8_t {
   ringside_state,
   ringside_state_ttl,
   ringside_timeout,
-  ringside,  // any other Ringside-*, also with another sign in place of the hyphen
+  ringside,  // any other Ringside-*, also with another symbol in place of the hyphen
 };
 
 // Ignores case.
@@ -80,7 +80,7 @@ enum class Name : std::uint8_t {
 // In lower case; empty for families and `other`.
 [[nodiscard]] std::string_view text_of(Name) noexcept;
 
-// RFC 9110 7.6.1, and Content-Length, which is written anew from the framing.
+// Hop-by-hop fields (RFC 9110 7.6.1), and Content-Length, which is regenerated from the framing.
 [[nodiscard]] bool is_of_one_connection(Name) noexcept;
 // Forbidden in HTTP/2, or replaced by a pseudo-field (RFC 9113 8.2.2, 8.3.1).
 [[nodiscard]] bool is_not_for_http2(Name) noexcept;
@@ -92,7 +92,7 @@ enum class Name : std::uint8_t {
 [[nodiscard]] constexpr bool is_ringside(Name name) noexcept {
   return name >= Name::ringside_alarm;
 }
-// Fields that describe the proxies before us.
+// Fields that describe the proxies in front of this node.
 [[nodiscard]] constexpr bool is_forwarding(Name name) noexcept {
   return name == Name::forwarded || name == Name::x_forwarded;
 }

@@ -55,14 +55,14 @@ inline constexpr std::array<std::uint8_t, 256> byte_classes = [] {
   return (lower(c) >= 'a' && lower(c) <= 'z') || is(c, digit_byte);
 }
 
-// The value of a hex digit; -1: it is none.
+// The value of a hex digit; -1 for any other character.
 [[nodiscard]] constexpr int hex_value(char c) noexcept {
   if (c >= '0' && c <= '9') return c - '0';
   const char l = lower(c);
   return l >= 'a' && l <= 'f' ? l - 'a' + 10 : -1;
 }
 
-// Not empty, and every byte of that class.
+// Whether `text` is not empty and all its bytes are of that class.
 [[nodiscard]] constexpr bool all_of(std::string_view text, ByteClass bit) noexcept {
   for (const char c : text) {
     if (!is(c, bit)) return false;
@@ -79,8 +79,8 @@ inline constexpr std::array<std::uint8_t, 256> byte_classes = [] {
 // The next element of a comma list, taken off its front and trimmed; may be empty.
 [[nodiscard]] std::string_view next_element(std::string_view& list) noexcept;
 
-// A name that only proxies may set, with another sign in place of a hyphen, such as "Content_Length". An app that gets
-// fields as variables (RFC 3875 4.1.18) may have one variable for both spellings. Such fields are dropped.
+// A name that only proxies may set, with another symbol in place of a hyphen, such as "Content_Length". Such
+// fields are dropped: an app that gets fields as variables (RFC 3875 4.1.18) may merge both spellings.
 [[nodiscard]] bool imitates_reserved_name(std::string_view name) noexcept;
 
 }  // namespace ringside::http

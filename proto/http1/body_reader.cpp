@@ -101,7 +101,7 @@ std::optional<Refusal> BodyReader::size(char c) {
     return std::nullopt;
   }
   if (++line_ > limits_.chunk_line) return bad_body("a chunk line is too long");
-  if (state_ == State::extension_start) {  // it has a name
+  if (state_ == State::extension_start) {  // an extension must have a name
     if (c == ' ' || c == '\t') return std::nullopt;
     if (!is(c, http::token_byte)) return bad_body("a chunk extension is malformed");
     state_ = State::extension;

@@ -1,5 +1,5 @@
-// Content-Length and Transfer-Encoding decide where a message ends (RFC 9112 6.3). Requests and replies use
-// the same strict rules: what two readers could interpret differently is an error.
+// Content-Length and Transfer-Encoding decide where a message ends (RFC 9112 6.3). Requests and responses use
+// the same strict rules: anything that two readers could interpret differently is an error.
 #pragma once
 
 #include <cstdint>

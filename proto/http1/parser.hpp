@@ -30,7 +30,7 @@ struct Limits {
 };
 
 // Why a message is refused: the status that the client gets (400, 405, 414, 417, 431, 501, 505) and one
-// sentence. For a reply of the app the status is always 502.
+// sentence. For a response of the app the status is always 502.
 struct Refusal {
   int status = 400;
   std::string_view reason;  // static text
@@ -67,7 +67,7 @@ class ResponseParser {
   explicit ResponseParser(const Limits& = {});
   ~ResponseParser();
   ResponseParser(ResponseParser&&) noexcept;
-  // `to_head`: the reply to a HEAD request has no body whatever its fields say.
+  // `to_head`: the response to a HEAD request has no body, whatever its fields say.
   HeadStep<http::ResponseHead> next(std::string_view buffered, bool to_head);
 
  private:
@@ -75,9 +75,9 @@ class ResponseParser {
   State* state_;
 };
 
-// Reads the body behind a head: the caller passes the bytes that follow, the reader says which of them are
+// Reads the body after a head: the caller passes the bytes that follow, and the reader says which of them are
 // body. Refusals have the status for requests (400, 431). For a body of the app they all mean 502, or an
-// aborted reply if the head has been sent.
+// aborted response if the head has been sent.
 class BodyReader {
  public:
   struct Piece {
@@ -99,7 +99,7 @@ class BodyReader {
   [[nodiscard]] std::uint64_t announced() const noexcept {
     return state_ == State::data || state_ == State::length ? left_ : 0;
   }
-  // So many of the announced bytes, but not all, have been passed on without next().
+  // Records that `bytes` of the announced bytes were relayed without next(). Must be less than announced().
   void skip(std::uint64_t bytes) noexcept {
     left_ -= bytes;
     payload_ += bytes;

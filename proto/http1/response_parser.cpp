@@ -80,7 +80,7 @@ std::optional<Refusal> ResponseParser::State::judge(std::string_view bytes, bool
 }
 
 // RFC 9112 6.3. A 204 or 304 ends with its head even if it has framing fields. Bytes that follow it belong to
-// no reply; the owner of the connection then closes it.
+// no response; the owner of the connection then closes it.
 std::optional<Refusal> ResponseParser::State::judge_framing(const FramingFields& framing, bool to_head) {
   const bool bodiless = to_head || http::has_no_body(head.status);
   head.framing = {};

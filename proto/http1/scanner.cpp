@@ -105,7 +105,7 @@ void HeadScanner::run(std::string_view bytes, std::uint8_t byte_class) noexcept 
 
 // `seen`: bytes of the head that have arrived, including the next one to check.
 std::optional<Refusal> HeadScanner::over_limit(std::size_t seen) const {
-  // Of two limits the one that is reached first counts, however many bytes were scanned at once.
+  // If two limits are exceeded, the one reached first applies, however many bytes were scanned at once.
   const auto passed = [this](std::size_t limit) {
     return at_ - line_ > limit && line_ + limit <= limits_.head;
   };

@@ -13,8 +13,8 @@ namespace ringside::http1 {
 // `keep_alive` about "Connection: close", `upgrade` about "Connection: upgrade" and the protocol. head.fields
 // must not contain any of these.
 void write(std::string& out, const http::RequestHead& head);
-// `to_http10`: the client speaks HTTP/1.0, so the reply is never chunked. A status without a body (1xx, 204,
-// 304) gets no framing.
+// `to_http10`: the client speaks HTTP/1.0, so the response is never chunked. A status without a body (1xx,
+// 204, 304) gets no framing.
 void write(std::string& out, const http::ResponseHead& head, bool to_http10 = false);
 
 void write_chunk(std::string& out, std::string_view data);  // nothing for empty data: that would end the body

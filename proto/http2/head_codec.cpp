@@ -308,7 +308,7 @@ void PlainHead::assign(const http::ResponseHead& head) {
   }
   add_status(head.status);
   add_fields(head.fields);
-  // A reply to HEAD keeps the announced length. Length 0 without a body needs no field: END_STREAM says it.
+  // A response to HEAD keeps the announced length. Length 0 without a body is implied by END_STREAM.
   const bool announced = head.framing.kind == http::BodyKind::none && head.framing.length > 0 &&
                          head.framing.length != http::length_unknown;
   if (head.framing.kind == http::BodyKind::length || announced) add_length(head.framing.length);

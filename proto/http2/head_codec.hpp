@@ -30,9 +30,9 @@ class HeadReader {
   // The head of a finished block, or null if it is malformed. The views live until begin().
   // `upgrades`: extended CONNECT is allowed (RFC 8441).
   const http::RequestHead* request(bool end, bool upgrades);
-  // `connect`: the reply to an extended CONNECT.
+  // `connect`: this is the response to an extended CONNECT.
   const http::ResponseHead* response(bool end, bool to_head, bool connect);
-  // Null: malformed, or over that limit.
+  // Null if the block is malformed or larger than `bytes_max`.
   const http::Trailers* trailers(std::size_t bytes_max, http::TrailersOf);
 
  private:
@@ -69,8 +69,8 @@ class HeadReader {
   http::Trailers trailers_;
 };
 
-// The fields of a head, in memory of their own. They are compressed when they are sent: HPACK's tables must
-// see heads in the order of sending, and a head that is dropped before must leave no trace in them.
+// An owned copy of the fields of a head. They are compressed only when they are sent, because HPACK's tables
+// must see heads in the order of sending, and a head that is dropped unsent must not change them.
 class PlainHead {
  public:
   // Writes `:scheme: http`. Never indexed: :path, `Ringside-*` and other single-use fields. Omits Host,

@@ -1,4 +1,4 @@
-// HPACK (RFC 7541): decoder and encoder. Each end of a connection has one of both. They must process all
+// HPACK (RFC 7541): decoder and encoder. Each end of a connection has one of each. They must process all
 // heads in the order of sending, including those that are refused afterwards.
 #pragma once
 
@@ -50,7 +50,7 @@ class HpackDecoder {
 
 class HpackEncoder {
  public:
-  // Applies the other side's SETTINGS_HEADER_TABLE_SIZE. We never use more than the initial 4,096 bytes.
+  // Applies the other side's SETTINGS_HEADER_TABLE_SIZE. The table never exceeds the initial 4,096 bytes.
   void limit(std::size_t bytes);
   // Call before the fields of each head.
   void begin(std::string& out);

@@ -99,7 +99,7 @@ bool decode_huffman(std::string_view code, std::string& out) {
       held -= length;
       found = true;
     }
-    // The rest is no code: it must be padding of less than eight ones.
+    // The remaining bits are not a code, so they must be padding: fewer than eight ones.
     if (!found) return held < 8 && ahead(held) == (1U << held) - 1;
   }
 }

@@ -1,5 +1,5 @@
-// HPACK's Huffman code (RFC 7541 5.2 and appendix B), decoder only. We send plain text: within a cluster,
-// sending a few more bytes costs less than compressing them.
+// HPACK's Huffman code (RFC 7541 5.2 and appendix B), decoder only. Strings are sent uncoded: within a
+// cluster, sending a few more bytes costs less than compressing them.
 #pragma once
 
 #include <string>

@@ -8,12 +8,12 @@
 // or destroy the session. The destructor calls no on_close for open streams.
 //
 // Bodies: a head's Framing is {length, n} with Content-Length, chunked without it, and none when the head
-// ends the stream. A reply to HEAD has {none, announced length or length_unknown}. Trailers arrive with the
-// end of the body. A reply that consists of trailers only (gRPC) is a head that ends the stream.
+// ends the stream. A response to HEAD has {none, announced length or length_unknown}. Trailers arrive with
+// the end of the body. A response that consists of trailers only (gRPC) is a head that ends the stream.
 //
 // Upgrades: a request head with `upgrade` is sent as extended CONNECT (RFC 8441); submit it with end = false.
-// A reply with status 101 and `upgrade` makes the stream a tunnel; on the wire it is :status 200 and
-// ringside-upgrade. A tunnel ends when both halves have ended. Any other reply is an ordinary one and ends
+// A response with status 101 and `upgrade` makes the stream a tunnel; on the wire it is :status 200 and
+// ringside-upgrade. A tunnel ends when both halves have ended. Any other response is an ordinary one and ends
 // the stream.
 #pragma once
 
@@ -46,11 +46,11 @@ struct Settings {
   std::uint32_t connection_window = 16 * 1024 * 1024;
   std::uint32_t frame_bytes = frame_bytes_min;  // largest accepted (SETTINGS_MAX_FRAME_SIZE) and sent
   // SETTINGS_MAX_HEADER_LIST_SIZE, enforced. Each field counts 32 bytes beyond its text (RFC 9113 6.5.2).
-  // There is room for an HTTP/1 head at its limit and the fields that we add.
+  // There is room for an HTTP/1 head at its limit and the fields that ringside adds.
   std::uint32_t head_bytes_max = 80 * 1024;
   std::size_t fields_max = 128;
   std::size_t trailer_bytes_max = 16 * 1024;                 // counted the same way
-  http::TrailersOf trailers_of = http::TrailersOf::anybody;  // the other side
+  http::TrailersOf trailers_of = http::TrailersOf::anybody;  // what kind of sender the other side is
   bool upgrades = false;                                     // server: SETTINGS_ENABLE_CONNECT_PROTOCOL
   // Server: limits the streams that end with a reset. A cancelled stream costs the client little and the
   // server a request (CVE-2023-44487); malformed and refused requests count as well. The burst lets a peer
@@ -110,18 +110,18 @@ class Session {
   // The cluster of the other side, valid after the first on_settings().
   [[nodiscard]] const ClusterMark& peer_mark() const;
   void submit_response(StreamId, const http::ResponseHead&, bool end);
-  void submit_continue(StreamId);                            // an interim reply: 100
-  void submit_interim(StreamId, const http::ResponseHead&);  // another one; not 101
-  // Queues a copy of body bytes; `end` ends our half. Ignored for a closed stream.
+  void submit_continue(StreamId);                            // an interim response: 100
+  void submit_interim(StreamId, const http::ResponseHead&);  // any other interim response except 101
+  // Queues a copy of body bytes; `end` ends the local half. Ignored for a closed stream.
   void send_data(StreamId, std::string_view data, bool end);
-  // For `size` bytes of a body that are to be written without a copy: appends waiting control frames and the
-  // header of a DATA frame to `out`, and returns how many of them must follow there. 0: a frame of a useful
-  // size cannot leave now; use send_data().
+  // Prepares to write `size` body bytes without a copy. Appends pending control frames and a DATA frame
+  // header to `out`, and returns how many body bytes the caller must write next. 0: no frame of a useful size
+  // can be sent now; use send_data().
   [[nodiscard]] std::size_t open_frame(StreamId, std::size_t size, std::string& out);
   [[nodiscard]] std::size_t send_window(StreamId) const;  // bytes of a body that flow control allows now
   // From now on, on_writable() also comes whenever the queue has become empty.
   void report_empty_queue(StreamId);
-  void send_end(StreamId, const http::Trailers&);  // ends our half after the queued bytes
+  void send_end(StreamId, const http::Trailers&);  // ends the local half after the queued bytes
   void tell_client_ended(StreamId);                // client: to another ringside only
   // Bytes given to send_data and not yet handed out by take_output.
   [[nodiscard]] std::size_t queued(StreamId) const;
@@ -129,10 +129,10 @@ class Session {
   // The bytes that must come next: the rest of a DATA frame of which receive() has seen the beginning.
   struct Incoming {
     StreamId stream = 0;
-    std::size_t bytes = 0;  // 0: none, or of no open stream
+    std::size_t bytes = 0;  // 0: no such frame, or its stream is not open
   };
   [[nodiscard]] Incoming incoming() const;
-  // So many of them, but not all, have been passed on without receive() and on_data().
+  // Records that `bytes` of incoming(), but not all, were relayed without receive() and on_data().
   void skip(std::size_t bytes);
   // Drops what has been submitted and not yet taken. The only event that follows is on_close, from the
   // take_output() that sends the reset.

@@ -206,7 +206,7 @@ void Session::State::on_frame(const FrameHeader& header, std::string_view payloa
       if (header.stream == 0) return fail(Code::protocol_error);
       if (payload.size() != priority_bytes) return fail(Code::frame_size_error);
       return;
-    case FrameType::push_promise: return fail(Code::protocol_error);  // disabled by our SETTINGS
+    case FrameType::push_promise: return fail(Code::protocol_error);  // disabled by the local SETTINGS
     case FrameType::data: return;                                     // see begin_data()
     case FrameType::client_ended:
       if (role == Role::server && live(header.stream) != nullptr) events.on_client_ended(header.stream);
@@ -262,7 +262,7 @@ void Session::State::on_block(const FrameHeader& header, std::string_view fields
   if (decoder.failed()) return fail(Code::compression_error);
   if (fresh) return on_request_block(header);
   Stream* old = live(header.stream);
-  if (old == nullptr) return;  // closed, or reset by us
+  if (old == nullptr) return;  // closed, or reset locally
   if (const auto code = reader.refused()) return refuse(*old, *code);
   const bool end = header.has(flag::end_stream);
   const bool trailers = role == Role::server || old->final_head;
@@ -372,7 +372,7 @@ void Session::State::apply(Setting setting, std::uint32_t value) {
 }
 
 void Session::State::on_acknowledged() {
-  if (std::exchange(settings_acknowledged, true)) return fail(Code::protocol_error);  // we send them once
+  if (std::exchange(settings_acknowledged, true)) return fail(Code::protocol_error);  // sent only once
   const std::int64_t more = std::int64_t{settings.stream_window} - window_initial;
   for (auto& [id, stream] : streams) stream->receive_window += more;
 }

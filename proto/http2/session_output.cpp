@@ -172,7 +172,7 @@ void Session::State::send_heads(Stream& stream, std::string& out) {
   for (const PlainHead& hint : std::exchange(stream.interim_heads, {}))
     send_block(out, stream.id, hint, false);
   if (stream.head.empty()) return;
-  // The other side would refuse this head. Resetting is better than a reply that never arrives.
+  // The other side would refuse this head. A reset is better than a response that never arrives.
   if (stream.head.bytes() > 2 * std::size_t{settings.head_bytes_max})
     return reset(stream, role == Role::server ? Code::internal_error : Code::refused_stream);
   if (role == Role::client) last_sent_stream = stream.id;
@@ -206,7 +206,7 @@ void Session::State::send_block(std::string& out, StreamId id, const PlainHead& 
   }
 }
 
-// After the complete reply the rest of the request is not needed (RFC 9113 8.1).
+// After the complete response, the rest of the request is not needed (RFC 9113 8.1).
 void Session::State::on_half_sent(Stream& stream, std::string& out) {
   if (!stream.remote_closed) {
     if (role == Role::client || stream.tunnel) return;

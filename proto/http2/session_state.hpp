@@ -53,9 +53,9 @@ class SendQueue {
 
 struct Stream {
   StreamId id = 0;
-  // To be sent, in this order: interim replies, the head, the queue, trailers.
+  // To be sent, in this order: interim responses, the head, the queue, trailers.
   int continues = 0;                     // number of 100s
-  std::vector<PlainHead> interim_heads;  // other interim replies
+  std::vector<PlainHead> interim_heads;  // other interim responses
   PlainHead head;
   SendQueue queue;
   http::OwnedTrailers trailers;
@@ -63,17 +63,17 @@ struct Stream {
   std::int64_t consumed = 0;  // of the receive window, not yet reopened
   // Body bytes that Content-Length still promises; nullopt: any length.
   std::optional<std::uint64_t> body_left;
-  std::optional<Code> reset;  // by us: only on_close follows
+  std::optional<Code> reset;  // reset locally: only on_close follows
   bool scheduled = false;
   bool head_ends = false;  // the head ends the stream
   bool head_sent = false;
-  bool known = false;          // to the owner, which gets on_close
+  bool known = false;          // the owner knows the stream and gets on_close
   bool to_head = false;        // client: the request was HEAD
   bool connect = false;        // client: the request was an extended CONNECT
   bool tunnel = false;         // server: answered with 101
   bool answered = false;       // client: a head has arrived, interim or final
   bool final_head = false;     // client: the final head has arrived
-  bool ended = false;          // the last bytes of our half are queued
+  bool ended = false;          // the last bytes of the local half are queued
   bool local_closed = false;   // ... and sent
   bool remote_closed = false;  // the last bytes of the other half have arrived
   bool reports_empty = false;  // see Session::report_empty_queue
@@ -126,15 +126,15 @@ struct Received {
   StreamId last_peer_stream = 0;
 };
 
-// What the other side has said of itself and of the connection.
+// What the other side has announced about itself and the connection.
 struct PeerSide {
   bool settings_known = false;         // its SETTINGS have arrived
-  bool settings_acknowledged = false;  // it has applied ours
+  bool settings_acknowledged = false;  // it has applied the local SETTINGS
   bool goaway_received = false;
   StreamId goaway_last_stream = static_cast<StreamId>(window_max);
   ClusterMark peer_mark{};
   std::int64_t peer_stream_window = window_initial;
-  std::uint32_t peer_frame_bytes = frame_bytes_min;  // largest frame that we send
+  std::uint32_t peer_frame_bytes = frame_bytes_min;  // largest frame that this side sends
   std::uint32_t peer_streams_max;
   bool peer_takes_upgrades = false;
 };
@@ -171,7 +171,7 @@ struct Session::State : Received, PeerSide, Unsent {
     const auto it = streams.find(id);
     return it == streams.end() ? nullptr : it->second.get();
   }
-  Stream* live(StreamId id) {  // null also after a reset by us
+  Stream* live(StreamId id) {  // null also after a local reset
     Stream* stream = find(id);
     return stream != nullptr && !stream->reset ? stream : nullptr;
   }
@@ -182,7 +182,7 @@ struct Session::State : Received, PeerSide, Unsent {
   Stream& open(StreamId id);
   void close(StreamId id, Code code);
   void reset(Stream& stream, Code code);
-  void return_window(Stream& stream, std::size_t bytes);  // of its window
+  void return_window(Stream& stream, std::size_t bytes);  // credits the stream's receive window
   void schedule(Stream& stream);
   void unschedule(Stream& stream);
   void fail(Code code);

@@ -27,14 +27,14 @@ struct DecodeLimits {
 };
 
 std::string encode(const Request&);   // the body (arg3) of the call
-std::string encode(const Response&);  // the body of the answer; a Rejection as {"type","message"}
+std::string encode(const Response&);  // the body of the response; a Rejection as {"type","message"}
 std::string_view endpoint(const Request&) noexcept;
 
 // The body of a call to `endpoint`. An unknown endpoint gives WireErrc::unexpected.
 // `left_out` gets the number of changes that were skipped because they break a rule.
 Parsed<Request> decode_request(std::string_view endpoint, std::string_view body, const DecodeLimits& = {},
                                std::size_t* left_out = nullptr);
-// The body of an answer. `app_error` is the call response's code 1: the body becomes a Rejection.
+// The body of a response. `app_error` is the call response's code 1: the body becomes a Rejection.
 Parsed<Response> decode_response(std::string_view endpoint, bool app_error, std::string_view body,
                                  const DecodeLimits& = {}, std::size_t* left_out = nullptr);
 

@@ -3,7 +3,7 @@
 // A SAX parser writes the values directly into the message, and a limit stops it at once. A message is a
 // table of slots: field name and destination. Fields without a slot are skipped, null means absent. A value
 // of the wrong type is an error: within a change only that change is left out, elsewhere the message is
-// refused. Peers relay what they have received, so one bad record must not cut us off from the cluster.
+// refused. Peers relay what they have received, so one bad record must not isolate this node.
 #include <algorithm>
 #include <array>
 #include <iterator>

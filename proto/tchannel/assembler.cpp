@@ -122,7 +122,7 @@ struct Assembler::State {
     return requests.half_built.size() + responses.half_built.size();
   }
 
-  // Drops the oldest id when the set is full: a peer may never send the rest of a cancelled call.
+  // Drops the lowest id when the set is full: a peer may never send the rest of a cancelled call.
   template <class Call>
   void ignore(Side<Call>& side, std::uint32_t id) const {
     side.ignored.insert(id);

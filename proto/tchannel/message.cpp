@@ -1,5 +1,5 @@
-// Frames, and the messages that always fit one: init, error, cancel, ping (proto/spec/tchannel.md). Calls are in
-// call.cpp.
+// Frames, and the messages that always fit one: init, error, cancel, ping (proto/spec/tchannel.md). Calls are
+// in call.cpp.
 #include "proto/tchannel/message.hpp"
 
 #include <algorithm>

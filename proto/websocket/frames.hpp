@@ -1,5 +1,5 @@
 // Finds the ends of WebSocket frames (RFC 6455 5.2) without reading their content, so that a Close frame can
-// be inserted into a connection between others. No I/O.
+// be inserted into a relayed connection. No I/O.
 #pragma once
 
 #include <array>

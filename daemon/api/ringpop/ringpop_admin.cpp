@@ -27,7 +27,7 @@ RingpopAnswer lookup(std::string_view body, const View& view) {
   const auto owner = view.ring->owner(request["key"].get_ref<const std::string&>());
   if (!owner) return error("ringside.no-owner", "the ring is empty");
   PlainJson answer{{"dest", view.ring->server(*owner).address}};
-  if (request.contains("ring") && request["ring"] == true)  // a ringside asks (cluster.cpp)
+  if (request.contains("ring") && request["ring"] == true)  // sent by a ringside (cluster.cpp)
     answer["ring"] = {{"version", view.ring->version()}, {"checksum", hex32(view.ring->checksum())}};
   return {true, dump(answer)};
 }
@@ -46,7 +46,7 @@ double milliseconds(double ns) {
   return ns / 1e6;
 }
 
-// Between the two values around it, as both libraries have it. `sorted` is not empty.
+// Interpolates between the two nearest values, as both libraries do. `sorted` is not empty.
 double percentile(const std::vector<double>& sorted, double share) {
   const double at = share * static_cast<double>(sorted.size() + 1);
   if (at < 1) return sorted.front();
@@ -55,7 +55,7 @@ double percentile(const std::vector<double>& sorted, double share) {
   return sorted[below - 1] + (at - static_cast<double>(below)) * (sorted[below] - sorted[below - 1]);
 }
 
-// Ringpop's histogram of the last periods, in milliseconds as ringpop-node has it (ringpop-go: nanoseconds).
+// Ringpop's histogram of the last periods, in milliseconds as in ringpop-node (ringpop-go: nanoseconds).
 PlainJson timing(std::span<const Duration> periods) {
   if (periods.empty()) return PlainJson::object();
   std::vector<double> times;
@@ -81,7 +81,7 @@ PlainJson timing(std::span<const Duration> periods) {
           {"p999", percentile(times, 0.999)}};
 }
 
-// The schema of Ringpop's test suite is closed: no key more, no key less (spec B.3).
+// The schema of Ringpop's test suite is closed: the keys must match exactly (spec B.3).
 RingpopAnswer stats(const View& view, const RingpopStats& stats) {
   PlainJson members = PlainJson::array();
   for (const auto& row : stats.members) members.push_back(ringpop_member_json(view, row));

@@ -1,6 +1,5 @@
-// The endpoints besides gossip that Ringpop's tools and peers ask for over TChannel: /health, /admin/lookup
-// and /admin/stats, in the shapes of ringpop-go. A pure function of what the node shows; the control plane
-// calls it.
+// The non-gossip TChannel endpoints that Ringpop's tools and peers call: /health, /admin/lookup and
+// /admin/stats, in ringpop-go's format. A pure function of the view; the control plane calls it.
 #pragma once
 
 #include <cstdint>
@@ -32,8 +31,8 @@ struct RingpopAnswer {
   std::string body;
 };
 
-// Nothing for an endpoint that is not served here. `stats` is asked for /admin/stats only: it looks at every
-// member and at the heap.
+// Returns nullopt for an endpoint that is not served here. `stats` is called only for /admin/stats, because
+// it inspects every member and the heap.
 std::optional<RingpopAnswer> answer_ringpop_admin(std::string_view endpoint, std::string_view body,
                                                   const View&, const std::function<RingpopStats()>& stats);
 

@@ -15,7 +15,7 @@ namespace {
 using PlainJson = nlohmann::json;
 
 constexpr std::array<std::pair<std::string_view, RingpopCommand>, 20> names{{
-    {"/admin/gossip", RingpopCommand::gossip_start},  // ringpop-go's toggles; a repeated one must do no harm
+    {"/admin/gossip", RingpopCommand::gossip_start},  // a toggle in ringpop-go; must be idempotent here
     {"/admin/gossip/start", RingpopCommand::gossip_start},
     {"/admin/gossip/stop", RingpopCommand::gossip_stop},
     {"/admin/gossip/status", RingpopCommand::gossip_status},
@@ -37,7 +37,7 @@ constexpr std::array<std::pair<std::string_view, RingpopCommand>, 20> names{{
     {"/trace/remove", RingpopCommand::trace_remove},
 }};
 
-// What is no UTF-8 is shown with replacement characters.
+// Invalid UTF-8 is shown with replacement characters.
 RingpopAnswer answer(bool ok, const PlainJson& json) {
   return {ok, dump(json)};
 }
@@ -93,7 +93,7 @@ RingpopAnswer damp_scores(std::string_view body, const View& view) {
                    "the body must have a list of flappers");
   if (!request["flappers"].is_array())
     return refused("ringpop.server.damp-req.bad-request.flappers-array", "flappers must be a list");
-  // A body of 64 KiB names thousands, and this runs on the thread that gossips: one look-up for each.
+  // A 64 KiB body can name thousands of members, and this runs on the gossip thread: one lookup for each.
   std::set<const MemberView*> asked;
   for (const PlainJson& entry : request["flappers"]) {
     if (!entry.is_string()) continue;

@@ -1,6 +1,6 @@
-// What Ringpop's tools may tell a node to do over TChannel, beside the questions of ringpop_admin.hpp: the
-// names of ringpop-go and ringpop-node, their bodies and answers. Pure functions; the control plane carries
-// the commands out.
+// The commands that Ringpop's tools send over TChannel (the queries are in ringpop_admin.hpp): their names in
+// ringpop-go and ringpop-node, their bodies and responses. Pure functions; the control plane executes the
+// commands.
 #pragma once
 
 #include <cstdint>
@@ -33,20 +33,20 @@ enum class RingpopCommand : std::uint8_t {
   trace_remove,
 };
 
-// Deprecated names included. Nothing for an endpoint that is no command.
+// Accepts deprecated names too. Returns nullopt if the endpoint is not a command.
 std::optional<RingpopCommand> ringpop_command(std::string_view endpoint);
-// It does more than ask.
+// False for read-only commands.
 [[nodiscard]] bool changes_something(RingpopCommand) noexcept;
 
-// Answers. ringpop-node's are bare words in places; these are always JSON, which both libraries' tools take.
+// Responses. ringpop-node sometimes sends bare words; these are always JSON, which both toolsets accept.
 [[nodiscard]] RingpopAnswer done(std::string_view status);  // {"status":"ok"}
 [[nodiscard]] RingpopAnswer refused(std::string_view type, std::string_view message);
 [[nodiscard]] RingpopAnswer ticked(std::uint32_t checksum);
 [[nodiscard]] RingpopAnswer reaped(std::size_t members);
 [[nodiscard]] RingpopAnswer healed(std::span<const std::string> targets, std::string_view error);
-// The path in the body of /admin/reload; nothing when it has none.
+// The path in the body of /admin/reload; nullopt if there is none.
 [[nodiscard]] std::optional<std::string> reload_file(std::string_view body);
-// ringpop-node's question how much others flap, as this node has counted it.
+// Responds to ringpop-node's request for this node's flap scores of other members.
 [[nodiscard]] RingpopAnswer damp_scores(std::string_view body, const View& view);
 
 }  // namespace ringside::api

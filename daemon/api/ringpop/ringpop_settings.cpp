@@ -60,7 +60,7 @@ const Setting* find(std::string_view name) {
   return found == setting_table.end() ? nullptr : found;
 }
 
-// An empty text: taken.
+// Returns an error message; empty: the value is accepted.
 std::string take(const Setting& setting, const PlainJson& value, SettingsChange& change) {
   const std::string name(setting.name);
   switch (setting.kind) {

@@ -1,6 +1,6 @@
 // /admin/config/get and /admin/config/set: the settings of this node under ringpop-node's names (spec B.2).
-// Pure; the control plane carries changes out. What our options cannot change while running is refused with
-// the option to restart with.
+// Pure; the control plane applies changes. A setting that cannot change at run time is rejected, and the
+// error names the option to restart with.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@
 
 namespace ringside::api {
 
-// Of no use but to see that setting works: ringpop-node promises to have it for ever.
+// TEST_KEY only tests that setting a value works. ringpop-node guarantees that it always exists.
 inline constexpr std::int64_t test_key_default = 100;
 
 struct RunningSettings {
@@ -23,7 +23,7 @@ struct RunningSettings {
   obs::Level log_level;
   std::int64_t test_key = test_key_default;
 };
-// `body`: a list of names; anything else asks for all of them. Names that we do not have are left out.
+// `body`: a list of names; anything else requests all settings. Unknown names are omitted.
 [[nodiscard]] RingpopAnswer get_settings(std::string_view body, const RunningSettings&);
 
 struct SettingsChange {

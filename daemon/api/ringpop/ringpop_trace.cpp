@@ -45,7 +45,7 @@ FaultText invalid(std::string_view option, std::string_view reason) {
   return "`" + std::string(option) + "` option is invalid because " + std::string(reason);
 }
 
-// A text of the sink, or `otherwise` when it is not there.
+// Reads a string field of the sink; `otherwise` is the default.
 FaultText read_text(const PlainJson& sink, const char* key, const char* otherwise, std::string& out) {
   out = otherwise;
   if (!sink.contains(key)) return "";

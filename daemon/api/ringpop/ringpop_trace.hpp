@@ -1,5 +1,5 @@
-// /trace/add and /trace/remove of ringpop-node (spec B.4): who wants to hear of each new membership checksum,
-// where and how long. Pure: bodies in, orders out, and the report itself.
+// /trace/add and /trace/remove of ringpop-node (spec B.4): subscriptions to membership checksum changes, each
+// with a sink and an expiry. Pure: parses the bodies and builds the report.
 #pragma once
 
 #include <cstdint>
@@ -16,9 +16,9 @@ struct TraceSink {
   enum class Kind : std::uint8_t { log, tchannel };
   Kind kind = Kind::log;
   std::string message;                  // log
-  obs::Level level = obs::Level::info;  // log; two that differ in it alone are one
+  obs::Level level = obs::Level::info;  // log; ignored by same_as()
   std::string address;                  // tchannel: ip:port
-  std::string service;                  // tchannel; as the level
+  std::string service;                  // tchannel; ignored by same_as()
   std::string endpoint;                 // tchannel
   [[nodiscard]] bool same_as(const TraceSink& other) const {
     return kind == other.kind && message == other.message && address == other.address &&
@@ -31,7 +31,7 @@ struct TraceOrder {
 };
 // Keys may be written in camelCase, snake_case or lisp-case. The error is one sentence.
 [[nodiscard]] Result<TraceOrder, std::string> read_trace_order(std::string_view body, WallTime now);
-// Of /trace/remove, which needs no time.
+// Parses the body of /trace/remove, which needs no expiry.
 [[nodiscard]] Result<TraceSink, std::string> read_trace_sink(std::string_view body);
 
 // {"id","address","timestamp","checksum","membershipStatusCounts"}

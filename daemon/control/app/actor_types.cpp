@@ -11,8 +11,8 @@ ActorTypes::ActorTypes(boost::asio::io_context& io, const AppWatch& app,
                        std::function<void(std::string types)> changed)
     : io_(io), app_(app), changed_(std::move(changed)), timers_(io), again_(timers_, [this] { ask(); }) {}
 
-// The view that lets requests out to another process of the app has to say that it is another one. Its types are those that the
-// app had before, until it has answered.
+// The view that releases requests to a new app process must already identify that process. The previous actor
+// types remain valid until the app responds.
 void ActorTypes::on_app() {
   const bool up = app_.app().state == api::AppState::up;
   if (up == std::exchange(up_, up) || !up) return;

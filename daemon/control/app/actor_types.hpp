@@ -1,4 +1,4 @@
-// Asks the app which actors it has, GET /dapr/config, each time that it has come up. Only with listen.dapr. Control thread.
+// Fetches the app's actor types (GET /dapr/config) whenever it comes up. Needs listen.dapr. Control thread.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -15,7 +15,7 @@ namespace ringside::control {
 
 class ActorTypes {
  public:
-  // `changed`: config() is another one. Gets the types as a label has them.
+  // `changed` is called when config() changes. It receives the types in label format.
   ActorTypes(boost::asio::io_context&, const AppWatch&, std::function<void(std::string types)> changed);
 
   void on_app();  // app() may have changed
@@ -32,9 +32,9 @@ class ActorTypes {
   net::Timers timers_;
   net::Timer again_;
   bool up_ = false;
-  bool warned_ = false;  // of an unusable response, since the app came up
+  bool warned_ = false;  // about an unusable response, since the app came up
   std::shared_ptr<const dapr::AppConfig> config_;
-  std::unique_ptr<AskOnce> question_, spent_;  // a question tells its end from inside of itself
+  std::unique_ptr<AskOnce> question_, spent_;  // spent_ keeps a request alive during its own callback
 };
 
 }  // namespace ringside::control

@@ -60,7 +60,7 @@ bool AppHealth::on_probe(Now now, const AppSigns& signs, Probed probed) {
 
   if (!passed) {
     const bool refused = probed.result == Probed::Result::refused;
-    if (refused) {  // whoever listens there next may be another process
+    if (refused) {  // the next listener may be another process
       serves_several_ = false;
       looks_beside_ = 0;
     } else if (up && !asked_) {
@@ -120,8 +120,8 @@ bool AppHealth::end_grace(Now now) {
   return true;
 }
 
-// An app that is up may be at something that takes long, and the probe waits in its queue. One that is not
-// may have gone for good with our connection, so it is asked anew.
+// An app that is up may be busy with a slow request, so the probe keeps waiting in its queue. An app that is
+// not up may have vanished together with the connection, so it is probed again.
 bool AppHealth::on_late(Now now) {
   probe_.late = true;
   probe_.late_at = now.steady + interval_;

@@ -1,18 +1,18 @@
-// Is the app there? A value that is told what the probes found and when, and says what follows. Control
+// The app's health as a state machine: it takes probe results and the time, and decides the state. Control
 // thread.
 //
 //   starting --pass--> up --fail times--> restarting --app.grace--> down
 //                       ^--------pass---------'                      |
 //                       '----------------------pass------------------'
 //
-// While the app restarts its member keeps its place and requests wait for it (worker/request/restart_queue);
-// in `down` and `starting` it has none. Probes come every interval while the app is up, and fast as soon as a
-// connection was refused or the app is known to be down, so that neither its death nor its return is seen
-// late.
+// While the app restarts, its member stays in the ring and requests wait (worker/request/restart_queue). In
+// `down` and `starting` the member is out of the ring. Probes run every interval while the app is up. They
+// run faster once a connection is refused or the app is known to be down, so that both its failure and its
+// recovery are detected quickly.
 //
-// An app may accept connections and answer none: it is stopped, deadlocked, out of threads. So it has to
-// answer now and then: a request if there are any, else a probe. A probe that is late waits on and counts as
-// one more failure every interval. Two kinds of apps are late and well (decisions/0056):
+// An app may accept connections but never respond: it is stopped, deadlocked or out of threads. So it must
+// respond periodically, to a request or else to a probe. A late probe keeps waiting and counts as one more
+// failure every interval. Two kinds of apps are healthy despite a late probe (decisions/0056):
 //
 //   - one that answers others meanwhile, unless it is a health page that is asked for
 //   - one that serves one connection at a time, and has taken a request
@@ -27,11 +27,11 @@
 
 namespace ringside::control {
 
-// What a probe is to find out.
+// What a probe checks.
 enum class Look : std::uint8_t {
-  connection,     // whether anybody listens
-  answer,         // whether the app answers
-  answer_beside,  // and whether it does so while another connection is open
+  connection,     // whether the port accepts connections
+  answer,         // whether the app responds
+  answer_beside,  // whether it responds while another connection is open
 };
 
 // How a probe ended.
@@ -39,46 +39,45 @@ struct Probed {
   enum class Result : std::uint8_t {
     passed,
     failed,
-    refused,  // nobody listens: this needs no patience
+    refused,  // nothing listens: there is no need to wait for a timeout
   };
   Result result = Result::passed;
-  bool serves_several = false;  // it answered while another connection was open
-  std::string why{};            // it did not pass
-  Address at{};                 // who was asked; empty: nobody could be reached
+  bool serves_several = false;  // it responded while another connection was open
+  std::string why{};            // why it did not pass
+  Address at{};                 // the address that was probed; empty: none was reachable
 };
 
-// What the workers have seen of the app since the start, all together.
+// The app's activity since startup, summed over all workers.
 struct AppSigns {
-  std::uint64_t heard = 0;     // rises whenever anything comes from it
-  std::uint64_t timeouts = 0;  // requests that it has not answered in time
-  std::int64_t open = 0;       // requests under way at it
-  bool untaken = false;        // it has taken none of these, as far as the kernel knows
+  std::uint64_t heard = 0;     // increases whenever data arrives from the app
+  std::uint64_t timeouts = 0;  // requests that timed out
+  std::int64_t open = 0;       // requests in flight at the app
+  bool untaken = false;        // the app has picked up none of these, according to the kernel
 };
 
 class AppHealth {
  public:
   AppHealth(const config::AppSettings&, Now);
 
-  // The app is another one from now on, or asked for in another way, or there is none any more (an empty
-  // address). One that was up is taken to restart: its member keeps its place while the new one is looked
-  // for.
+  // Switches to another app, to other probe settings, or to no app (an empty address). An app that was up is
+  // treated as restarting, so its member stays in the ring while the new one is probed.
   void move(const config::AppSettings&, Now);
 
-  // Both tell whether app() is another one now.
+  // Both return whether app() changed.
   [[nodiscard]] bool on_probe(Now, const AppSigns&, Probed);
   [[nodiscard]] bool on_time(Now, const AppSigns&);  // call it when next_deadline() is reached
-  // A request found nobody listening: the next probe is due at once, and if it finds the app all the same,
-  // that is news too.
+  // A request's connection was refused. The next probe is due at once, and its result is reported even if the
+  // app turns out to be up.
   void on_refused(Now);
 
-  // The probe that is due, if any; one that is handed out counts as under way until on_probe().
+  // The probe that is due, if any. A returned probe is in flight until on_probe().
   [[nodiscard]] std::optional<Look> take_probe(Now, const AppSigns&);
   [[nodiscard]] Instant next_deadline() const;
 
   [[nodiscard]] const api::AppView& app() const { return app_; }
-  // Whether the member may stand in the ring.
+  // Whether the member may be in the ring.
   [[nodiscard]] bool has_place() const;
-  // Of probes, so far. One that is late fails again and again.
+  // Probe results so far. A late probe is counted as failed repeatedly.
   struct Tally {
     std::uint64_t passed = 0, failed = 0;
   };
@@ -109,16 +108,16 @@ class AppHealth {
     Instant late_at = never;  // when it counts as one more failure
     bool late = false;
   } probe_;
-  bool asked_ = false;  // by a request that was refused, and not answered yet
-  bool again_ = false;  // asked while a probe was under way, which may have seen what was before
+  bool asked_ = false;  // a refused request is waiting for a probe result
+  bool again_ = false;  // refused while a probe was in flight, whose result may be stale
   Instant next_probe_ = never;
   Instant grace_ends_ = never;
 
   Tally tally_;
   AppSigns signs_;                      // as they were last seen
-  Instant heard_at_{};                  // when it last said anything, to requests or probes
-  std::uint64_t timeouts_by_then_ = 0;  // of AppSigns
-  bool serves_several_ = false;         // connections at once, as far as it is known
+  Instant heard_at_{};                  // when the app last responded, to a request or a probe
+  std::uint64_t timeouts_by_then_ = 0;  // AppSigns::timeouts at heard_at_
+  bool serves_several_ = false;         // it is known to serve several connections at once
   int looks_beside_ = 0;
 };
 

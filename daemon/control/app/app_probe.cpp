@@ -21,7 +21,7 @@ std::string http_question(const config::AppSettings& settings, const security::A
          (token ? "Ringside-App-Token: " + *token + "\r\n" : "") + "\r\n";
 }
 
-// The first frame has to be of this type, whose place in the head is the protocol's.
+// Requires the first frame to have this type. `type_at` is the offset of the type in the frame header.
 AskOnce::Reader first_frame(std::size_t type_at, char type, const char* protocol) {
   return [=](std::string_view bytes, bool) -> std::optional<AskOnce::Answer> {
     if (bytes.size() <= type_at) return std::nullopt;
@@ -54,7 +54,7 @@ AskOnce::Question question_for(const config::AppSettings& settings, const securi
   return {};
 }
 
-// For one line of the log: a page is not worth more.
+// Replaces control characters, so that a response body takes only one log line.
 std::string in_one_line(std::string text) {
   std::ranges::replace_if(text, [](char c) { return static_cast<unsigned char>(c) < ' '; }, ' ');
   return text;
@@ -92,8 +92,8 @@ void AppProbe::ask() {
                                    [this](AskOnce::Answer answer) { on_answer(std::move(answer)); });
 }
 
-// Some apps fail at GET /, or never answer it, and serve what they are made for. One that is alive closes its
-// connection at the latest when the probe has ended its half.
+// Some working apps fail on GET / or never respond to it. A live app closes the connection at the latest when
+// the probe half-closes it.
 bool AppProbe::passes_when_closed() const {
   return settings_.health.path.empty() && settings_.protocol == AppProtocol::http1;
 }

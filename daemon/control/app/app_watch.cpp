@@ -20,7 +20,7 @@ using obs::Level;
 
 Address address_of(const config::AppSettings& settings) {
   auto parsed = parse_address(settings.address);
-  return parsed ? *parsed : Address{};  // empty when there is no app; otherwise checked when it came in
+  return parsed ? *parsed : Address{};  // empty without an app; otherwise validated on input
 }
 
 }  // namespace
@@ -42,7 +42,7 @@ void AppWatch::start() {
   go_on();
 }
 
-// A probe of the app that was there before has nothing to say any more.
+// Cancels the probe of the previous app, because its result is stale.
 void AppWatch::move(config::AppSettings settings) {
   settings_ = std::move(settings);
   host_.follow(address_of(settings_));
@@ -98,7 +98,7 @@ std::string AppWatch::find_life() const {
   return hex(ring::fingerprint32(boot + std::to_string(listener)), 8);
 }
 
-// One that is still under way is given up.
+// Cancels a probe that is still in flight.
 void AppWatch::probe(Look look) {
   probe_ = std::make_unique<AppProbe>(io_, timers_, host_.addresses(), settings_, look, token_,
                                       [this](Probed probed) { on_probe(std::move(probed)); });

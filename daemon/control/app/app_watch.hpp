@@ -1,5 +1,5 @@
-// Probes the app by the clock and tells what became of it: AppHealth decides, AppProbe looks, this runs them.
-// Log lines and metrics about the app are made here. Control thread.
+// Probes the app on a schedule and reports state changes. Drives AppHealth, which decides, and AppProbe,
+// which does the I/O. Writes the log lines and metrics about the app. Control thread.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -21,23 +21,23 @@ namespace ringside::control {
 
 class AppWatch {
  public:
-  // `changed`: app(), addresses() or has_place() is not what it was.
+  // `changed` is called when app(), addresses() or has_place() changes.
   AppWatch(boost::asio::io_context&, config::AppSettings, obs::Metrics&, std::function<void()> changed);
 
   void start();
-  void move(config::AppSettings);  // the app is another one from now on; its address empty: there is none
-  void refused();                  // a request found nobody listening
+  void move(config::AppSettings);  // switches to another app; an empty address: no app
+  void refused();                  // a request's connection was refused
   void use_token(security::AppTokenPtr token) { token_ = std::move(token); }  // in probes; null: none
   [[nodiscard]] const security::AppTokenPtr& token() const { return token_; }
   [[nodiscard]] const api::AppView& app() const { return health_.app(); }
-  // Where the app is dialled, the address that answered last first (api::View::app_at).
+  // The app's addresses, starting with the last one that responded (api::View::app_at).
   [[nodiscard]] const std::vector<Address>& addresses() const { return host_.addresses(); }
   [[nodiscard]] const config::AppSettings& settings() const { return settings_; }
   [[nodiscard]] bool has_place() const { return health_.has_place(); }
-  // Another text after each restart of the app that took longer than app.grace. It survives a restart of
-  // ringside. Empty: not known, because the app is on another machine or in another network namespace.
+  // An id that changes with each app restart that took longer than app.grace. It survives a restart of
+  // ringside. Empty: unknown, because the app is on another machine or in another network namespace.
   [[nodiscard]] const std::string& life() const { return life_; }
-  // Another text for each process that listens there, as far as it is known (life()).
+  // An id that changes with each listening process. Empty when unknown, like life().
   [[nodiscard]] const std::string& process() const { return process_; }
 
  private:
@@ -58,9 +58,9 @@ class AppWatch {
   net::HostWatch host_;
   AppHealth health_;
   std::string life_, process_;
-  std::unique_ptr<AppProbe> probe_, spent_;  // a probe tells its end from inside of itself
-  AppHealth::Tally counted_;                 // in the metrics
-  std::set<std::string> told_;               // why it is not up yet
+  std::unique_ptr<AppProbe> probe_, spent_;  // spent_ keeps a probe alive during its own callback
+  AppHealth::Tally counted_;                 // already added to the metrics
+  std::set<std::string> told_;               // the logged reasons why the app is not up yet
 };
 
 }  // namespace ringside::control

@@ -56,7 +56,7 @@ void AddressKeeper::look() {
   if (unreachable_ && Clock::now() - moved_ >= limits::own_address_trial) try_next();
 }
 
-// Loopback is reached from this machine alone, and every other address from there too.
+// Loopback is reachable only from this machine, which can reach every other local address as well.
 bool AddressKeeper::is_better(const std::string& host) const {
   return !host.empty() && host != now_.host && (!is_loopback_host(host) || is_loopback_host(now_.host));
 }
@@ -105,7 +105,7 @@ void AddressKeeper::try_next() {
       take(host, "other members cannot connect to the previous address");
       return;
     }
-  tried_.clear();  // all have been tried: from the beginning, since networks change
+  tried_.clear();  // all were tried: start over, since networks change
 }
 
 void AddressKeeper::take(const std::string& host, std::string_view why) {

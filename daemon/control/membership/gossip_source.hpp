@@ -1,5 +1,5 @@
-// With certificates a member speaks for itself and nobody else: what it says of itself in gossip must be what
-// its certificate says. What it says of others is believed, as SWIM has to. Pure.
+// With certificates, a member may speak only for itself: its gossip about itself must match its certificate.
+// Its gossip about other members is trusted, as SWIM requires. Pure.
 #pragma once
 
 #include <functional>
@@ -10,16 +10,16 @@
 
 namespace ringside::control {
 
-// Who is at the other end of a connection.
+// The peer at the other end of a connection.
 struct Speaker {
-  std::string address;             // where it listens, as it announced or as it was dialled
-  std::vector<std::string> names;  // in its certificate; empty: it has none, and anything may come from it
+  std::string address;             // its listen address, as announced or as dialled
+  std::vector<std::string> names;  // in its certificate; empty: no certificate, so nothing is checked
 };
-// The name of the member at an address; empty: nobody knows.
+// The name of the member at an address; empty: unknown.
 using NameOf = std::function<std::string(const std::string& address)>;
 
-// Why this cannot come from it, one sentence; empty: it can. A request must be its own, and name it as its
-// certificate does; an answer must not call it by another's name.
+// Why the message cannot come from the speaker, in one sentence; empty: it is valid. A request must have the
+// speaker as its source and match its certificate. A response must not give it another member's name.
 [[nodiscard]] std::string false_source(const Speaker&, const ringpop::Request&, const NameOf&);
 [[nodiscard]] std::string false_source(const Speaker&, const ringpop::Response&);
 

@@ -26,7 +26,7 @@ std::string quoted(std::string_view text) {
   return "'" + std::string(text) + "'";
 }
 
-// Lines in between, of a text whose checksum is right.
+// Parses the lines between the first line and the checksum, which has been verified.
 Result<MembersFile, std::string> read_fields(std::string_view lines) {
   MembersFile file;
   while (!lines.empty()) {

@@ -1,6 +1,6 @@
-// The text of the file in node.data_dir: whom to ask when this member starts again. It holds the addresses of
-// all members it knew, the given up too, for after a power cut those are the others. Nothing in it is
-// believed as membership, so neither status nor incarnation stand there.
+// The format of the file in node.data_dir that lists the members to contact after a restart. It holds the
+// addresses of all known members, including faulty ones, because after a power cut all others may be faulty.
+// It is never trusted as membership, so it contains neither status nor incarnation.
 //
 //   ringside members 1
 //   cluster: shop
@@ -10,8 +10,8 @@
 //   checksum: 72fe9003
 //
 // A name belongs to the member before it.
-// The checksum is CRC-32C of all lines before its own. Fields that a later release adds are passed over; what
-// it means by a field it changes has another number in the first line. A value: no file is touched here.
+// The checksum is CRC-32C of all lines before its own. Unknown fields from later releases are skipped. A
+// release that changes a field's meaning changes the number in the first line. Pure: no file I/O.
 #pragma once
 
 #include <map>
@@ -33,7 +33,7 @@ struct MembersFile {
 };
 
 [[nodiscard]] std::string write_members_file(const MembersFile&);
-// The error says what is wrong with the text, in a phrase that goes on after "the file": "is cut short".
+// The error is a phrase that continues "the file", such as "is cut short".
 // Bounds: limits::members_file_bytes, limits::members.
 [[nodiscard]] Result<MembersFile, std::string> read_members_file(std::string_view text);
 

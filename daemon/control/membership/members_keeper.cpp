@@ -26,7 +26,7 @@ std::string reason() {
   return std::strerror(errno);
 }
 
-// At most one byte more than a good file has; or the number of the error.
+// Reads at most one byte more than a valid file has. The error is an errno value.
 Result<std::string, int> read_file(const std::string& path) {
   const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
   if (file < 0) return errno;

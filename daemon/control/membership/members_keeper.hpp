@@ -1,8 +1,7 @@
-// Keeps the file of known members in node.data_dir: reads it once at the start, and writes it a second after
-// the members have changed. A file that cannot be used never keeps a member from starting: it is set aside,
-// or left alone, with a warning. A write goes to a new file, to the disk, and then takes the place of the old
-// one, so that there is always a whole one. Control thread; the disk is written on a thread of its own, for a
-// slow disk must not make others suspect us.
+// Maintains the file of known members in node.data_dir: reads it at startup, and writes it one second after
+// the members change. An unusable file never prevents startup: it is renamed or ignored, with a warning. A
+// write creates a new file, syncs it and renames it over the old one, so the file is always complete. Control
+// thread. Writes run on a separate thread, because a slow disk must not make other members suspect this node.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -21,10 +20,10 @@ namespace ringside::control {
 
 class MembersKeeper {
  public:
-  // `folder`: there already, and this member's alone; empty: nothing is kept.
+  // `folder` must exist and belong to this member alone; empty: nothing is stored.
   MembersKeeper(boost::asio::io_context&, const std::string& folder, std::string cluster,
                 obs::ControlMetrics&);
-  ~MembersKeeper();  // what has changed is written first
+  ~MembersKeeper();  // writes pending changes first
   MembersKeeper(const MembersKeeper&) = delete;
   MembersKeeper& operator=(const MembersKeeper&) = delete;
 
@@ -34,7 +33,7 @@ class MembersKeeper {
   [[nodiscard]] std::string remembered_name(const std::string& address) const;  // empty: none
   // Whether the file held a member with this name, or one with this address.
   [[nodiscard]] bool remembers(std::string_view name, const std::string& address) const;
-  // The other members now, in order. An empty list is not written, because this member may not have found them yet.
+  // Sets the other members, in order. An empty list is not written: this member may not have found them yet.
   void keep(std::vector<std::string> addresses, MemberNames = {});
 
  private:
@@ -49,10 +48,10 @@ class MembersKeeper {
   std::string path_, cluster_;
   obs::ControlMetrics& metrics_;
   std::vector<std::string> remembered_;
-  std::vector<std::string> addresses_;  // in the file, or to be
+  std::vector<std::string> addresses_;  // written or pending
   MemberNames remembered_names_, names_;
-  bool dirty_ = false;     // they are not in it yet, and a timer runs
-  std::string complaint_;  // the last one, said once
+  bool dirty_ = false;     // a write is pending, and the timer runs
+  std::string complaint_;  // the last error, logged once
   boost::asio::steady_timer timer_;
   std::optional<boost::asio::thread_pool> disk_;  // one thread; none when nothing is kept
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -13,7 +13,7 @@ PeerKind kind_of(const net::TchannelIdentity& peer) noexcept {
 }
 
 bool PeerKinds::learn(const net::TchannelIdentity& peer) {
-  if (peer.host_port.empty()) return false;  // nobody that could be a member
+  if (peer.host_port.empty()) return false;  // a client, not a member
   const auto known = kinds_.find(peer.host_port);
   if (known == kinds_.end() && full()) return false;
   const Peer met{kind_of(peer), peer.ringside_version.substr(0, limits::version_bytes)};

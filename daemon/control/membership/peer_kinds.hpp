@@ -1,7 +1,7 @@
-// Which kind of peer answers at which member's address, and of which version a ringside is, as the peers say
-// themselves in the init messages of their TChannel connections. The last word counts: a host that moves from
-// Ringpop to ringside keeps its address. A peer is often met before gossip names it, so others than members
-// are kept too, until the table is full. Control thread.
+// The kind of peer at each address, and the version of each ringside, from the init messages of their
+// TChannel connections. The latest message wins, because a host that migrates from Ringpop to ringside keeps
+// its address. A peer often connects before gossip reports it, so non-members are stored too, until the table
+// is full. Control thread.
 #pragma once
 
 #include <map>
@@ -19,13 +19,13 @@ namespace ringside::control {
 
 class PeerKinds {
  public:
-  // True when this is news.
+  // Returns true if the table changed.
   bool learn(const net::TchannelIdentity&);
   [[nodiscard]] PeerKind of(std::string_view address) const;
   [[nodiscard]] std::string version_of(std::string_view address) const;  // empty: not met, or no ringside
-  // Whether there are Ringpop nodes among those met: only then the kind of the others is worth asking for.
+  // Whether any known peer is a Ringpop node. Only then are the kinds of the others worth querying.
   [[nodiscard]] bool any_ringpop() const;
-  // Some members that nobody has introduced yet, each named only once.
+  // Up to `max` members whose kind is unknown. Each is returned only once.
   std::vector<std::string> strangers(const std::vector<std::string>& members, std::size_t max);
   [[nodiscard]] bool full() const;
   void keep_only(const std::vector<std::string>& members);  // sorted

@@ -43,7 +43,7 @@ struct PeerPort::State {
   State(boost::asio::io_context& io, std::size_t max, Duration limit, Events e)
       : undecided_max(max), silence(limit), events(std::move(e)), timers(io) {}
 
-  // Each event may end with the destruction of the connection.
+  // Each event handler may destroy the connection.
   struct Undecided final : net::StreamEvents {
     Undecided(State& its_port, std::uint64_t number, net::Socket socket, std::string from)
         : port(its_port),
@@ -68,8 +68,8 @@ struct PeerPort::State {
 
   void accept(net::Socket socket, std::string remote) {
     if (events.allows && !events.allows(remote)) return turn_away(TurnedAway::stranger, remote);
-    // Peers that speak are told apart within moments, so the connection that has waited longest is the least
-    // loss; otherwise silent connections would keep every new peer out.
+    // Active peers are classified quickly, so the oldest connection is the best one to drop. Otherwise silent
+    // connections would lock out every new peer.
     if (undecided.size() >= undecided_max) drop(undecided.begin()->second, TurnedAway::too_many);
     const std::uint64_t serial = next_serial++;
     undecided.try_emplace(serial, *this, serial, std::move(socket), std::move(remote));
@@ -105,7 +105,7 @@ struct PeerPort::State {
     }
   }
 
-  void refuse_plain(Undecided& connection) {  // a Ringpop and an older ringside log it
+  void refuse_plain(Undecided& connection) {  // Ringpop and older ringsides log the error
     tchannel::write(connection.stream.out(), tchannel::no_message_id,
                     tchannel::Error{tchannel::ErrorCode::fatal, {}, std::string(plain_refusal)});
     connection.stream.flush();

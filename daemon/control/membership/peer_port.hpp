@@ -1,9 +1,9 @@
-// The peer port: accepts connections, reads just enough of each to know its protocol, and hands it on with
-// the bytes read. TLS is known by its first byte (an init frame is too short to start like it), HTTP/2 by a
-// fixed preface; everything else is taken for TChannel. Where only TLS is accepted, nothing of a plain
-// connection is looked at beyond its first byte, and the peer is told why in an error frame. TChannel carries
-// gossip, or calls that another ringside's worker has sent on: the init message says which. A connection that
-// says nothing is closed. Control thread.
+// The peer port: accepts connections, reads just enough to detect the protocol, and hands each on with the
+// bytes read. TLS is detected by its first byte (an init frame is too short to start with it), HTTP/2 by its
+// preface; everything else is treated as TChannel. If only TLS is accepted, a plain connection gets an error
+// frame after its first byte, and nothing more is parsed. TChannel carries gossip, or calls relayed by
+// another ringside's worker: the init message says which. A connection that sends nothing is closed. Control
+// thread.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -20,7 +20,7 @@ namespace ringside::control {
 
 enum class PeerProtocol : std::uint8_t {
   undecided,
-  tls,       // whatever is inside
+  tls,       // regardless of the inner protocol
   http2,     // forwarded requests
   tchannel,  // gossip
   calls,     // TChannel too: relayed calls
@@ -30,14 +30,14 @@ enum class PeerProtocol : std::uint8_t {
 class PeerPort {
  public:
   enum class TurnedAway : std::uint8_t {
-    stranger,  // it comes from where nobody may
+    stranger,  // its address is not allowed
     too_many,
     silent,
-    plain,  // and only TLS is spoken here
-    tls,    // and there is none here
+    plain,  // only TLS is accepted here
+    tls,    // TLS is not configured here
   };
   struct Events {
-    std::function<bool(const std::string& remote)> allows{};  // may it connect at all; none: everybody may
+    std::function<bool(const std::string& remote)> allows{};  // whether it may connect; null: allows all
     // The receiver owns fd. All but `tchannel` are for the workers.
     std::function<void(int fd, std::string first_bytes, std::string remote)> tchannel;
     std::function<void(int fd, std::string first_bytes, std::string remote)> http2;
@@ -45,16 +45,16 @@ class PeerPort {
     std::function<void(int fd, std::string first_bytes, std::string remote)> tls{};
     std::function<void(TurnedAway, const std::string& remote)> turned_away{};
   };
-  // At most `undecided_max` connections wait to be told apart, each for at most `silence`; for one more the
-  // oldest goes.
+  // At most `undecided_max` connections wait for protocol detection, each for at most `silence`. At the
+  // limit, the oldest is closed.
   PeerPort(boost::asio::io_context&, const net::ListeningSocket&, std::size_t undecided_max, Duration silence,
            Events);
-  // Closes what is still undecided; no callback comes after it. Not to be called from inside one.
+  // Closes the undecided connections; no callback follows. Must not be called from a callback.
   ~PeerPort();
   PeerPort(const PeerPort&) = delete;
   PeerPort& operator=(const PeerPort&) = delete;
 
-  void take(bool plain, bool tls);  // at first: plain alone
+  void take(bool plain, bool tls);  // initially only plain is accepted
 
  private:
   struct State;

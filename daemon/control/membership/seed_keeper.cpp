@@ -60,14 +60,14 @@ void SeedKeeper::start() {
   found_({});
 }
 
-// A few at a time: after an outage of all they are as good as any, and one whose peers are long gone must not
-// spend its start on asking thousands.
+// Uses only a sample. After a full outage any member is as good as another, and a node whose peers are long
+// gone must not spend its startup contacting thousands.
 void SeedKeeper::add_remembered(std::vector<std::string>& addresses) {
   rng_.shuffle(std::span(remembered_));
   std::vector<std::string> some(
       remembered_.begin(), remembered_.begin() + static_cast<std::ptrdiff_t>(
                                                      std::min(remembered_.size(), limits::remembered_seeds)));
-  std::ranges::sort(some);  // where all are taken, it is the same list as before
+  std::ranges::sort(some);  // if all are used, the list is the same each time
   addresses.insert(addresses.end(), some.begin(), some.end());
 }
 
@@ -80,7 +80,7 @@ void SeedKeeper::on_resolved(const net::Resolved& resolved) {
   addresses_ = resolved.addresses;
   auto found = others(resolved);
   add_remembered(found);
-  // Nothing but ourselves is an answer (we are the first); no address at all is not.
+  // Only this node's address is a valid result (it is the first member). No address at all is retried sooner.
   const Duration next =
       resolved.addresses.empty() ? std::exchange(retry_, std::min(2 * retry_, refresh_)) : refresh_;
   timer_.expires_after(next);
@@ -115,7 +115,7 @@ void SeedKeeper::ask(Found answer) {
   if (!answering_) answer_askers();
 }
 
-// Who asks while a round is under way gets one of its own: the first may have read the file already.
+// A concurrent call starts a new lookup afterwards: the one in progress may already have read the file.
 void SeedKeeper::answer_askers() {
   answering_ = true;
   asked_resolver_.resolve(seeds_, [this, askers = std::exchange(askers_, {})](const net::Resolved& resolved) {

@@ -1,7 +1,6 @@
-// Keeps the list of seeds fresh: looks them up at start, every join.refresh after that (sooner while none
-// of them gives an address) and when a file of seeds was written, says once what is wrong with each, and
-// hands the addresses to whoever joins; with them some of those that a file remembers (members_keeper.hpp),
-// others each time. Control thread.
+// Keeps the seed list current. Resolves the seeds at startup, every join.refresh (sooner while none resolves)
+// and when a seed file changes. Logs each seed's error once. Passes the addresses on for joining, together
+// with a varying sample of the remembered members (members_keeper.hpp). Control thread.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -20,25 +19,25 @@ namespace ringside::control {
 
 class SeedKeeper {
  public:
-  // `found` gets every address but our own: after the first look-up whatever came of it, later only when
-  // there are any.
+  // `found` receives every address but this node's: always after the first lookup, later only if there are
+  // any.
   using Found = std::function<void(const std::vector<std::string>&)>;
   SeedKeeper(boost::asio::io_context&, std::vector<std::string> seeds, std::vector<std::string> remembered,
              Rng rng, std::string self, Duration refresh, Found found);
 
-  // `found` is called from here without seeds, and with those remembered: names may take their time.
+  // Calls `found` at once if there are no seeds, or with the remembered members, because DNS may be slow.
   void start();
   [[nodiscard]] bool looked_up() const { return looked_up_; }
-  // What they led to when they were looked up last: ip:port each, our own address too.
+  // The result of the last lookup: ip:port each, including this node's address.
   [[nodiscard]] const std::vector<std::string>& addresses() const { return addresses_; }
   [[nodiscard]] bool names(const std::string& address) const;
-  [[nodiscard]] bool all_found() const { return complaints_.empty(); }  // each of them led somewhere then
-  [[nodiscard]] std::string last_failure() const;                       // of one that did not; empty: all did
-  void set_self(std::string self);  // our address is another one from now on
-  // Looks the seeds up now, beside the schedule: a file is read again, names are resolved again.
+  [[nodiscard]] bool all_found() const { return complaints_.empty(); }  // every seed resolved in that lookup
+  [[nodiscard]] std::string last_failure() const;                       // of a failed seed; empty: none
+  void set_self(std::string self);                                      // this node's address has changed
+  // Resolves the seeds now, outside the schedule: rereads files and resolves names again.
   void ask(Found answer);
-  // This file in place of those among the seeds, from now on, if it can be used. Else, or when no seed is a
-  // file, everything stays as it is and the error says why in one sentence.
+  // Replaces the files among the seeds with this one. If it is unusable, or if no seed is a file, nothing
+  // changes and the error says why in one sentence.
   void reload(const std::string& file, std::function<void(const std::string& error)> done);
 
  private:
@@ -59,7 +58,7 @@ class SeedKeeper {
   Found found_;
   std::optional<net::FileWatch> watch_;
   net::SeedResolver resolver_;
-  // Of ask(), so that it and the schedule do not give up each other's round.
+  // For ask(), so that it and the scheduled lookup do not cancel each other.
   net::SeedResolver asked_resolver_;
   net::SeedResolver reload_resolver_;
   bool reloading_ = false;
@@ -69,7 +68,7 @@ class SeedKeeper {
   Duration retry_;
   bool looked_up_ = false;
   std::vector<std::string> addresses_;
-  std::map<std::string, std::string> complaints_;  // seed -> what was said of it
+  std::map<std::string, std::string> complaints_;  // seed -> its last logged error
 };
 
 }  // namespace ringside::control

@@ -56,7 +56,7 @@ void SwimTransport::send(swim::Send&& send) {
   request.arg1 = endpoint;
   request.arg2 = "{}";
   request.arg3 = ringpop::encode(send.body);
-  // An answered ping proves that the member can be reached at its address, where requests for it are sent.
+  // A ping response proves that the member is reachable at its address, where requests for it are sent.
   const bool proves = std::holds_alternative<ringpop::Ping>(send.body);
   peers_.call(
       send.to, std::move(request), send.deadline,

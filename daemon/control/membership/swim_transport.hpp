@@ -1,6 +1,6 @@
-// Between the SWIM core's values and TChannel calls: a Send becomes a call to service `ringpop` and its
-// answer a Response, an incoming call becomes a Request and its Reply the answer. Malformed bodies end here,
-// with an error that says why, and so does what a member says in another's name (gossip_source.hpp). Control
+// Translates between the SWIM core's values and TChannel calls. A Send becomes a call to service `ringpop`,
+// and its result a Response. An incoming call becomes a Request, and its Reply the result. Malformed bodies
+// are rejected here with a reason, as are messages in another member's name (gossip_source.hpp). Control
 // thread.
 #pragma once
 
@@ -22,12 +22,12 @@ class SwimTransport {
   using OnResponse = std::function<void(CallId, Result<ringpop::Response>)>;
   using OnRequest = std::function<void(ReplyId, const ringpop::Request&)>;
   using OnMisbehaved = std::function<void(const std::string& peer, const std::string& what)>;
-  // Whether this member takes a call that the member at the address `caller` has meant for the one named `addressee`.
+  // Whether this member accepts a call from the address `caller` that is meant for the name `addressee`.
   using IsForUs = std::function<bool(std::string_view addressee, const std::string& caller, bool is_join)>;
   SwimTransport(IsForUs, net::TchannelPeers&, obs::ControlMetrics&, OnRequest, OnResponse, NameOf,
                 OnMisbehaved);
 
-  // While silent, every call fails without being sent. For a member whose address another process has.
+  // While silent, every call fails without being sent. Used while another process has this node's address.
   void set_silent(bool silent) { silent_ = silent; }
   void send(swim::Send&&);
   void reply(swim::Reply&&);
@@ -44,14 +44,14 @@ class SwimTransport {
   OnRequest on_request_;
   OnResponse on_response_;
   NameOf name_of_;
-  OnMisbehaved on_misbehaved_;  // counts it
+  OnMisbehaved on_misbehaved_;  // counts the error
   bool silent_ = false;
   std::uint64_t next_reply_ = 1;
   std::map<ReplyId, net::CallResponder>
       waiting_;  // bounded by the links' own tables: the core answers every request
 };
 
-// {"type":"...","message":"..."}: what Ringpop answers with code 1 (spec B).
+// {"type":"...","message":"..."}: the body of a Ringpop response with code 1 (spec B).
 [[nodiscard]] std::string rejection_body(const std::string& type, const std::string& message);
 
 }  // namespace ringside::control

@@ -35,8 +35,8 @@ struct RingpopProxy::State : std::enable_shared_from_this<State> {
         obs::ControlMetrics& m, std::function<void(net::ProxiedRequest)> s)
       : io(context), peers(p), config(c), metrics(m), serve(std::move(s)) {}
 
-  // In ringpop-node's order: the head, the ring, the keys, then whether there is room. A difference is
-  // counted whether it is enforced or not.
+  // Checks in ringpop-node's order: the head, the ring, the keys, then capacity. A mismatch is counted even
+  // if it is not enforced.
   [[nodiscard]] std::optional<ProxyAnswer> refuse(const wire::Parsed<ringpop::ProxyRequest>& head,
                                                   const api::View& view) {
     if (!head) return net::proxy_refusal("ringside.bad-request", "need a header that says what is asked");

@@ -1,6 +1,6 @@
-// /proxy/req on the connections to Ringpop peers: the control thread's part. What arrives is checked as
-// ringpop-node checks it, in its order, and posted to a worker; what a worker sends goes out behind gossip.
-// No body is looked into here. Control thread.
+// The control thread's part of /proxy/req on connections to Ringpop peers. Incoming requests get
+// ringpop-node's checks, in its order, and are posted to a worker. Outgoing requests have lower priority than
+// gossip. Bodies are not inspected here. Control thread.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -17,10 +17,10 @@ namespace ringside::control {
 
 class RingpopProxy {
  public:
-  // `serve` takes a request that passed the checks to a worker.
+  // `serve` passes a validated request to a worker.
   RingpopProxy(boost::asio::io_context&, net::TchannelPeers&, const config::Config&, obs::ControlMetrics&,
                std::function<void(net::ProxiedRequest)> serve);
-  ~RingpopProxy();  // answers that come later are dropped
+  ~RingpopProxy();  // later responses are dropped
   RingpopProxy(const RingpopProxy&) = delete;
   RingpopProxy& operator=(const RingpopProxy&) = delete;
 

@@ -38,7 +38,7 @@ bool RingpopTools::serve(const net::IncomingCall& call) {
   }
   const auto command = api::ringpop_command(request.arg1);
   if (!command) return false;
-  // Where members have to prove who they are, no member may command another one.
+  // If members must authenticate, no member may send commands to another.
   if (plane_.security.tls && !call.local && api::changes_something(*command))
     answer(api::refused("ringside.forbidden",
                         "with TLS between members, orders are taken on listen.tchannel alone"));

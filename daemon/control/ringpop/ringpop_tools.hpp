@@ -1,5 +1,5 @@
-// Serves what Ringpop's tools ask of a node over TChannel, and carries out their commands
-// (api/ringpop/ringpop_admin.hpp, api/ringpop/ringpop_command.hpp). Control thread.
+// Serves the TChannel queries and executes the commands of Ringpop's tools (api/ringpop/ringpop_admin.hpp,
+// api/ringpop/ringpop_command.hpp). Control thread.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@ class RingpopTools {
  public:
   explicit RingpopTools(ControlPlane::State& plane) : plane_(plane) {}
 
-  // False: the endpoint is not one of the tools', and the call is not answered.
+  // Returns false, without responding, if the endpoint is not one of the tools'.
   [[nodiscard]] bool serve(const net::IncomingCall&);
 
  private:
@@ -36,7 +36,7 @@ class RingpopTools {
   [[nodiscard]] api::RingpopAnswer remove_trace(std::string_view body);
 
   ControlPlane::State& plane_;
-  std::optional<obs::Level> quiet_level_;  // of the log before debugSet; none: debugSet is not in force
+  std::optional<obs::Level> quiet_level_;  // the log level before debugSet; nullopt: debugSet is off
   std::int64_t test_key_ = api::test_key_default;
 };
 

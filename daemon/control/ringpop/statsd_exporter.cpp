@@ -18,11 +18,11 @@ using obs::RingpopStat;
 using obs::WorkerMetrics;
 
 constexpr Duration tick = std::chrono::seconds(1);
-constexpr int ticks_between_checksums = 5;                     // as both Ringpops
+constexpr int ticks_between_checksums = 5;                     // as in both Ringpops
 constexpr Duration looked_up_again = std::chrono::minutes(1);  // a usual lifetime of a service's record
 constexpr Duration look_up_retry = std::chrono::seconds(5);
 
-// What is counted for the catalog already.
+// Statistics that reuse a counter of the metric catalog.
 struct CountedStat {
   std::variant<obs::Counter WorkerMetrics::*, obs::Counter ControlMetrics::*> counter;
   RingpopStat stat;

@@ -1,6 +1,6 @@
-// Ringpop's statistics of this node, sent to StatsD as they happen: what the core measured in a step, what
-// peers asked, each new ring. What only has a state (checksums) is repeated every 5 s, what others count
-// is read once a second. Control thread.
+// Sends this node's Ringpop statistics to StatsD as they occur: the core's measurements of a step, peers'
+// requests and each new ring. Checksums are repeated every 5 s. Counters of other components are read once a
+// second. Control thread.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -20,14 +20,14 @@ namespace ringside::control {
 
 class StatsdExporter {
  public:
-  // Whether the options ask for one.
+  // Whether the options enable StatsD.
   [[nodiscard]] static bool wanted(const config::Config&);
   StatsdExporter(boost::asio::io_context&, const config::Config&, const std::string& self, obs::Metrics&);
 
-  // The error is one sentence. A server whose name cannot be looked up is none: it is tried again.
+  // The error is one sentence. An unresolvable server name is not an error: the lookup is retried.
   [[nodiscard]] Result<void, std::string> open();
 
-  // Before the outbox is taken apart.
+  // Call before the outbox's contents are moved out.
   void on_step(const swim::Outbox&, std::uint32_t membership_checksum);
   void on_ring(const ring::SnapshotPtr&);
   void on_lookup(Duration took);
@@ -49,14 +49,14 @@ class StatsdExporter {
   net::Timers timers_;
   net::Timer look_up_timer_;
   net::Timer second_timer_;
-  std::string server_;              // its address, once it was found
-  std::vector<std::string> early_;  // what happened before: the joining, above all
-  std::string complaint_;           // said last about its name
+  std::string server_;              // its address, once resolved
+  std::vector<std::string> early_;  // datagrams queued until then, mainly about joining
+  std::string complaint_;           // the last logged error about its name
   int seconds_ = 0;
   std::optional<std::uint32_t> checksum_;
   ring::SnapshotPtr ring_;
   std::uint32_t replica_checksum_ = 0;
-  std::vector<std::uint64_t> counted_;  // when it was read last
+  std::vector<std::uint64_t> counted_;  // counter values at the last read
 };
 
 }  // namespace ringside::control

@@ -1,5 +1,5 @@
-// Who is told of each new membership checksum (spec B.4): a few sinks, each until its time has passed. Pure.
-// Control thread.
+// The subscribers to membership checksum changes (spec B.4): a few sinks, each with an expiry. Pure. Control
+// thread.
 #pragma once
 
 #include <vector>
@@ -10,10 +10,10 @@ namespace ringside::control {
 
 class TraceStore {
  public:
-  // False: there are too many already. One that is there is renewed.
+  // Returns false if the store is full. An existing sink is renewed.
   [[nodiscard]] bool add(WallTime now, const api::TraceOrder&);
   void remove(const api::TraceSink&);
-  // Those whose time has not passed; the others are forgotten.
+  // Removes the expired orders and returns the others.
   [[nodiscard]] const std::vector<api::TraceOrder>& current(WallTime now);
   [[nodiscard]] bool empty() const { return orders_.empty(); }
 

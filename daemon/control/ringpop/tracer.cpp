@@ -24,7 +24,7 @@ void Tracer::tell(const api::TraceSink& sink, const std::string& report) {
       request.headers = {{"as", "raw"}, {"cn", "ringpop"}};
       request.arg1 = sink.endpoint;
       request.arg3 = report;
-      // Not repeated: the next change says more than this one again would.
+      // Not retried: the next change supersedes this report.
       return peers_.call(sink.address, std::move(request), Clock::now() + limits::trace_call_time,
                          [address = sink.address](const net::CallResult& result) {
                            if (!result)

@@ -1,4 +1,4 @@
-// Tells those in the TraceStore of a new membership checksum: a log line, or a call that nobody waits for.
+// Reports a new membership checksum to the sinks in the TraceStore, as a log line or a fire-and-forget call.
 // Control thread.
 #pragma once
 
@@ -14,7 +14,7 @@ class Tracer {
   explicit Tracer(net::TchannelPeers& peers) : peers_(peers) {}
 
   [[nodiscard]] TraceStore& store() { return store_; }
-  // With each new view; tells when its checksum is not the last one's.
+  // Call with each new view. Reports only if the checksum changed.
   void on_view(WallTime now, const api::View&);
 
  private:

@@ -25,7 +25,7 @@ void add_number(std::string& line, std::string_view name, std::string_view digit
   if (!digits.empty()) line.append(",\"").append(name).append("\":").append(digits);
 }
 
-// Printable ASCII without what ends a quoted part of a line.
+// Appends printable ASCII. Other bytes, quotes and backslashes are escaped.
 void add_plain(std::string& line, std::string_view text) {
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);

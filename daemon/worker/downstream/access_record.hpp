@@ -1,6 +1,6 @@
-// What the access log says of one request of a client: collected while it is under way, a line when it is
-// over. Who owned the key and who served it is read off the reply's own fields, so the log and the caller are
-// told the same.
+// The access log entry of one client request. It is collected while the request is in flight and written as
+// one line at its end. The owner and the serving member are read from the response fields, so the log and the
+// client see the same values.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +26,7 @@ class AccessRecord {
   void reply(const http::ResponseHead&);
   void reply_body(std::size_t bytes) { bytes_out_ += bytes; }
 
-  enum class End : std::uint8_t { whole, cut };  // cut: one of the two sides went away before its end
+  enum class End : std::uint8_t { whole, cut };  // cut: one side disconnected before the end
   void write(config::AccessLogFormat, End, WallTime, Instant now, std::string& line) const;
 
  private:
@@ -41,14 +41,14 @@ class AccessRecord {
   std::string owner_, served_by_, hops_, attempts_, error_, request_id_;
 };
 
-// A worker's lines, handed on once a turn.
+// Collects a worker's log lines and hands them over once per event loop iteration.
 class AccessLog final : public Flushable {
  public:
   AccessLog(const config::Config&, WriteBatch&);
 
-  // Nothing, when there is no log or chance leaves this request out.
+  // Returns null if there is no access log, or if sampling skips this request.
   std::unique_ptr<AccessRecord> begin(const http::RequestHead&, const Client&, Rng&) const;
-  // Nothing happens with an empty record, which is left empty.
+  // Writes the record and resets the pointer. Does nothing if it is null.
   void end(std::unique_ptr<AccessRecord>&, AccessRecord::End);
   void flush() override;
 

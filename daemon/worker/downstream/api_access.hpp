@@ -29,14 +29,14 @@ class ApiAccess {
   // is at the other end.
   struct Caller {
     bool is_local = true;     // the listener is on the loopback interface or a unix socket
-    bool is_operator = true;  // root or our own user, through a unix socket
+    bool is_operator = true;  // root or the daemon's user, through a unix socket
   };
   [[nodiscard]] Caller caller(int socket) const;
 
   struct Verdict {
     Role role = Role::ops;
     bool by_token = false;       // it has a valid token, which no foreign web page has
-    bool wrong_token = false;    // it has an invalid token where only ours can be meant
+    bool wrong_token = false;    // it has an invalid token in Ringside-Token
     bool authorization = false;  // the token is in Authorization, so that field is not passed to the app
   };
   [[nodiscard]] Verdict judge(const http::RequestHead&, const Caller&) const;

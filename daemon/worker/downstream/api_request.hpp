@@ -17,7 +17,7 @@ class ApiRequest {
   // Both return false if the body is, or will be, larger than limits::api_body_bytes.
   [[nodiscard]] bool begin(const http::RequestHead&, const Client&);
   [[nodiscard]] bool add(std::string_view body);
-  // The results of an answer that could not be given at once.
+  // The results of waiting, for a response that could not be sent at once.
   struct Since {
     bool waited = false;
     const api::Stats* stats = nullptr;
@@ -34,19 +34,19 @@ class ApiRequest {
   const Client* client_ = nullptr;  // of the connection, which outlives its requests
 };
 
-// Whether the answer is a stream. An answer to HEAD has no body, and so is not one.
+// Whether the response is a stream. A response to HEAD has no body, so it is not a stream.
 [[nodiscard]] inline bool has_no_end(api::Later later) {
   return later == api::Later::stream || later == api::Later::logs;
 }
 
-// The answer to an API request whose body is too large.
+// The response to an API request whose body is too large.
 [[nodiscard]] api::Problem api_body_too_large();
 
-// The head of an answer that ringside generates. Its string views point into the response. No body follows if
-// the response has none.
+// The head of a response that ringside generates. Its string views point into the response. No body follows
+// if the response has none.
 [[nodiscard]] http::ResponseHead head_of(const api::Response&);
 class Downstream;
-// Sends a complete answer that ringside generated. `to_head`: without its body.
+// Sends a complete response that ringside generated. `to_head`: without its body.
 void send_whole(Downstream&, const api::Response&, bool to_head);
 
 }  // namespace ringside::worker

@@ -35,8 +35,8 @@ struct Client {
 // Applies the options of `ingress` to a client with this address.
 Client client_of_ingress(const config::Config&, std::string address);
 
-// Where this request comes from: the last address of X-Forwarded-For that is none of `ingress.trusted`, if the
-// connection is that of a trusted proxy; else the connection's.
+// The request's client address. If the connection comes from a trusted proxy, this is the last address in
+// X-Forwarded-For that is not in `ingress.trusted`. Otherwise it is the connection's address.
 std::string address_of_client(const http::RequestHead&, const Client&, const config::Config&);
 
 }  // namespace ringside::worker

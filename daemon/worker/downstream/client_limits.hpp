@@ -1,4 +1,4 @@
-// The limits that a worker sets its clients: those of limits.hpp. Tests use shorter times.
+// The limits that a worker applies to its clients, by default from limits.hpp. Tests use shorter times.
 #pragma once
 
 #include <cstddef>

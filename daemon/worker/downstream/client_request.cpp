@@ -75,7 +75,7 @@ void ClientRequest::refuse_unread(const Client& client, const api::Problem& prob
 
 // --- the body
 
-// A gRPC stream may rest for as long as its two ends like: what it holds here is bounded.
+// A gRPC stream may be idle indefinitely, because the resources that it holds here are bounded.
 void ClientRequest::await_body() {
   if (grpc_) return;
   body_since_ = Clock::now();
@@ -115,11 +115,11 @@ void ClientRequest::body_end(const http::Trailers& trailers) {
 
 void ClientRequest::continue_sent() {
   if ((kind_ != Kind::exchange && kind_ != Kind::dapr) || !timer_.pending()) return;
-  body_since_ = Clock::now();  // until now the client waited, not we
+  body_since_ = Clock::now();  // until now the client was waiting for this node
   timer_.after(context_.client_limits.body_grace);
 }
 
-// A body that comes too slowly holds a place for a request here and a connection to the app.
+// A slow body occupies a request slot on this node and a connection to the app.
 void ClientRequest::check_body() {
   if (kind_ == Kind::api) return fail(too_slow("the request's body took too long"));
   if (!is_exchange() && kind_ != Kind::dapr) return;
@@ -177,7 +177,7 @@ void ClientRequest::refuse(const api::Problem& problem) {
   context_.metrics.bad_requests.add();
   refused_ = true;
   api::Response response = grpc_ ? render_for_grpc(problem) : api::render(problem);
-  if (problem.code == api::Code::method_not_allowed)  // those that we know of: others are served, too
+  if (problem.code == api::Code::method_not_allowed)  // the known methods; others are served too
     response.headers.emplace_back("Allow", "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS");
   answer(response);
 }
@@ -222,7 +222,7 @@ bool ClientRequest::client_ended() {
     case Kind::none:
     case Kind::api:
     case Kind::scatter:
-    case Kind::watch: return false;  // the client waited for news
+    case Kind::watch: return false;  // the client was waiting for updates
   }
   return false;
 }

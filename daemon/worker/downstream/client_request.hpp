@@ -1,8 +1,8 @@
 // One request above the framing of its connection: from here on, HTTP/1 and HTTP/2 are the same. A request
-// for a key or a member becomes an HttpExchange. A request for the API is answered from the view, by the control
-// thread, or by a Watch.
+// for a key or a member becomes an HttpExchange. A request for the API is answered from the view, by the
+// control thread, or by a Watch.
 //
-// The connection reports what comes, and sends what it is told to send (Downstream).
+// The connection reports its input to this class, and sends the output that it is given (Downstream).
 #pragma once
 
 #include <cstdint>
@@ -27,7 +27,7 @@ class ClientRequest {
   // Begins another request. `end`: it has no body. The head's views are needed only during the call.
   void begin(const http::RequestHead&, const Client&, bool end);
   void begin_for_peer(const http::RequestHead&, bool end);  // of another ringside
-  // Answers a request whose head could not be read. It has a line in the access log, too.
+  // Answers a request whose head could not be read. It is also written to the access log.
   void refuse_unread(const Client&, const api::Problem&, bool to_head);
 
   // Counts a piece of the body before it is given to body(); `announced`: bytes that are sure to follow.
@@ -36,13 +36,13 @@ class ClientRequest {
   [[nodiscard]] std::size_t body_room() const;  // bytes that body() takes now
   void body(std::string_view);
   void body_end(const http::Trailers&);
-  // The body turned out bad: the app must not take it for whole.
+  // The body is invalid. The app must not mistake it for a complete one.
   void fail(const api::Problem&);
 
   void drained();  // reply_backlog() has fallen
-  // The client has ended its half of the connection. False: nobody wants the response any more.
+  // The client has ended its half of the connection. Returns false if the response is no longer needed.
   [[nodiscard]] bool client_ended();
-  void client_ended_and_waits();  // the app has had limits::half_closed_time more
+  void client_ended_and_waits();  // limits::half_closed_time has passed since then
   void cancel();                  // the client is gone
   void cut(Cut what) {
     if (kind_ == Kind::exchange) exchange_->cut(what);
@@ -56,7 +56,7 @@ class ClientRequest {
   void response_sent(std::size_t bytes);
   void response_ended();
 
-  // --- what it is
+  // --- state
   [[nodiscard]] bool active() const {
     return kind_ == Kind::exchange ? exchange_->active() : kind_ != Kind::none;
   }
@@ -74,7 +74,7 @@ class ClientRequest {
     none,      // no request, or its response is complete
     exchange,  // for an app
     api,       // for the API; its body is being gathered
-    command,   // the control thread has it
+    command,   // the control thread is executing it
     watch,     // an API request that waits, or a stream of events
     scatter,   // an API request that asks many apps
     dapr,      // a request for Dapr's API
@@ -102,9 +102,9 @@ class ClientRequest {
   PendingCommand command_;
   std::unique_ptr<Watch> watch_;          // until the next request
   std::unique_ptr<ScatterCall> scatter_;  // likewise
-  std::unique_ptr<DaprRequest> dapr_;     // of the listener for it
-  std::unique_ptr<AccessRecord> record_;  // none: the request gets no line in the access log
-  net::Timer timer_;                      // of a body that comes too slowly
+  std::unique_ptr<DaprRequest> dapr_;     // only on listen.dapr
+  std::unique_ptr<AccessRecord> record_;  // null: the request gets no line in the access log
+  net::Timer timer_;                      // detects a body that arrives too slowly
   ExchangeHandle exchange_;
 };
 

@@ -248,7 +248,7 @@ void ClientSession::send_reply(const http::ResponseHead& reply, bool end) {
   chunked_reply_ = !end && !measured && !http10_;
   if (!measured && (chunked_reply_ || head.framing.kind != http::BodyKind::none))
     head.framing.kind = http::BodyKind::chunked;
-  // After the answer, the rest of the request's body is not awaited.
+  // After the response, the rest of the request's body is not awaited.
   keep_alive_ = keep_alive_ && !body_left_ && !request_.refused();
   head.keep_alive = keep_alive_;
   http1::write(stream_.out(), head, http10_);
@@ -301,7 +301,7 @@ void ClientSession::more_body() {
   if (state_ == State::request && body_left_) read_body();
 }
 
-// The next request begins in flush(), never here: the caller may be in the middle of ending the call.
+// The next request begins in flush(), never here: the caller may be in the middle of ending the exchange.
 void ClientSession::response_finished() {
   timer_.cancel();
   request_.response_ended();
@@ -334,8 +334,7 @@ void ClientSession::flush() {
 }
 
 void ClientSession::next_request() {
-  // A client that sends requests without reading the answers has to wait, since its answers would fill the
-  // memory.
+  // A client that sends requests without reading the responses has to wait, since they would fill the memory.
   timer_.after(context_.client_limits.idle_time);
   if (stream_.backlog() > limits::stream_window_bytes) return;
   state_ = State::head;
@@ -358,7 +357,7 @@ void ClientSession::on_drained() {
 
 // --- closing
 
-// Closes, but only after the current answer has been written.
+// Closes, but only after the current response has been written.
 void ClientSession::end() {
   if (stream_.backlog() > 0) return linger();
   close();
@@ -411,8 +410,8 @@ void ClientSession::await_response() {
   timer_.after(limits::half_closed_time);
 }
 
-// A response continues as long as it makes progress. If the client is the slow side, the call has the
-// timeout.
+// A response continues as long as it makes progress. If the client is the slow side, the exchange enforces
+// the timeout.
 void ClientSession::check_response() {
   if (std::exchange(reply_moved_, false) || stream_.backlog() > 0)
     return timer_.after(limits::half_closed_time);

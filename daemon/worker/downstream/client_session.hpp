@@ -27,7 +27,8 @@ class ClientSession final : public Downstream, public net::StreamEvents, public 
   }
 
   void send_continue() override;
-  // Python's requests and others take a 102 or 103 for the answer. RFC 8297 3 leaves them out for such clients.
+  // Python's requests and others mistake a 102 or 103 for the final response. RFC 8297 3 omits them for such
+  // clients.
   void send_interim(const http::ResponseHead&) override {}
   void send_reply(const http::ResponseHead&, bool end) override;
   void send_reply_body(std::string_view) override;
@@ -91,7 +92,7 @@ class ClientSession final : public Downstream, public net::StreamEvents, public 
   bool asked_ = false;       // a request has begun
 
   // of the current request
-  bool body_left_ = false;  // of the request's body, in or behind the buffer
+  bool body_left_ = false;  // some of the request body is still buffered or not yet received
   bool keep_alive_ = true;
   bool http10_ = false;
   bool expects_continue_ = false;

@@ -136,8 +136,8 @@ void Http2Server::close() {
   on_closed_(*this);
 }
 
-// Answers that ringside generates are complete in memory. So a client that does not read them gets no more of
-// them.
+// Responses that ringside generates are held completely in memory, so a client that does not read them gets
+// no more.
 bool Http2Server::crowded() const {
   std::size_t unread = stream_.backlog();
   for (const auto& [id, stream] : streams_) unread += session_.queued(id);
@@ -186,14 +186,15 @@ void Http2Server::on_writable(http2::StreamId id) {
   if (ServedStream* stream = find(id)) stream->writable();
 }
 
-// The node that received the request from the client decides how long to wait for the answer.
+// The node that received the request from the client decides how long to wait for the response.
 void Http2Server::on_client_ended(http2::StreamId id) {
   ServedStream* stream = asker_ == Asker::peer ? find(id) : nullptr;
   if (stream != nullptr) stream->client_ended();
 }
 
-// The SETTINGS of a peer come before its first request. A peer of another cluster takes us for the member
-// that had our address before. Its requests are not executed, and it learns our cluster from our SETTINGS.
+// The SETTINGS of a peer come before its first request. A peer of another cluster mistakes this node for the
+// member that had its address before. The peer's requests are not executed, and it learns this node's cluster
+// from the SETTINGS.
 void Http2Server::on_settings() {
   if (asker_ == Asker::client || !context_.is_of_other_cluster(session_.peer_mark(), context_.view->name))
     return;

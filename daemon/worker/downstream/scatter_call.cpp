@@ -12,17 +12,17 @@
 
 namespace ringside::worker {
 
-// One app. What it is told by its HttpExchange it only notes: the exchange must not be ended or started again by a
-// function that it calls.
+// The request to one app. It only records the events of its HttpExchange, because an exchange must not be
+// ended or restarted from its own callbacks.
 class ScatterCall::Part final : public Downstream {
  public:
   enum class State : unsigned char {
     idle,
     asked,
-    refused,  // by a ringside, whose problem is still coming
-    answers,  // the head is there
+    refused,  // a ringside refused it; the problem body is still arriving
+    answers,  // the response head has arrived
     whole,
-    broken,  // the answer has ended too early
+    broken,  // the response was truncated
     failed,  // no app has answered
   };
 
@@ -37,7 +37,7 @@ class ScatterCall::Part final : public Downstream {
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool is_full() const { return state_ == State::answers && room_beside(reply_backlog()) == 0; }
   enum class Written : unsigned char { nothing, some, all };
-  [[nodiscard]] Written write(std::string& out);  // more of its line
+  [[nodiscard]] Written write(std::string& out);  // appends more of its line
 
   void send_continue() override {}
   void send_interim(const http::ResponseHead&) override {}
@@ -67,10 +67,10 @@ class ScatterCall::Part final : public Downstream {
   std::string member_, key_, type_;
   bool encoded_ = false;  // the body has a Content-Encoding
   int status_ = 0;
-  std::string error_;          // of a ringside
-  std::string buffer_;         // of the body, ...
-  std::size_t taken_ = 0;      // ... without these first bytes
-  std::size_t body_sent_ = 0;  // of the request
+  std::string error_;          // the error code, if a ringside refused it
+  std::string buffer_;         // the response body
+  std::size_t taken_ = 0;      // bytes at the start of buffer_ that are already written
+  std::size_t body_sent_ = 0;  // bytes of the request body
   std::optional<api::AnswerLine> line_;
   ExchangeHandle exchange_;
 };
@@ -128,7 +128,7 @@ void ScatterCall::Part::complete(State state) {
   call_.wake();
 }
 
-// The time is over.
+// Called at the deadline.
 void ScatterCall::Part::expire() {
   if (state_ != State::asked && state_ != State::refused && state_ != State::answers) return;
   leave();
@@ -179,7 +179,7 @@ ScatterCall::Part::Written ScatterCall::Part::write(std::string& out) {
   return Written::all;
 }
 
-// --- all of them
+// --- the whole call
 
 ScatterCall::ScatterCall(Context& context, Downstream& client, const ApiRequest& request,
                          std::shared_ptr<const api::Scatter> ask)
@@ -247,7 +247,7 @@ void ScatterCall::end() {
 
 void ScatterCall::cut(Cut what) {
   for (const auto& part : parts_) part->cut(what);
-  if (what == Cut::all) timer_.after({});  // nobody else is asked
+  if (what == Cut::all) timer_.after({});  // no further app is called
 }
 
 // --- the head
@@ -303,7 +303,8 @@ std::size_t ScatterCall::room() const {
   return limits::scatter_kept_bytes - std::min(limits::scatter_kept_bytes, out_.size());
 }
 
-// Whose line is next. Complete answers come first: one that is longer than its buffer could stand still.
+// Chooses the part whose line is written next. Complete responses come first, because a response that is
+// longer than its buffer could stall.
 bool ScatterCall::choose() {
   if (!complete_.empty()) {
     writing_ = complete_.front();

@@ -1,6 +1,6 @@
-// A request of the API that asks many apps (POST /v1/scatter). Each app is asked by an HttpExchange, and its answer
-// becomes one line. Memory is bounded: one answer at a time goes to the client, and the others stop when their
-// buffers are full.
+// A request of the API that asks many apps (POST /v1/scatter). Each app is called through an HttpExchange,
+// and its response becomes one line. Memory is bounded: one response at a time goes to the client, and the
+// others pause when their buffers are full.
 #pragma once
 
 #include <cstddef>
@@ -34,7 +34,7 @@ class ScatterCall {
   enum class Phase : unsigned char {
     gathering,  // the head waits until enough apps have answered
     answering,
-    late,  // the time of the apps is over, but not that of the client
+    late,  // the apps' deadline has passed; the client may still read the output
     over,
   };
 
@@ -65,12 +65,12 @@ class ScatterCall {
   std::shared_ptr<const api::Scatter> ask_;
   Phase phase_ = Phase::gathering;
   Instant deadline_;
-  std::size_t next_ = 0;                      // of the targets, to be asked
-  std::vector<std::unique_ptr<Part>> parts_;  // as many as were ever under way
-  std::deque<Part*> complete_;                // nothing more comes, and the line has not begun
-  Part* writing_ = nullptr;                   // its line has begun
-  std::size_t answered_ = 0, failed_ = 0;     // so many lines are finished
-  std::string out_;                           // lines for the client
+  std::size_t next_ = 0;                                         // index of the next target to call
+  std::vector<std::unique_ptr<Part>> parts_;                     // as many as were ever in flight at once
+  std::deque<Part*> complete_;                                   // finished parts whose line has not begun
+  Part* writing_ = nullptr;                                      // its line has begun
+  std::size_t answered_ = 0, failed_ = 0;                        // numbers of finished lines
+  std::string out_;                                              // lines for the client
   std::shared_ptr<bool> awake_ = std::make_shared<bool>(false);  // step() has been posted
   net::Timer timer_;
 };

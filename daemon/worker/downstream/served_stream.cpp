@@ -153,8 +153,8 @@ std::size_t ServedStream::reply_backlog() const {
   return gone_ ? 0 : link_.session_.queued(id_);
 }
 
-// What has to wait in the queue is copied three times. So a spliced body waits in the socket that it comes from, and
-// only a short piece is queued: when that has left, the link has room again.
+// Queued bytes are copied three times. So a spliced body waits in its source socket, and only a short piece
+// is queued. Once that piece has been sent, the link has room again.
 std::size_t ServedStream::reply_room() const {
   if (!spliced_ || gone_) return Downstream::reply_room();
   if (reply_backlog() > 0) return 0;

@@ -66,7 +66,7 @@ void TlsAcceptor::enter(net::Socket socket, std::string_view first_bytes, std::s
       number, std::make_unique<Handshake>(*this, number, std::move(socket), first_bytes, std::move(remote)));
 }
 
-// The handshake may be on the stack, so it is destroyed at the end of the turn.
+// The handshake may be on the stack, so it is destroyed at the end of the event loop iteration.
 void TlsAcceptor::leave(Handshake& handshake) {
   handshake.stop();
   auto node = handshakes_.extract(handshake.number());

@@ -1,5 +1,5 @@
 // Accepts the TLS connections of peers. The control thread has seen the first byte and handed them over. The
-// protocol that the handshake agrees on decides who gets the connection: this worker's HTTP/2 links, its
+// protocol that the handshake agrees on decides where the connection goes: this worker's HTTP/2 links, its
 // TChannel relay, or the control thread again, for gossip. The handshake runs on a worker, so that a flood of
 // handshakes does not delay pings.
 //

@@ -40,7 +40,7 @@ constexpr std::string_view client_remedy =
 }  // namespace
 
 // This never waits for the client. It reads what the client has already sent: closing with unread bytes
-// causes a reset, which can overtake the answer.
+// causes a reset, which can overtake the response.
 void turn_away(Context& context, net::Socket socket, const Client& client) {
   context.metrics.clients_refused.add();
   tell(context, "client_refused", client.address, context.client_limits.connections, client_remedy);

@@ -97,7 +97,7 @@ void Watch::end() {
       leave();
       return downstream_.send_reply_end({});
     case api::Later::no:
-    case api::Later::stats: return;  // the latter is under way
+    case api::Later::stats: return;  // the statistics are already being collected
   }
 }
 
@@ -162,8 +162,8 @@ std::string Watch::next_lines(std::size_t room) {
   return obs::lost_line(lost) + text;
 }
 
-// A stream that rests says so now and then: its reader learns that we are there, and we that it is gone. A
-// reader that takes nothing of what is there for it is given up.
+// An idle stream sends a comment periodically, so that each side can detect that the other is gone. A reader
+// that reads none of its pending output is disconnected.
 void Watch::look_after_stream() {
   const Instant now = Clock::now();
   const std::size_t backlog = downstream_.reply_backlog();
@@ -194,7 +194,7 @@ void Watch::gather() {
       });
 }
 
-// --- all of them
+// --- all watches
 
 void Watches::on_view() {
   const auto all = all_;

@@ -1,7 +1,7 @@
-// A request of the API that is not answered at once: a read that waits for a change (long poll), a stream of
-// events or of the log, or one whose answer all workers have a part of. It asks its connection for nothing
-// but what an HttpExchange does. What a stream has not written yet is in the log of events (api/subscription.hpp): a
-// slow reader costs a bounded buffer, and disturbs nobody.
+// An API request that is not answered at once: a read that waits for a change (long poll), a stream of events
+// or log lines, or a request that collects data from all workers. It uses the same connection interface as an
+// HttpExchange. Events that a stream has not written yet stay in the event log (api/subscription.hpp), so a
+// slow reader costs only a bounded buffer and delays no other reader.
 #pragma once
 
 #include <memory>
@@ -20,8 +20,8 @@ namespace ringside::worker {
 
 class Watch {
  public:
-  // `first`: the answer that leaves something for later. `to_head`: no body is sent; a stream has none then,
-  // so it is no Watch. Must outlive the reply_end or abort_reply that it sends.
+  // `first`: the initial response, which defers the rest. `to_head`: no body is sent; a HEAD request for a
+  // stream needs no Watch. The Watch must outlive the reply_end or abort_reply call that it makes.
   Watch(Context&, Downstream&, ApiRequest, api::Response first, bool to_head);
   ~Watch();
   Watch(const Watch&) = delete;
@@ -29,11 +29,11 @@ class Watch {
 
   // --- from the connection
   void drained();  // reply_backlog() has fallen
-  void cancel();   // the asker is gone
+  void cancel();   // the client is gone
 
   // --- from the worker
   void view_changed();
-  void end();  // the worker takes its leave
+  void end();  // the worker is shutting down
 
  private:
   void begin_stream(const api::Response& first);
@@ -50,15 +50,15 @@ class Watch {
   Context& context_;
   Downstream& downstream_;
   ApiRequest request_;
-  api::Later kind_;  // `no`: it is over
+  api::Later kind_;  // `no`: finished
   bool to_head_;
   std::optional<api::Subscription> subscription_;
   std::optional<obs::LogTap> log_;
   std::uint64_t index_;          // of the view that a long poll knows
-  bool quiet_ = true;            // a stream: nothing written since the last look
-  std::size_t backlog_ = 0;      // at the last look
-  Instant stuck_since_ = never;  // its reader takes nothing
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // for an answer that comes by post
+  bool quiet_ = true;            // for a stream: nothing was written since the last check
+  std::size_t backlog_ = 0;      // at the last check
+  Instant stuck_since_ = never;  // since when the reader has made no progress
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // guards posted callbacks
   net::Timer timer_;
 };
 

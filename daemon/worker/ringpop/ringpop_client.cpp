@@ -158,15 +158,15 @@ void RingpopClient::start(HttpExchange& exchange, std::string_view address, bool
     });
   } else if (end) {
     stream->post_call();
-  } else {  // all of the body is wanted, before anybody at the other end has seen the head
+  } else {  // the whole body is needed before the head can be sent
     later(id, [](RingpopClientStream&, HttpExchange& waiting) { waiting.accepted(); });
   }
 }
 
 void RingpopClient::on_view() {
-  std::vector<std::uint64_t> dead;  // one that fails may start another
+  std::vector<std::uint64_t> dead;  // collected first: a failing call may start another
   for (const auto& [id, stream] : open_) {
-    if (stream->replying_) continue;  // its answer is here
+    if (stream->replying_) continue;  // its response has arrived
     const api::MemberView* member = api::member_at(*context_.view, stream->address_);
     if (member == nullptr || member->status == ringpop::Status::faulty ||
         member->status == ringpop::Status::tombstone)

@@ -1,7 +1,7 @@
 // Requests for keys whose owner is a ringpop-node: HTTP inside a TChannel call (proto/spec/forwarding.md,
-// "Owners that are ringpop-node"). Such a call is one message, so the body is gathered, under a cap, and sent
-// when it is complete; the answer comes whole too and is given on as fast as the asker takes it. The
-// connections belong to the control thread: calls are posted to it, answers come back by post.
+// "Owners that are ringpop-node"). Such a call is one message, so the body is buffered, up to a limit, and
+// sent when it is complete. The response also arrives whole, and is passed on as fast as the client reads it.
+// The control thread owns the connections: calls are posted to it, and it posts the responses back.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +26,7 @@ class RingpopClientStream final : public Upstream, public Deletable {
   }
   void send_body(std::string_view) override;
   void send_end(const http::Trailers&) override;
-  [[nodiscard]] std::size_t body_backlog() const override { return 0; }  // what comes is gathered
+  [[nodiscard]] std::size_t body_backlog() const override { return 0; }  // the body is buffered
   [[nodiscard]] bool sent() const override { return true; }
   void more_reply() override;
   void cancel() override;
@@ -38,13 +38,13 @@ class RingpopClientStream final : public Upstream, public Deletable {
   void take_reply(tchannel::CallResponse&&);
   void refused(tchannel::CallResponse&&);
   void start_reply();
-  HttpExchange& done();  // the last word to the call comes next
+  HttpExchange& done();  // detaches the exchange; the caller then reports its final event
 
   RingpopClient& calls_;
   std::uint64_t id_;
   std::string address_;
   std::string body_;
-  std::size_t held_ = 0;  // bytes of the body, here or on their way
+  std::size_t held_ = 0;  // body bytes, buffered or in flight
   bool over_cap_ = false;
   bool replying_ = false;
   ringpop::ProxyResponse reply_;
@@ -56,21 +56,21 @@ class RingpopClient {
  public:
   explicit RingpopClient(Context& context) : context_(context) {}
 
-  // Starts the call's current try at that ringpop-node.
+  // Starts the exchange's current attempt at that ringpop-node.
   void start(HttpExchange&, std::string_view address, bool end);
-  void on_view();  // ends what is under way at members that have been declared dead
+  void on_view();  // ends the calls in flight at members that have been declared dead
 
  private:
   friend class RingpopClientStream;
-  // Runs it for that stream in a turn of its own, if the stream is still there: an HttpExchange must not be answered
-  // while it hands over its body.
+  // Posts `what` to the event loop, where it runs if the stream still exists. An HttpExchange must not be
+  // answered while it hands over its body.
   void later(std::uint64_t id, void (*what)(RingpopClientStream&, HttpExchange&));
   void discard(RingpopClientStream&);
 
   Context& context_;
   std::unordered_map<std::uint64_t, std::unique_ptr<RingpopClientStream>> open_;
   std::uint64_t next_id_ = 1;
-  std::size_t held_bytes_ = 0;  // request bodies that wait for an answer
+  std::size_t held_bytes_ = 0;  // request bodies that wait for a response
 };
 
 }  // namespace ringside::worker

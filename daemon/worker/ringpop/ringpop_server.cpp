@@ -44,7 +44,7 @@ void RingpopServerRequest::start() {
                          http::find(head.fields, http::Name::transfer_encoding);
   if (with_body) head.framing = {http::BodyKind::length, request_.body.size()};
   timer_.at(request_.deadline);
-  // Several keys stand for one request to the app: none of them is its key alone.
+  // With several keys there is still one request to the app, so it gets no key.
   const auto& keys = request_.head.keys;
   exchange_->start_from_ringpop(head, keys.size() == 1 ? keys.front() : std::string(), request_.peer,
                                 request_.deadline, request_.body.empty());
@@ -77,7 +77,7 @@ void RingpopServerRequest::send_reply_body(std::string_view data) {
     reply_body_.append(data);
     return;
   }
-  over_cap_ = true;  // whoever reads the reply is not to lose its call under its feet
+  over_cap_ = true;  // the rest is posted: the exchange must not end inside its own callback
   boost::asio::post(server_.context_.io, [&server = server_, id = id_] {
     const auto found = server.open_.find(id);
     if (found == server.open_.end()) return;
@@ -94,8 +94,8 @@ void RingpopServerRequest::send_reply_end(const http::Trailers&) {  // /proxy/re
   answer({ok, ringpop::encode(reply_), std::move(reply_body_)});
 }
 
-// Ringside's own answer instead of the app's. ringpop-node repeats whatever comes with code 1, any method: so
-// that is only for what surely reached no app.
+// Sends ringside's own response instead of the app's. ringpop-node repeats every call that returns code 1,
+// whatever its method. So that code is used only if the request surely reached no app.
 void RingpopServerRequest::answer_refusal() {
   const auto* row = api::find_row(refused_);
   if (row == nullptr || row->executed_maybe)
@@ -110,7 +110,7 @@ void RingpopServerRequest::abort_reply() {
   fail_executed("the app's reply broke off");
 }
 
-// The app had the request: as a reply, because it must not be repeated.
+// The app has received the request. The error is sent as a normal response, so that it is not repeated.
 void RingpopServerRequest::fail_executed(const std::string& detail) {
   const auto& view = *server_.context_.view;
   const api::Response response =

@@ -1,6 +1,6 @@
 // Requests that a ringpop-node forwarded to this host as /proxy/req. The control thread has checked them
-// (ring checksum, keys, caps) and posted them here; each runs an HttpExchange to this host's app and nowhere else,
-// since it has been forwarded once. The reply is gathered, under a cap, and answered in one piece.
+// (ring checksum, keys, caps) and posted them here. Each runs an HttpExchange to this host's app only, since
+// it has already been forwarded once. The response is buffered, up to a limit, and sent in one piece.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ class RingpopServerRequest final : public Downstream, public Deletable {
   void send_reply_body(std::string_view) override;
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override;
-  [[nodiscard]] std::size_t reply_backlog() const override { return 0; }  // what comes is gathered
+  [[nodiscard]] std::size_t reply_backlog() const override { return 0; }  // the body is buffered
   void more_body() override;
 
  private:
@@ -46,7 +46,7 @@ class RingpopServerRequest final : public Downstream, public Deletable {
   std::string refused_;  // Ringside-Error of a reply that is not the app's
   bool over_cap_ = false;
   bool answered_ = false;
-  net::Timer timer_;  // the caller's patience
+  net::Timer timer_;  // the caller's timeout
   ExchangeHandle exchange_;
 };
 

@@ -23,7 +23,7 @@ bool IncomingCalls::take(const tchannel::FrameView& frame) {
 }
 
 bool IncomingCalls::begin(const tchannel::FrameView& frame) {
-  if (!connection_.has_room()) return false;  // for the errors that a call may come to at once
+  if (!connection_.has_room()) return false;  // the call may need space for an immediate error
   const auto head = tchannel::parse_request_head(frame.payload);
   if (!head) return broken(frame.id, "malformed call: " + net::text_of(head.error()));
   if (head->ttl_ms == 0) return broken(frame.id, "the ttl of a call must not be 0");
@@ -47,7 +47,7 @@ bool IncomingCalls::begin(const tchannel::FrameView& frame) {
   return true;
 }
 
-// A continuation of no call is the rest of one that has been answered already.
+// A continuation with an unknown id belongs to a call that has already been answered.
 bool IncomingCalls::go_on(const tchannel::FrameView& frame) {
   if (control_.contains(frame.id)) {
     control_.take(frame);

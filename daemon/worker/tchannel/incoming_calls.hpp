@@ -1,5 +1,5 @@
-// The calls that the other side of one connection has begun and that have no whole answer yet. Calls for
-// service `ringpop` are for this node itself: they are put together and answered by the control thread. All
+// The calls that the other side of one connection has begun and that have no complete response yet. Calls for
+// service `ringpop` are for this node itself: they are reassembled, and the control thread answers them. All
 // others are relayed frame by frame.
 #pragma once
 
@@ -16,19 +16,19 @@ namespace ringside::worker {
 
 class IncomingCalls final : private net::ServedCalls::Owner {
  public:
-  // `hops`: how often the calls of this connection have been sent on. 0: from the app or the operator, who
-  // may change things here.
+  // `hops`: how often the calls of this connection have been forwarded. 0: they come from the app or the
+  // operator, and may change this node's state.
   IncomingCalls(Context&, FrameSink&, int hops);
   ~IncomingCalls();
 
   void set_hops(int hops) { hops_ = hops; }
-  // A call req, its continuation or a cancel. False: there is no room for it now; give it again after
-  // resume().
+  // Takes a call req, its continuation or a cancel. Returns false if there is no space for the frame; pass it
+  // again after resume().
   [[nodiscard]] bool take(const tchannel::FrameView&);
   [[nodiscard]] bool empty() const { return calls_.empty() && control_.size() == 0; }
-  void resume_callees();          // there is room on this connection for more of the answers
-  void drop_all();                // the connection is gone: nobody waits for answers any more
-  void remove(std::uint32_t id);  // from a call that is over
+  void resume_callees();          // this connection has space for more response frames
+  void drop_all();                // the connection is gone, so no response is needed
+  void remove(std::uint32_t id);  // called by a call that has ended
 
  private:
   bool begin(const tchannel::FrameView&);

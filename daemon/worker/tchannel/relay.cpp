@@ -12,7 +12,7 @@ using Side = TchannelSession::Side;
 
 Relay::Relay(Context& context, OnIdle on_idle) : context_(context), on_idle_(std::move(on_idle)) {}
 
-// Calls join two connections each: all of them end before the first connection goes.
+// Each call refers to two connections, so all calls must end before any connection is destroyed.
 Relay::~Relay() {
   for (const auto& entry : sessions_) entry.first->drop_calls();
   for (const auto& entry : tunnels_) entry.second->drop_calls();
@@ -85,14 +85,14 @@ TchannelSession& Relay::to_peer(const std::string& address, int hop) {
   if (link == nullptr || !link->takes_calls()) {
     if (link != nullptr) link->retire();
     link = &add(Side::owner);
-    const auto parsed = parse_address(address);  // checked when the member came in
+    const auto parsed = parse_address(address);  // validated when the member was added
     link->dial({parsed ? *parsed : Address{}}, limits::peer_connect_time, hop);
   }
   return *link;
 }
 
-// Calls stay on the connection in front, so that a run of them leaves in one write and is answered in one,
-// until another connection has far fewer.
+// Calls use the first connection until another one has far fewer calls. A burst of calls then needs only one
+// write, and so do its responses.
 TchannelSession& Relay::to_app() {
   std::erase_if(to_app_, [](const TchannelSession* each) { return !each->takes_calls(); });
   const auto least = std::ranges::min_element(to_app_, {}, &TchannelSession::calls);
@@ -114,7 +114,7 @@ void Relay::leave_app() {
 
 void Relay::on_view() {
   using ringpop::Status;
-  std::vector<TchannelSession*> dialled;  // one that ends has its calls open others
+  std::vector<TchannelSession*> dialled;  // a copy: when a session ends, its calls may open new ones
   for (const auto& entry : sessions_)
     if (entry.first->side() == Side::owner) dialled.push_back(entry.first);
   for (TchannelSession* session : dialled) {

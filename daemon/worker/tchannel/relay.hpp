@@ -1,8 +1,8 @@
-// All TChannel connections of one worker: clients and other ringsides that were accepted, the owners' and the
-// app's that were dialled, and the tunnels of the control thread. Calls go between them (RelayCall).
+// All TChannel connections of one worker: those accepted from clients and other ringsides, those dialled to
+// owners and to the app, and the tunnels of the control thread. RelayCall passes calls between them.
 //
-// To each member there is a connection for each number of hops, opened when the first call needs it and
-// closed when the member has left. To the app there are a few, the one in use in front.
+// Each member has one connection per hop count. It opens with the first call and closes when the member has
+// left. The app has a few connections; the one in use is the first in the list.
 #pragma once
 
 #include <map>
@@ -22,7 +22,7 @@ namespace ringside::worker {
 class Relay {
  public:
   using OnIdle = std::function<void()>;
-  Relay(Context&, OnIdle on_idle);  // on_idle: an accepted connection has gone
+  Relay(Context&, OnIdle on_idle);  // on_idle: an accepted connection has closed
   ~Relay();
 
   void accept_client(net::Socket);
@@ -33,11 +33,11 @@ class Relay {
   TchannelSession& to_peer(const std::string& address, int hop);
   TchannelSession& to_app();
 
-  void leave_app();  // it has another address now: open calls end on their connections
-  // After a new view: closes connections that nobody needs any more, and ends the calls at members that have
-  // been declared dead and are silent.
+  void leave_app();  // the app has a new address; open calls finish on their connections
+  // Call after a new view: closes connections that are no longer needed, and ends the calls at silent members
+  // that have been declared dead.
   void on_view();
-  void end_plain(const security::PeerSecurity&);  // connections with members that must not be plain any more
+  void end_plain(const security::PeerSecurity&);  // ends plaintext connections that are now forbidden
   void drain();                                   // tells accepted connections that this node is leaving
   [[nodiscard]] bool drained() const { return clients_ == 0 && peers_ == 0; }
 
@@ -49,7 +49,7 @@ class Relay {
   Context& context_;
   OnIdle on_idle_;
   std::unordered_map<TchannelSession*, std::unique_ptr<TchannelSession>> sessions_;
-  std::map<std::pair<std::string, int>, TchannelSession*> to_peers_;  // take new calls
+  std::map<std::pair<std::string, int>, TchannelSession*> to_peers_;  // these accept new calls
   std::vector<TchannelSession*> to_app_;
   std::map<std::uint64_t, std::unique_ptr<Tunnel>> tunnels_;  // by the control thread's number
   std::size_t clients_ = 0, peers_ = 0;

@@ -17,16 +17,16 @@ using tchannel::ErrorCode;
 
 static_assert(limits::replay_bytes >= tchannel::frame_bytes_max, "the first frame of a call is always kept");
 
-// How an error of ours begins, on every TChannel connection: "ringside: not_owner: ...".
+// The prefix of ringside's own errors on every TChannel connection: "ringside: not_owner: ...".
 constexpr std::string_view our_prefix = "ringside: ";
 
 std::string our_text(api::Code code, std::string_view detail) {
   return std::string(our_prefix) + std::string(api::row(code).name) + ": " + std::string(detail);
 }
 
-// Answers of another ringside that mean: not me, look again. They come before anything was executed. It is
-// the entry that looks again: whoever is in between may be right about the ring already, and would wait for
-// nothing.
+// Whether another ringside refused the call, before executing it, so that the owner must be looked up again.
+// The entry repeats the lookup: an intermediate node may already have the current ring, and would wait in
+// vain.
 bool refusal_says_look_again(const tchannel::Error& error) {
   static constexpr std::array codes{api::Code::not_owner, api::Code::not_joined, api::Code::draining};
   return error.code == ErrorCode::declined && std::ranges::any_of(codes, [&](api::Code code) {
@@ -81,7 +81,7 @@ ErrorCode error_code(api::Code code) {
     case api::Code::conflict:
     case api::Code::bad_setting:
     case api::Code::keys_refused:
-    case api::Code::internal: return ErrorCode::unexpected;  // answers of the HTTP side only
+    case api::Code::internal: return ErrorCode::unexpected;  // these occur only for HTTP
   }
   return ErrorCode::unexpected;
 }
@@ -116,7 +116,7 @@ void RelayCall::start(std::string_view frame, const tchannel::RequestHead& head)
   if (context_.metrics.in_flight.value() + context_.metrics.calls_in_flight.value() > config.in_flight)
     return refuse(api::Code::overloaded,
                   std::to_string(config.in_flight) + " requests are under way on this worker");
-  // A peer that sends a call without a key has decided itself that it is for us.
+  // A peer that sends a call without a key has already decided that it is for this node.
   const bool has_key = head.shard_key.has_value();
   if (!has_key && hops_ == 0 && config.without_key != config::WithoutKey::local)
     return refuse(api::Code::missing_key,
@@ -165,20 +165,20 @@ void RelayCall::callee_may_go_on() {
   if (callee_ != nullptr) callee_->resume();
 }
 
-// Nobody waits for the answer any more.
+// The caller no longer waits for the response.
 void RelayCall::abandon() {
   if (!request_.active()) return;
   context_.metrics.calls_cancelled.add();
   end();
 }
 
-// --- the course of things
+// --- actions of forward::Request
 
 forward::Facts RelayCall::facts() const {
   return {Clock::now(), cluster_of(context_), keeping_};
 }
 
-// A call has no parts that wait: the other actions of forward::Request do not concern it.
+// A call has none of the other waiting stages, so the remaining actions of forward::Request do not apply.
 void RelayCall::act(const forward::Action& action) {
   if (request_.wake_at() != never) timer_.at(request_.wake_at());
   count_at_app();
@@ -286,7 +286,7 @@ void RelayCall::ring_changed() {
   act(request_.ring_changed(facts()));
 }
 
-// Ends the call with an error of our own.
+// Ends the call with an error that this node generates.
 void RelayCall::refuse(api::Code code, const std::string& detail) {
   auto& metrics = context_.metrics;
   metrics.calls_refused.add();
@@ -301,7 +301,7 @@ void RelayCall::answer_error(ErrorCode code, const std::string& message) {
   finish();
 }
 
-// --- from the connection of the current try
+// --- from the connection of the current attempt
 
 bool RelayCall::response_begins(std::string_view frame, const tchannel::ResponseHead& head) {
   if (!sent_ || request_.has_response()) return false;
@@ -358,16 +358,16 @@ void RelayCall::lost(bool maybe_executed, const std::string& why) {
 
 // --- the end
 
-// The connection of the try has no more to do with this call.
+// Detaches this call from the connection of the current attempt.
 void RelayCall::release() {
   TchannelSession* callee = std::exchange(callee_, nullptr);
   sent_ = false;
   if (callee == nullptr) return;
   callee->detach(callee_id_);
-  callee->resume();  // it may hold back a frame for us
+  callee->resume();  // it may be holding back a frame for this call
 }
 
-// An answer that is not wanted, or a request that nobody will finish: the other side is told.
+// Sends a cancel to the callee if the request or the response is incomplete.
 void RelayCall::end() {
   context_.ring_waiters.leave(*this);
   if (sent_ && !(answered_ && request_ended_)) {

@@ -1,10 +1,10 @@
 // One TChannel call on its way through this node: the shell around forward::Request for frames. Frames of the
-// caller go to the owner's app, and frames of the response come back. Only their ids change, since each
-// connection has its own, and the ttl, which is what is left of it.
+// caller go to the owner's app, and frames of the response come back. Only the id and the ttl change: each
+// connection has its own ids, and the ttl becomes the remaining time.
 //
 // Until the response begins, the frames of the request are kept (limits::replay_bytes) for a connection that
-// is being opened and for another attempt. A caller that sends faster than the receiver takes is not read for
-// a while (FrameSink::has_room).
+// is being opened and for another attempt. If the caller sends faster than the receiver reads, reading from
+// the caller pauses (FrameSink::has_room).
 #pragma once
 
 #include <cstdint>
@@ -19,14 +19,14 @@
 
 namespace ringside::worker {
 
-// A connection as a call sees it: where frames are written, and where others come from.
+// The interface of a connection for a call: it takes outgoing frames and is the source of incoming ones.
 class FrameSink {
  public:
   virtual std::string& out() = 0;  // append whole frames, then wants_flush()
   virtual void wants_flush() = 0;
-  // Whether another frame may be appended. Who is refused is told by resume() when there is room again.
+  // Whether another frame may be appended. After a false result, resume() signals free space.
   virtual bool has_room() = 0;
-  virtual void resume() = 0;  // there may be room now for what this connection had to hold back
+  virtual void resume() = 0;  // there may be space now for the frames that this connection held back
   virtual void break_off(std::uint32_t id, const std::string& why) = 0;  // the other side broke the protocol
 
  protected:
@@ -38,9 +38,9 @@ class TchannelSession;
 
 class RelayCall final : public RingWaiter, public Deletable {
  public:
-  // `hops`: how often the call has been sent on already; 0 at the entry.
+  // `hops`: how often the call has been forwarded; 0 at the entry.
   RelayCall(Context&, IncomingCalls& table, FrameSink& caller, std::uint32_t id, int hops);
-  ~RelayCall() override;  // a call that is under way is cancelled at the other side
+  ~RelayCall() override;  // a call in flight is cancelled at the other side
 
   // --- from the caller's connection
   void start(std::string_view frame, const tchannel::RequestHead&);
@@ -48,17 +48,17 @@ class RelayCall final : public RingWaiter, public Deletable {
   void request_frame(std::string_view frame, bool more);
   void cancelled(std::string_view frame, const std::string& why);
   void abandon();           // the connection is gone
-  void callee_may_go_on();  // there is room for the answer
+  void callee_may_go_on();  // the caller's connection has space for the response
 
-  // --- from the connection of the current try
+  // --- from the connection of the current attempt
   void opened();                                                      // frames may be written to it
   [[nodiscard]] bool takes_response() { return caller_.has_room(); }  // false: hold it back until resume()
-  // The frames of an answer; false: they do not make one.
+  // Both take a response frame. They return false if the frame is out of sequence.
   [[nodiscard]] bool response_begins(std::string_view frame, const tchannel::ResponseHead&);
   [[nodiscard]] bool response_goes_on(std::string_view frame, bool more);
   void error_frame(std::string_view frame, const tchannel::Error&);
   void lost(bool maybe_executed, const std::string& why);
-  void caller_may_go_on() { caller_.resume(); }  // there is room where this call is sent
+  void caller_may_go_on() { caller_.resume(); }  // the callee's connection has space
 
   void ring_changed() override;
 
@@ -94,13 +94,13 @@ class RelayCall final : public RingWaiter, public Deletable {
   TchannelSession* callee_ = nullptr;  // the connection of the current attempt
   std::uint32_t callee_id_ = 0;
   bool sent_ = false;            // frames were written to it
-  bool counted_at_app_ = false;  // for a drain
+  bool counted_at_app_ = false;  // counted in app_open, which a drain waits for
 
   std::string kept_;  // the frames of the request so far, while `keeping_`
   bool keeping_ = true;
   bool request_ended_ = false;
-  bool answered_ = false;   // to the end
-  bool app_error_ = false;  // what the response says
+  bool answered_ = false;   // the response is complete
+  bool app_error_ = false;  // the response reports an application error
   net::Timer timer_;
 };
 

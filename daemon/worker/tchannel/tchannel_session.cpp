@@ -39,7 +39,7 @@ void TchannelSession::on_connected(int fd) {
   if (side_ == Side::owner) net::end_when_silent(fd);
 }
 
-// Nobody is to call this process over a connection that carries its calls: it announces no address.
+// A dialled connection announces no address, so that the other side does not use it to call this process.
 net::TchannelSelf TchannelSession::introduction() const {
   net::TchannelSelf self{std::string(dialled() ? net::nowhere : context_.self_address),
                          "ringside[" + std::to_string(::getpid()) + "]", RINGSIDE_VERSION, hop_};
@@ -57,7 +57,8 @@ void TchannelSession::on_open(net::TchannelIdentity&& peer) {
   if (context_.draining && !dialled()) drain();
 }
 
-// No call was made yet, and none will be: the peer takes us for the member that had this address before.
+// No call has been made, and none will be: one side mistakes the other for the previous member at its
+// address.
 void TchannelSession::part_from(const ClusterId& theirs) {
   if (side_ == Side::owner)
     return connection_.close(
@@ -66,8 +67,8 @@ void TchannelSession::part_from(const ClusterId& theirs) {
   connection_.leave();
 }
 
-// What a client says of hops is not believed. What a member calls over a connection that this side dialled
-// has been sent on once, by that member.
+// A client's hop count is not trusted. A call that a member sends over a connection that this side dialled
+// has been forwarded once, by that member.
 int TchannelSession::incoming_hops(const net::TchannelIdentity& identity) const {
   switch (side_) {
     case Side::client:
@@ -149,7 +150,7 @@ bool TchannelSession::on_frame(const FrameView& frame) {
 
 bool TchannelSession::on_response(const FrameView& frame) {
   const auto found = outgoing_.find(frame.id);
-  if (found == outgoing_.end()) return true;  // too late: nobody waits any more
+  if (found == outgoing_.end()) return true;  // too late: the call has ended
   RelayCall& call = *found->second;
   if (!call.takes_response()) return false;
   const bool first = frame.type == FrameType::call_res;

@@ -1,11 +1,11 @@
-// A TChannel connection of a worker, whose calls are passed on frame by frame (RelayCall): of a client, the
-// app, or another member. Calls that the other side begins are in IncomingCalls, those that are sent over
-// this connection in `outgoing_`.
+// A worker's TChannel connection with a client, the app or another member. Its calls are relayed frame by
+// frame (RelayCall). Calls that the other side begins are in IncomingCalls. Calls that this side sends are in
+// `outgoing_`.
 //
-// Memory is bounded in both directions. What is queued here stops its senders at limits::relay_queue_bytes; a
-// frame that the other end of its call has no room for stays unread, and with it the whole connection, since
-// TChannel has no flow control for single calls. A peer that takes nothing for limits::relay_stall_time is
-// disconnected, so that one slow reader does not stop others for long.
+// Memory is bounded in both directions. Senders pause when the output queue reaches
+// limits::relay_queue_bytes. If a frame's destination has no space, the whole connection is not read, since
+// TChannel has no per-call flow control. A peer that reads nothing for limits::relay_stall_time is
+// disconnected, so that one slow reader does not block others for long.
 #pragma once
 
 #include <cstdint>
@@ -35,7 +35,7 @@ class TchannelSession final : public net::TchannelEvents,
   };
   using OnClosed = std::function<void(TchannelSession&)>;
 
-  TchannelSession(Context&, Side, OnClosed);  // it closes at most once, and is then buried by its owner
+  TchannelSession(Context&, Side, OnClosed);  // closes at most once; its owner then destroys it
   ~TchannelSession() override;
 
   void accept(net::Stream::Released accepted) { connection_.adopt(std::move(accepted)); }
@@ -43,12 +43,12 @@ class TchannelSession final : public net::TchannelEvents,
   void dial(const std::vector<Address>&, Duration timeout, int hop);
 
   // --- calls that are sent over this connection
-  std::optional<std::uint32_t> attach(RelayCall&);  // none: there are too many
+  std::optional<std::uint32_t> attach(RelayCall&);  // nullopt: too many calls
   void detach(std::uint32_t id);
   [[nodiscard]] bool is_open() const { return connection_.is_open(); }
   [[nodiscard]] bool takes_calls() const { return connection_.takes_calls() && !watch_.silent(); }
   [[nodiscard]] std::size_t calls() const { return outgoing_.size(); }
-  // Of a connection that has ended: one side had said before that it would, and no call was lost.
+  // For a closed connection: whether one side announced the close and no call was lost.
   [[nodiscard]] bool ended_in_order() const { return connection_.ending() && outgoing_.empty(); }
   [[nodiscard]] bool unused() const override { return outgoing_.empty() && incoming_.empty(); }
 
@@ -57,7 +57,7 @@ class TchannelSession final : public net::TchannelEvents,
   void drop_calls() { incoming_.drop_all(); }
   [[nodiscard]] Side side() const { return side_; }
   [[nodiscard]] const std::string& target() const { return target_; }  // of a connection that was dialled
-  void member_is_dead(bool dead);                                      // as the others say
+  void member_is_dead(bool dead);                                      // according to the other members
   [[nodiscard]] bool plain() const { return !connection_.secured(); }
 
   std::string& out() override { return connection_.out(); }
@@ -100,9 +100,9 @@ class TchannelSession final : public net::TchannelEvents,
   OnClosed on_closed_;
   int hop_ = 0;           // announced when this side dials
   std::string target_;    // the address that was dialled
-  bool crowded_ = false;  // a sender was refused room here
+  bool crowded_ = false;  // has_room() has returned false
   net::TchannelConnection connection_;
-  PeerWatch watch_;  // of another member that was dialled
+  PeerWatch watch_;  // only for a dialled member
   std::map<std::uint32_t, RelayCall*> outgoing_;
   IncomingCalls incoming_;
 };

@@ -44,7 +44,7 @@ void Tunnel::resume() {
   if (stalled_) wants_flush();
 }
 
-// The peer is told; its connection is the control thread's business.
+// Only sends an error to the peer, because the control thread owns the connection.
 void Tunnel::break_off(std::uint32_t id, const std::string& why) {
   context_.metrics.bad_requests.add();
   tchannel::write(pending_, id, tchannel::Error{tchannel::ErrorCode::bad_request, {}, why});

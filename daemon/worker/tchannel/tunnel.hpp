@@ -1,6 +1,6 @@
-// The far end of a control thread's TChannel connection: a Ringpop peer sends its app's calls over the
-// connection it gossips on, and their frames are posted here. To a RelayCall it is a connection like any
-// other; the peer sent the call to us as the owner, so it counts as sent on once.
+// The worker's end of a TChannel connection of the control thread. A Ringpop peer sends its app's calls over
+// its gossip connection, and their frames are posted here. A RelayCall treats it like any other connection.
+// The peer chose this node as the owner, so each call counts as forwarded once.
 #pragma once
 
 #include <functional>
@@ -31,11 +31,11 @@ class Tunnel final : public FrameSink, public Flushable, public Deletable {
   Context& context_;
   std::function<void(std::string frames, std::size_t taken)> answer_;
   std::string held_;           // frames that a call has no room for yet; bounded by the control thread
-  std::size_t taken_ = 0;      // bytes of frames used up since the control thread was told
-  std::string pending_;        // answers, until the end of the turn
-  std::size_t unwritten_ = 0;  // bytes of answers that the peer has not been given yet
+  std::size_t taken_ = 0;      // bytes consumed since the last report to the control thread
+  std::string pending_;        // response frames, until the end of the loop iteration
+  std::size_t unwritten_ = 0;  // response bytes not yet written to the peer
   bool stalled_ = false;       // held_ waits for room
-  bool crowded_ = false;       // somebody was refused room here
+  bool crowded_ = false;       // has_room() has returned false
   IncomingCalls incoming_;
 };
 

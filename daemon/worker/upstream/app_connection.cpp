@@ -155,7 +155,8 @@ void AppConnection::cancel() {
   close();                                        // nobody awaits the rest of the reply
 }
 
-// The connection is not kept, because the request has not ended. A failure of the write is reported later, not in this call.
+// The connection is not kept, because the request has not ended. A failure of the write is reported later,
+// not in this call.
 bool AppConnection::break_off_body() {
   breaks_off_ = true;
   wants_flush();
@@ -198,7 +199,7 @@ void AppConnection::on_drained() {
   if (phase_ != Phase::closed && exchange() != nullptr && !request_ended_) exchange()->body_drained();
 }
 
-// --- the answer
+// --- the response
 
 void AppConnection::on_bytes() {
   context_.metrics.app_reads.add();
@@ -249,7 +250,7 @@ bool AppConnection::read_head() {
     if (phase_ != Phase::closed) stream_->consume(complete.length);
     return exchange() != nullptr;
   }
-  // An app sends this to an idle connection, not in reply to our request (RFC 9110 15.5.9).
+  // An app sends this to an idle connection, not in reply to this request (RFC 9110 15.5.9).
   if (head.status == 408 && kept_ && !head.keep_alive) return spoilt("the app closed the connection");
   answered_.persistent = head.keep_alive && !last_;
   answered_.bounded = head.framing.kind != http::BodyKind::none;
@@ -451,7 +452,7 @@ void AppConnection::close() {
   timer_.cancel();
   connector_.reset();
   if (since_.claimed) pool_.withdraw_claim();
-  pool_.discard(*this);  // the stream is destroyed with this object, at the end of the turn
+  pool_.discard(*this);  // the stream is destroyed with this object, at the end of the loop iteration
 }
 
 }  // namespace ringside::worker

@@ -25,7 +25,8 @@ class AppConnection final : public Upstream, public net::StreamEvents, public Fl
   ~AppConnection() override;
 
   void connect(const std::vector<Address>&);
-  // Sends call.head() once connected. `last`: the app is asked to close the connection after the answer.
+  // Sends exchange.head() once connected. `last`: the app is asked to close the connection after the
+  // response.
   void start(HttpExchange&, bool end, bool last);
   void close();
   [[nodiscard]] int moves() const { return moves_; }
@@ -52,11 +53,11 @@ class AppConnection final : public Upstream, public net::StreamEvents, public Fl
  private:
   enum class Phase : unsigned char {
     idle,     // no request
-    asked,    // a request is in progress, and no byte of its answer has arrived
-    heading,  // the answer has begun, but its final head is incomplete
+    asked,    // a request is in progress, and no byte of its response has arrived
+    heading,  // the response has begun, but its final head is incomplete
     body,     // the head has been passed on
     tunnel,   // another protocol, until both sides have ended it
-    parting,  // request and answer are complete; waits for the app to close the connection
+    parting,  // request and response are complete; waits for the app to close the connection
     closed,
   };
   enum class Request : unsigned char {
@@ -117,8 +118,8 @@ class AppConnection final : public Upstream, public net::StreamEvents, public Fl
   int trial_ = 0;        // see KeepAlive::trial
   bool rested_ = false;  // idle since the timer was last set
   struct {
-    std::optional<Instant> asked;    // a request that is measured
-    std::optional<Instant> claimed;  // room for this connection
+    std::optional<Instant> asked;    // start of a measured request
+    std::optional<Instant> claimed;  // when room was claimed for this connection
   } since_;
 };
 

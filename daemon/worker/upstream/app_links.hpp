@@ -13,7 +13,7 @@ class AppLinks {
  public:
   explicit AppLinks(Context& context) : context_(context) {}
 
-  // Starts the call's current attempt. Returns false if limits::app_links connections are full.
+  // Starts the exchange's current attempt. Returns false if limits::app_links connections are full.
   [[nodiscard]] bool start(HttpExchange&, bool end);
   // The app has a new address (api::View::app_at). Current requests finish at the old one.
   void leave();

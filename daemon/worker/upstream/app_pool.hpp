@@ -23,18 +23,18 @@ class AppPool {
   AppPool(Context&, std::shared_ptr<AppRoom>, std::size_t worker);
   ~AppPool();
 
-  // Starts the call's current attempt. `end`: the request has no body, or no more of it. `fresh`: always on a
-  // new connection.
+  // Starts the exchange's current attempt. `end`: the request has no body, or no more of it. `fresh`: always
+  // on a new connection.
   void start(HttpExchange&, bool end, bool fresh);
   void close_idle();
-  // The call that has waited longest for its answer; nullptr if none waits.
+  // The exchange that has waited longest for its response; nullptr if none waits.
   [[nodiscard]] const HttpExchange* first_exchange() const;
   // The app has a new address (api::View::app_at). Current requests finish at the old one.
   void leave();
 
  private:
   friend class AppConnection;
-  // Takes back a connection whose answer is complete. Returns false if the connection must be closed.
+  // Takes back a connection whose response is complete. Returns false if the connection must be closed.
   [[nodiscard]] bool keep(AppConnection&);
   void discard(AppConnection&);
 
@@ -43,7 +43,7 @@ class AppPool {
   [[nodiscard]] Duration patience() const { return keep_alive_.patience(); }
   [[nodiscard]] int trial() const { return keep_alive_.trial(); }
   void served_again(std::optional<Instant> asked_at);  // over a kept connection; nullopt: not measured
-  // Over a new one. nullopt: it claimed no room.
+  // A request was served over a new connection. nullopt: it claimed no room.
   void served_new(std::optional<Instant> claimed_at, int trial);
   void found_spoilt();  // a request found a kept connection unusable
   void claim_room(bool again) {

@@ -1,7 +1,7 @@
-// Room at the app for connections. An app may use a process or thread for each connection. Then a kept
-// connection without a request blocks another one in the accept queue, perhaps of another worker. So a
-// request that waits on a new connection claims room from all workers: an idle connection is closed at once,
-// else the next one whose answer is complete.
+// Manages the app's capacity for connections ("room"). An app may use a process or thread for each
+// connection. Then a kept connection without a request blocks another one in the accept queue, perhaps of
+// another worker. So a request that waits on a new connection claims room from all workers: an idle
+// connection is closed at once, or else the next one whose response is complete.
 //
 // Shared by all workers, without a lock. With app.max_concurrency the app has room for that many connections.
 // Otherwise the room is unknown, and a request claims some after it has waited (forward/keep_alive).

@@ -40,7 +40,7 @@ class Breakers {
  private:
   struct Entry {
     std::string address;
-    std::int64_t incarnation;  // the member's when it first failed
+    std::int64_t incarnation;  // the member's incarnation at its first failure
     forward::Breaker breaker;
   };
   [[nodiscard]] Answer ask_troubled(std::string_view address, bool may_go_round);

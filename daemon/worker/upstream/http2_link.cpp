@@ -179,7 +179,7 @@ bool Http2Link::start(HttpExchange& exchange, bool end) {
   return true;
 }
 
-// Upgrades begin in flush(), not in start(): the peer may be known not to allow them, and then the call
+// Upgrades begin in flush(), not in start(): the peer may be known not to allow them, and then the exchange
 // fails.
 void Http2Link::start_waiting() {
   const auto takes = session_.takes_upgrades();
@@ -313,7 +313,7 @@ void Http2Link::not_opened(boost::system::error_code error) {
   }
 }
 
-// All open streams fail. Their calls may start new ones at once, on another connection.
+// All open streams fail. Their exchanges may start new ones at once, on another connection.
 void Http2Link::lost(std::string_view why) {
   if (closed_) return;
   const std::string reason(why);  // a copy: the owner of `why` may be destroyed below
@@ -363,7 +363,7 @@ void Http2Link::on_response(http2::StreamId id, const http::ResponseHead& head, 
   count_answer(*stream);
   stream->replying_ = true;
   stream->upgraded_ = head.status == 101;
-  // Some apps end the answer to a HEAD, a 204 or a 304 with an empty frame, or with a body.
+  // Some apps end the response to a HEAD, a 204 or a 304 with an empty frame, or with a body.
   const bool over = end || (head.status != 101 && head.framing.kind == http::BodyKind::none);
   if (over) stream->release();
   const bool request_ended = stream->request_ended_;

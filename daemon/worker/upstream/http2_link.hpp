@@ -2,7 +2,7 @@
 // start before the connection is open. If it fails to open, they were surely not executed.
 //
 // A link to a ringside is open when the other end has sent its first bytes. No request is sent before that.
-// So requests to a process that hangs or is ending can be sent elsewhere. While requests wait for answers,
+// So requests to a process that hangs or is ending can be sent elsewhere. While requests wait for responses,
 // PeerWatch checks whether the other end is alive. A silent one gets no new requests.
 //
 // Ringsides and apps differ. A ringside sends an interim 100 when it has accepted a request; an app is
@@ -52,7 +52,7 @@ class LinkStream final : public Upstream {
   bool upgraded_ = false;       // a tunnel until both sides have ended it
   bool reply_over_ = false;     // for a tunnel: only the other side has ended it
   bool unanswered_ = true;      // counted in Http2Link::unanswered_
-  bool held_ = false;           // and in Http2Link::held_, if it waits for news or for its key
+  bool held_ = false;           // and in Http2Link::held_, if it is a long poll or waits for its key
   int interim_ = 0;
   StreamWindow window_{StreamWindow::Grows::no};
 };
@@ -80,10 +80,10 @@ class Http2Link final : public net::StreamEvents,
   [[nodiscard]] bool plain() const { return stream_ && stream_->tls() == nullptr; }  // once it is connected
   void retire();  // accepts no new streams, and closes when the open ones have ended
   [[nodiscard]] bool unused() const { return streams_.empty() && waiting_.empty(); }
-  // Streams without the head of a reply, without those that wait for news or for their key.
+  // The number of streams without a response head, excluding long polls and those that wait for their key.
   [[nodiscard]] int unanswered() const { return unanswered_ - held_; }
-  // Nothing was received since the first of them was sent. Whether the other end is busy or gone shows
-  // shortly.
+  // Whether nothing was received since the first unanswered stream was sent. A probe soon shows whether the
+  // other end is busy or gone.
   [[nodiscard]] bool doubtful();
   [[nodiscard]] const std::string& target() const { return target_; }
   void member_is_dead(bool dead);  // according to the other members
@@ -143,7 +143,7 @@ class Http2Link final : public net::StreamEvents,
   std::string greeting_;       // to a peer: preface and SETTINGS, sent before all requests
   bool greeted_ = false;       // the other end has sent something
   net::Timer greeting_timer_;  // runs until greeted_
-  PeerWatch watch_;            // for a peer, from then on
+  PeerWatch watch_;            // for a peer, once greeted_ is set
   boost::unordered_flat_map<http2::StreamId, std::unique_ptr<LinkStream>> streams_;
   std::vector<std::unique_ptr<LinkStream>> waiting_;  // upgrades, until the peer's SETTINGS allow them
   std::vector<std::unique_ptr<LinkStream>> spent_;    // for reuse

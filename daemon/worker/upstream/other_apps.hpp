@@ -1,5 +1,5 @@
-// Connections of one worker to the ringsides of other apps (dapr.apps): HTTP/2 to their listen.dapr, which knows where the app
-// runs. All requests for an app share one connection while it takes more.
+// Connections of one worker to the ringsides of other apps (dapr.apps): HTTP/2 to their listen.dapr, which
+// knows where the app runs. All requests for an app share one connection while it accepts more streams.
 #pragma once
 
 #include <map>
@@ -17,9 +17,9 @@ class OtherApps {
  public:
   explicit OtherApps(Context&);
 
-  // As dapr.apps has it; null: the app is not there.
+  // The app's address in dapr.apps; null if the app is not listed.
   [[nodiscard]] const std::string* address_of(std::string_view app) const;
-  // Starts the call's current attempt. Returns false if limits::app_links connections are full.
+  // Starts the exchange's current attempt. Returns false if limits::app_links connections are full.
   [[nodiscard]] bool start(HttpExchange&, std::string_view app, bool end);
 
  private:

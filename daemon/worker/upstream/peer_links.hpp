@@ -1,6 +1,6 @@
 // HTTP/2 links of one worker to other ringsides, one for each peer. A link opens with the first request for
 // the peer, carries all requests to it, and closes when the peer has left the membership. All output for a
-// peer in one turn of the event loop goes out in one write.
+// peer in one iteration of the event loop goes out in one write.
 #pragma once
 
 #include <functional>
@@ -21,8 +21,8 @@ class PeerLinks {
   explicit PeerLinks(Context&);
   ~PeerLinks();
 
-  // Starts the call's current attempt at the server with that address. None begins if the server does not
-  // answer at present, or (`full`) if it already has forward.in_flight_per_owner requests.
+  // Starts the exchange's current attempt at the server with that address. No attempt begins if the server is
+  // not responding, or (`full`) if it already has forward.in_flight_per_owner requests.
   void start(HttpExchange&, std::string_view address, bool end, bool& full);
   // Call after a new view: closes links that are no longer needed, and ends the requests at silent members
   // that have been declared dead.

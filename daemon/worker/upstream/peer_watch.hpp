@@ -1,6 +1,6 @@
-// Checks whether the member at the other end of an open link is alive, while an answer is awaited from it
+// Checks whether the member at the other end of an open link is alive, while a response is awaited from it
 // (forward/pulse.hpp). The requests on a link end only when the member is silent and the other members have
-// declared it dead: either sign alone may be wrong. Worker thread.
+// declared it dead: either sign alone may be wrong. Used on a worker thread.
 #pragma once
 
 #include "daemon/base/limits.hpp"
@@ -14,7 +14,7 @@ class PeerWatch {
   class Link {
    public:
     [[nodiscard]] virtual bool awaits_answer() const = 0;
-    [[nodiscard]] virtual bool in_use() const = 0;  // also true while an answer is still arriving
+    [[nodiscard]] virtual bool in_use() const = 0;  // also true while a response is still arriving
     virtual void ask() = 0;                         // requests a sign of life
     virtual void give_up() = 0;                     // ends all its requests, and the link
 
@@ -25,13 +25,13 @@ class PeerWatch {
   PeerWatch(net::Timers& timers, Link& link) : link_(link), timer_(timers, [this] { on_time(); }) {}
 
   void heard() { pulse_.heard(); }
-  // An answer is awaited from now on; the link is open.
+  // A response is awaited from now on; the link is open.
   void begin() {
     if (!timer_.pending()) timer_.after(limits::pulse_time);
   }
   void end() { timer_.cancel(); }
 
-  // What the other members say about the peer.
+  // Sets whether the other members have declared the peer dead.
   void member_is_dead(bool dead) {
     dead_ = dead;
     if (!dead_ || !link_.in_use()) return;

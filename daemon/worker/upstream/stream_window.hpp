@@ -2,8 +2,8 @@
 // of RFC 9113 5.2).
 //
 // Unread bytes and bytes that may still come never exceed the window. The window is small at first, so that a
-// reader that stops holds little memory. But a sender that has used it up must wait for our WINDOW_UPDATE. On
-// a busy machine that takes two turns of the scheduler, and a long body would stand still a fifth of its
+// reader that stops holds little memory. But a sender that has used it up must wait for a WINDOW_UPDATE. On a
+// busy machine that takes two turns of the scheduler, and a long body would stall for a fifth of its transfer
 // time. So a stream gets the larger window when more bytes have passed than the kernel's buffers can hide,
 // and the reader has taken them all: then the reader keeps up.
 //
