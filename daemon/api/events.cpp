@@ -219,7 +219,7 @@ bool looks_the_same(const View& a, const View& b) {
          a.membership_checksum == b.membership_checksum && a.phase == b.phase &&
          a.phase_reason == b.phase_reason && a.warnings == b.warnings && a.app.state == b.app.state &&
          a.app.since == b.app.since && a.app.reason == b.app.reason && a.app.required == b.app.required &&
-         a.app_id == b.app_id && a.app_settings == b.app_settings;
+         a.app_id == b.app_id && a.app_settings == b.app_settings && a.drain == b.drain;
 }
 
 std::shared_ptr<const EventLog> EventLog::with(std::vector<News> news) const {

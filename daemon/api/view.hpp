@@ -42,16 +42,16 @@ enum class DrainState : std::uint8_t {
   departing,   // new requests are rejected; the process exits after the last request
 };
 [[nodiscard]] std::string_view to_string(DrainState) noexcept;
-// Whether this node has no work left, so that sessions go elsewhere.
-struct DrainView;
-[[nodiscard]] bool has_drained(const DrainView&) noexcept;
 struct DrainView {
   DrainState state = DrainState::none;
   bool leaving = false;  // the process ends when it is drained
   bool overdue = false;  // past the deadline: the app gets no new requests while the aborted ones end
   WallTime since{}, deadline{};
   std::int64_t cut = 0;  // requests still in flight at the deadline
+  friend bool operator==(const DrainView&, const DrainView&) = default;
 };
+// Whether this node's app gets no more requests of its sessions, or of the keys that it holds.
+[[nodiscard]] bool has_drained(const DrainView&) noexcept;
 
 // The app beside this node (control/app/app_health.hpp).
 enum class AppState : std::uint8_t { none, starting, up, restarting, down };

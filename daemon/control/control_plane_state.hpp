@@ -83,7 +83,6 @@ struct CoreLoop {
   // The callback of a long-running task of the core. Called when the core reports its completion.
   using TaskDone = std::function<void(const swim::Done&)>;
 
-  swim::Outbox outbox;                 // reused: no allocation in the steady state
   std::map<TicketId, TaskDone> tasks;  // the core completes every task
   std::uint64_t last_ticket = 0;
   boost::asio::steady_timer swim_timer;
@@ -271,7 +270,7 @@ struct ControlPlane::State final : ControlParts,
 // Every input of the core goes through here: pure step, then its consequences.
 template <class Input>
 void ControlPlane::State::step(Input&& input) {
-  outbox.clear();
+  swim::Outbox outbox;  // its own, because a task's callback may cause another step
   input(*node, now(), outbox);
   if (statsd) statsd->on_step(outbox, node->checksum());
   for (auto& call : outbox.sends) send(std::move(call));

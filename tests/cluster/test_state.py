@@ -418,6 +418,20 @@ class LastMember(ClusterTest):
         self.assertEqual((answer.status, state(host, "k").status), (400, 404))
 
 
+class OtherStore(ClusterTest):
+    def test_a_member_that_an_operator_joins_to_another_store_leaves_the_ring(self):
+        hosts = [self.cluster.add(name, app_command=COUNTER, flags=["--state-store", f"file:{self.folder}/{name}.db"]) for name in "ab"]
+        for host in hosts:
+            host.seeds = [host.peer]
+            host.start_app()
+            host.start_daemon()
+            self.cluster.wait_ready(host)
+        stays, yields = sorted(hosts, key=lambda host: host.peer)
+        self.assertEqual(run("join", stays.peer, "--addr", yields.api_address, timeout=PATIENCE)[0], 0)
+        wait_until(lambda: [member["name"] for member in yields.members() if member["in_ring"]] == [stays.name], PATIENCE,
+                   "only one store is in the ring", [yields.daemon])
+
+
 class FailingReads(ClusterTest):
     def test_a_member_serves_again_when_only_reads_had_failed(self):
         host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1"])

@@ -217,6 +217,9 @@ TEST_CASE("two views look the same until something changes that a read shows") {
   other = view;
   other.warnings.push_back({"code", "detail"});
   CHECK_FALSE(api::looks_the_same(view, other));
+  other = view;
+  other.drain.state = api::DrainState::drained;  // GET /v1/drain?index= waits for it
+  CHECK_FALSE(api::looks_the_same(view, other));
 }
 
 TEST_CASE("the data of every event fits its schema in the document, and so does the state") {
