@@ -246,8 +246,10 @@ void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> s
 // Of a deactivation, or of the activation before it.
 void Actors::own_call_ended(Record& record, std::optional<int> status, Instant now) {
   const bool is_answered = status && !is_unavailable(*status);
-  if (is_answered && record.cleanup == Cleanup::activate) {
-    if (++record.cleanups > refusals_max) return deactivated(record);
+  const bool activates = record.cleanup == Cleanup::activate;
+  // An activation may hang behind a deactivation that never ends, so one without a response counts, too.
+  if (activates && (is_answered || !status) && ++record.cleanups > refusals_max) return deactivated(record);
+  if (activates && is_answered) {
     record.cleanup = Cleanup::deactivate;
     // An inherited instance may save what it remembers when it is deactivated.
     record.stale = record.stale || may_be_inherited(*record.key);

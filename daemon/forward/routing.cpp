@@ -113,9 +113,9 @@ Step Routing::refused(Instant now, bool differs, const Cluster& cluster) {
 }
 
 Step Routing::wait_for_answer(Instant now, const Cluster& cluster) {
-  const Instant until = refused_until();
+  const Instant until = refused_until(cluster);
   if (now < until) return wait(State::refused, std::min(until, resume_at_));
-  if (subject_.sticky) return unstick(now, cluster);
+  if (subject_.sticky && !cluster.host_is_alive) return unstick(now, cluster);
   if (split_ && owned_lately(now, cluster)) return substitute();
   return give_up(Failure::unreachable);
 }
@@ -188,7 +188,7 @@ Step Routing::on_wake(Instant now, const Cluster& cluster) {
   ring_version_ = cluster.ring.version();  // same owner: its failure is not detected yet
   if (state_ == State::backoff)
     return now >= resume_at_ ? try_again(now, cluster) : Step(Wait{std::min(resume_at_, subject_.deadline)});
-  if (now < resume_at_ || now >= refused_until()) return wait_for_answer(now, cluster);
+  if (now < resume_at_ || now >= refused_until(cluster)) return wait_for_answer(now, cluster);
   if (!at_own_app() || !cluster.app_away) return try_owner(now, cluster);
   resume_at_ = now + policy_.ask_pause;
   return wait_for_answer(now, cluster);

@@ -89,6 +89,8 @@ struct Cluster {
   // yet.
   Peer holder{};
   bool holder_unknown = false;
+  bool host_is_alive =
+      false;  // of a sticky request: its member is alive or suspect, so the request waits for it
 };
 
 struct SendToPeer {  // send to this server's ringside
@@ -264,8 +266,9 @@ class Routing {
   [[nodiscard]] bool follows_ring() const { return !subject_.pinned && subject_.named.address.empty(); }
   [[nodiscard]] bool at_own_app() const { return subject_.pinned || owner_address_ == self_address_; }
   [[nodiscard]] Instant last_moment() const { return subject_.deadline - margin_; }
-  [[nodiscard]] Instant refused_until() const {
-    return split_ || !follows_ring() ? std::min(last_moment(), ring_until_) : last_moment();
+  [[nodiscard]] Instant refused_until(const Cluster& cluster) const {
+    return split_ || (!follows_ring() && !cluster.host_is_alive) ? std::min(last_moment(), ring_until_)
+                                                                 : last_moment();
   }
 
   Policy policy_;

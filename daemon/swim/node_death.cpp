@@ -8,6 +8,7 @@ bool Node::State::may_probe_death(const std::string& address) const {
 }
 
 void Node::State::connection_lost(Now now, const std::string& address, Outbox& out) {
+  left_members.doubt(now.steady, address);
   if (!may_probe_death(address)) return;
   if (DeathProbe* probe = death_probes.start(address, members.find(address)->incarnation))
     ping_for_death(now, address, *probe, out);

@@ -36,6 +36,11 @@ void LeftMembers::answered(Instant now, std::string_view address) {
   at->second.next_ping = at->second.gossips ? now : now + pause_;
 }
 
+void LeftMembers::doubt(Instant now, std::string_view address) {
+  const auto at = left_.find(address);
+  if (at != left_.end() && !at->second.silent_since) at->second.next_ping = now;
+}
+
 bool LeftMembers::failed(Instant now, std::string_view address) {
   const auto at = left_.find(address);
   if (at == left_.end()) return false;

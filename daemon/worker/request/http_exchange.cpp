@@ -190,6 +190,11 @@ forward::Facts HttpExchange::facts() const {
   if (asked_.passport.of_state && context_.view->drain.state != api::DrainState::none &&
       !api::has_drained(context_.view->drain))
     facts.cluster.stands_in = true;
+  if (!asked_.session_host.empty()) {
+    const api::MemberView* const host = api::find_member(*context_.view, asked_.session_host);
+    facts.cluster.host_is_alive =
+        host != nullptr && reachable(host->status) && host->address == asked_.node_address;
+  }
   if (asked_.stays() || asked_.visits(context_))
     asked_.find_holder(context_, facts.now, facts.cluster);
   else if (asked_.keeps_state(context_))

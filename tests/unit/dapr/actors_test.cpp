@@ -229,6 +229,18 @@ TEST_CASE("after two deactivations without a response, the actor is activated be
   CHECK_FALSE(host.actors.is_active(a));
 }
 
+TEST_CASE("an instance counts as gone after four activations without a response") {
+  Host host;
+  host.call();
+  for (const bool activates : {false, false, true, true, true, true}) {
+    host.pass(10s);
+    const auto due = host.deactivation();
+    CHECK(due.activates == activates);
+    host.carry_out(due, 0, std::nullopt);
+  }
+  CHECK_FALSE(host.actors.is_active(a));
+}
+
 TEST_CASE("a deactivation that is not delivered leaves the count of those without a response") {
   Host host;
   host.call();

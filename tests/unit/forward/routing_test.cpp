@@ -28,6 +28,24 @@ TEST_CASE("another node's key goes to its ringside") {
   CHECK(routing.start(start_of_time, {*ring}) == Step(SendToPeer{{"b", "b:1"}, 1}));
 }
 
+TEST_CASE("a sticky request waits for an unreachable member as long as that member is alive") {
+  const auto ring = ring_of({"a", "b"}, 1);
+  const auto key = key_of(*ring, "a");
+  auto of_session = subject(key);
+  of_session.named = {"b", "b:1"};
+  of_session.sticky = true;
+  Routing routing({}, of_session, "a:1");
+  const Cluster alive{.ring = *ring, .host_is_alive = true};
+  (void)routing.start(start_of_time, alive);
+  REQUIRE(
+      std::holds_alternative<Wait>(routing.on_failure(start_of_time, Outcome::not_executed, true, alive)));
+  const Instant later = start_of_time + Policy{}.ring_wait + 1ms;
+  if (GENERATE(true, false))
+    CHECK(routing.on_wake(later, alive) == Step(SendToPeer{{"b", "b:1"}, 2}));
+  else
+    CHECK(routing.on_wake(later, {*ring}) == Step(SendToApp{2}));
+}
+
 TEST_CASE("an empty ring has no owner") {
   const auto ring = ring_of({}, 1);
   Routing routing({}, subject("k"), "a:1");

@@ -207,6 +207,11 @@ TEST_CASE("a member that has left is pinged after a pause, one that gossips or w
   CHECK(watch.wants_ping(now + 10s, "a:1"));
   watch.answered(now, "a:1");
   CHECK(watch.wants_ping(now + 1s, "a:1") == gossips);
+  watch.doubt(now + 1s, "a:1");
+  CHECK(watch.wants_ping(now + 1s, "a:1"));
+  CHECK_FALSE(watch.failed(now + 1s, "a:1"));
+  watch.doubt(now + 2s, "a:1");  // it is known to be silent
+  CHECK_FALSE(watch.wants_ping(now + 2s, "a:1"));
 }
 
 }  // namespace prober_test
