@@ -1,4 +1,4 @@
-// Requests to a node's API, and what the user is told when they fail.
+// Requests to a node's API, and the error messages for their failures.
 #pragma once
 
 #include <functional>
@@ -14,7 +14,7 @@ namespace ringside::cli {
 
 inline constexpr Millis ask_timeout{10'000};
 
-// Also takes http://host:port/, https://host:port/ and unix:///path.
+// Also accepts http://host:port/, https://host:port/ and unix:///path.
 [[nodiscard]] Result<Address, std::string> parse_api_address(std::string_view text);
 // At https:// the server needs a certificate signed by --ca-file, else RINGSIDE_CA_FILE, else by an authority
 // that this machine trusts.
@@ -22,28 +22,28 @@ inline constexpr Millis ask_timeout{10'000};
                                                          std::string_view text);
 // --addr, else RINGSIDE_ADDR, else 127.0.0.1:7600. Throws Stop if it is malformed.
 [[nodiscard]] Endpoint api_address(const Terminal&, const Arguments&);
-// Reads the file of --token-file, else of RINGSIDE_API_TOKEN_FILE. Throws Stop if the flag's file has no
-// token; for the variable's it only warns.
+// Loads the token from --token-file, else from RINGSIDE_API_TOKEN_FILE. If the file has no token, it throws
+// Stop for the flag and only warns for the variable.
 void load_token(Terminal&, const Arguments&);
 
-// A GET with the token, if there is one. Its header is not Authorization, which may be for the app.
+// Builds a GET with the token, if any. The token is not sent in Authorization, which the app may need.
 [[nodiscard]] HttpRequest request_for(const Terminal&, const std::string& path);
 
-// The body of a good response: 200, or 207 if some members did not answer. Throws Stop for any other.
+// Returns the response body for status 200, or 207 (some members did not respond). Otherwise throws Stop.
 [[nodiscard]] std::string ask(const Endpoint&, const HttpRequest&);
 [[nodiscard]] std::string ask(const Terminal&, const Arguments&, const std::string& path);
-// The same for a request that changes something, or has a JSON body; any 2xx is good.
+// Like ask(), for a request that changes something or has a JSON body. Any 2xx status is a success.
 [[nodiscard]] std::string tell(const Terminal&, const Arguments&, std::string method, const std::string& path,
                                std::string json_body = {});
 
-// Asks, prints the response as `print` does, and returns it. `text` makes what people read of it.
+// Fetches `path`, prints the response with print(), and returns it. `text` renders the human-readable form.
 std::string show(Terminal&, const Arguments&, const std::string& path, std::string_view rows,
                  const std::function<std::string(const std::string&)>& text);
 
 // DATA itself, or the content of @FILE, or of standard input for @-. Throws Stop if the file cannot be read.
 [[nodiscard]] std::string read_data(Terminal&, const std::string& data);
 
-// Adds what -X, -H and -d say. Throws Stop if it is malformed.
+// Applies -X, -H and -d to the request. Throws Stop if they are malformed.
 void add_content(Terminal&, const Arguments&, HttpRequest&);
 
 // The value of -H, "Name: value", as name and value.
@@ -51,8 +51,8 @@ void add_content(Terminal&, const Arguments&, HttpRequest&);
 
 [[nodiscard]] Exit exit_of(const Failure&);
 [[nodiscard]] Stop stop_for(const Failure&);
-// A problem of the API as one line, "no_owner: the ring is empty. Start ..."; other responses by their
-// status.
+// Formats an API problem as one line: "no_owner: the ring is empty. Start ...". Other responses are described
+// by their status.
 [[nodiscard]] std::string problem_text(const HttpResponse&);
 
 }  // namespace ringside::cli

@@ -1,6 +1,6 @@
-// Boost.Program_options, which reads the flags of `agent` (config/flags.cpp), would take more code than this:
-// it refuses empty values (--data=) and values that begin with a dash (--addr -n), and it does not keep what
-// follows -- apart.
+// Boost.Program_options, which parses the flags of `agent` (config/flags.cpp), would need more code here. It
+// rejects empty values (--data=) and values that begin with a dash (--addr -n), and it does not separate the
+// arguments after --.
 #include "daemon/cli/arguments.hpp"
 
 #include <algorithm>
@@ -59,7 +59,7 @@ std::string unknown_flag(const Command& command, const std::vector<Flag>& flags,
          std::string(command.name()) + " --help` lists all)";
 }
 
-// Against the form of the command: "KEY /path" takes two words, "[NAME]" at most one, "PEER..." one or more.
+// Checks the usage line: "KEY /path" takes two words, "[NAME]" at most one, "PEER..." one or more.
 void check_count(const Command& command, std::size_t count, const std::vector<std::string>& words) {
   std::size_t least = 0, most = 0;
   for (const std::string& word : split(command.words(), ' ')) {

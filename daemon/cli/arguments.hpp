@@ -1,5 +1,5 @@
-// Reading a command line by the flags in a command's help: --name value, --name=value, -n 3, -n3, and --
-// before words that begin with a dash.
+// Parses a command line against the flags in a command's help text. Accepts --name value, --name=value, -n 3,
+// -n3, and -- before words that begin with a dash.
 #pragma once
 
 #include "daemon/cli/cli.hpp"

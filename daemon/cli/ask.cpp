@@ -1,4 +1,4 @@
-// ask: one request for many apps. The node sends a line of JSON for each answer.
+// ask: sends one request to many apps. The node returns one line of JSON for each response.
 #include <nlohmann/json.hpp>
 
 #include "daemon/api/json_body.hpp"
@@ -33,7 +33,7 @@ Json question(Terminal& terminal, const Arguments& arguments, Millis timeout) {
   return json;
 }
 
-// Whom a line is about: "a", or "user:1 at a".
+// Names the source of a response line: "a", or "user:1 at a".
 std::string who(const Json& line) {
   const std::string member = line.value("member", "");
   const std::string key = line.value("key", "");
@@ -81,7 +81,7 @@ class AnswerPrinter {
     show("", who(line) + ": " + printable(why) + "\n" + progress);
   }
 
-  // The progress is overwritten by what comes next.
+  // Erases the progress line before it prints.
   void show(const std::string& out, const std::string& err) {
     if (terminal_.live) terminal_.err << "\r\033[K" << std::flush;
     terminal_.out << out << std::flush;

@@ -1,4 +1,4 @@
-// The commands for operators, the help, and the way from a command line to a command's function.
+// The table of operator commands, their help, and the dispatch of a command line to a command's function.
 #include "daemon/cli/cli.hpp"
 
 #include <unistd.h>

@@ -1,5 +1,5 @@
-// The command line: what a command is, and what it may use. Commands ask a running node over its HTTP API,
-// blocking, on the calling thread. Exit codes are fixed, so that scripts can rely on them.
+// The command line: the definition of a command and its environment. Commands make blocking requests to a
+// running node's HTTP API on the calling thread. Exit codes are fixed, so that scripts can rely on them.
 #pragma once
 
 #include <cstdint>
@@ -32,14 +32,14 @@ class Stop : public std::runtime_error {
   Exit code_;
 };
 
-// The value of a result whose error is one sentence; Stop with `code` if there is none.
+// Returns the value of `result`, or throws Stop with `code` and the result's error message.
 template <class T>
 [[nodiscard]] T value_of(Result<T, std::string> result, Exit code = usage) {
   if (!result) throw Stop(code, result.error());
   return std::move(*result);
 }
 
-// The outside, as far as commands need it; tests use their own.
+// The I/O, environment and clock that commands use. Tests supply their own.
 struct Terminal {
   std::ostream& out;
   std::ostream& err;
@@ -48,7 +48,7 @@ struct Terminal {
   std::function<Instant()> now;
   std::function<void(Duration)> sleep;
   bool live = false;    // standard error is a terminal: progress is one line that is overwritten
-  std::string token{};  // of the API, from --token-file or RINGSIDE_API_TOKEN_FILE; may be empty
+  std::string token{};  // API token from --token-file or RINGSIDE_API_TOKEN_FILE; may be empty
 };
 
 struct Flag {
@@ -61,13 +61,13 @@ struct Flag {
 struct Arguments {
   std::vector<std::string> words;                               // without flags
   std::vector<std::pair<std::string_view, std::string>> flags;  // by long name, in the given order
-  std::vector<std::string> rest;     // of a command that reads settings: all arguments but its own flags
-  std::vector<std::string> command;  // of a command that starts an app: what follows --
+  std::vector<std::string> rest;     // with Command::settings: all arguments but the command's own flags
+  std::vector<std::string> command;  // with Command::starts: the arguments after --
 
   [[nodiscard]] bool has(std::string_view flag) const;
   [[nodiscard]] std::optional<std::string> get(std::string_view flag) const;  // the last one wins
   [[nodiscard]] std::vector<std::string> all(std::string_view flag) const;
-  // The value of a flag, `otherwise` without the flag. Throws Stop if it is malformed or outside the range.
+  // Returns the flag's value, or `otherwise` if it is absent. Throws Stop if it is malformed or out of range.
   [[nodiscard]] std::int64_t number(std::string_view flag, std::int64_t otherwise, std::int64_t least,
                                     std::int64_t most = std::numeric_limits<std::int64_t>::max()) const;
   [[nodiscard]] Millis duration(std::string_view flag, Millis otherwise, Millis least = Millis{0},
@@ -77,35 +77,35 @@ struct Arguments {
 using Run = int(Terminal&, const Arguments&);  // returns the exit code
 
 struct Command {
-  // Which of the flags that every command accepts its help shows.
+  // Selects the common flags that the command's help shows. Every command accepts all of them.
   enum class Common : std::uint8_t { help, output, node };
 
   Run* run = nullptr;  // null: the daemon, which reads its flags itself
-  // As --help prints it, and the only source of names and flags: "lookup KEY", a line that says what the
-  // command does, paragraphs, and a line for each flag with two blanks or more in front of its help.
+  // The --help text, which also defines the command's name and flags. It has a usage line ("lookup KEY"), a
+  // summary line, paragraphs, and a line for each flag with at least two spaces before its description.
   std::string_view text{};
   Common common = Common::node;
   bool settings = false;     // also takes every flag of `agent`
-  bool starts = false;       // takes a command behind --
-  std::string_view topic{};  // heading above it in the list of commands; empty: that of the one before
+  bool starts = false;       // takes a command after --
+  std::string_view topic{};  // heading in the list of commands; empty: that of the previous command
 
   [[nodiscard]] std::string_view name() const;     // "lookup"
   [[nodiscard]] std::string_view words() const;    // "KEY"
   [[nodiscard]] std::string_view summary() const;  // one line without a full stop
   [[nodiscard]] std::vector<Flag> own_flags() const;
-  [[nodiscard]] std::vector<Flag> flags() const;  // with those of every command
+  [[nodiscard]] std::vector<Flag> flags() const;  // includes the common flags
 };
 
 [[nodiscard]] std::span<const Command> commands();  // all but the developer tools
 
 struct Handlers {
-  // `ringside agent ARGUMENTS...`: the arguments behind the name.
+  // Runs `ringside agent ARGUMENTS...`. Receives the arguments after the command name.
   std::function<int(std::span<const char* const>)> agent{};
   std::span<const Command> tools{};  // further commands
 };
 
-// What file, environment and flags of `agent` result in. Prints all problems and throws Stop if there are
-// any.
+// Loads the configuration from the file, the environment and the flags of `agent`. If there are problems, it
+// prints all of them and throws Stop.
 [[nodiscard]] config::Loaded load_settings(Terminal&, std::span<const std::string> arguments);
 
 // `args`: what follows the program's name. Returns the exit code.

@@ -1,4 +1,4 @@
-// members, partitions: what the members know of each other. join, heal, evict, reap: repairs.
+// members, partitions: show the membership. join, heal, evict, reap: repair it.
 #include <nlohmann/json.hpp>
 
 #include "daemon/cli/api_client.hpp"

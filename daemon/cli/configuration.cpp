@@ -1,4 +1,4 @@
-// validate, config: what `ringside agent` would run with, without a daemon.
+// validate, config: check or print the configuration of `ringside agent`, without a daemon.
 #include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
@@ -19,7 +19,7 @@ config::Loaded load_settings(Terminal& terminal, std::span<const std::string> ar
 
 namespace {
 
-// Valid settings that seldom do what is wanted.
+// Returns warnings about settings that are valid but probably unintended.
 std::vector<std::string> notes(const config::Config& config) {
   std::vector<std::string> all;
   for (std::size_t i = 0; i < config.routes.size(); ++i)

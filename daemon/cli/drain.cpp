@@ -29,8 +29,8 @@ std::string drained_text(const Json& drain) {
          "; `ringside drain --cancel` returns the node to the ring";
 }
 
-// Shows the progress until the node is drained or, if it leaves, until it no longer answers. `body`: the
-// state, as the API has returned it.
+// Shows the progress until the node is drained or, with `leaves`, until it no longer responds. `body` is the
+// drain state that the API returned.
 int follow_drain(Terminal& terminal, const Arguments& arguments, std::string body, bool leaves) {
   const Endpoint api = api_address(terminal, arguments);
   Progress progress(terminal);

@@ -1,5 +1,5 @@
-// events, logs: a line for each event or line of the log. With -f the stream of events is resumed after the
-// last event when the connection breaks, so that none is lost or printed twice. The log ends with its node.
+// events, logs: print one line for each event or log line. With -f, a broken event stream resumes after the
+// last event, so that none is lost or printed twice. The log stream ends when its node stops.
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
@@ -15,14 +15,14 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 constexpr Millis reconnect_pause{1000};
-constexpr Millis silence_max = 3 * Millis(limits::event_comment_time);  // of a stream, which sends comments
+constexpr Millis silence_max = 3 * Millis(limits::event_comment_time);  // idle streams send comments
 constexpr Millis log_silence_max = std::chrono::hours(24);
 
 std::string text_field(const Json& json, const char* name) {
   return json.at(name).get<std::string>();
 }
 
-// The part of the hash space in a list of ranges.
+// Returns the share of the hash space that a list of ranges covers.
 std::string part_of(const Json& ranges) {
   double hashes = 0;
   for (const Json& range : ranges)
@@ -85,7 +85,7 @@ class EventPrinter {
   [[nodiscard]] bool done() const { return printed_ >= most_; }
 
  private:
-  // The event `reset`, which tells the state at the beginning, does not count.
+  // The `reset` event, which carries the initial state, does not count towards --count.
   void finish() {
     last_id_ = id_;
     if (!type_.empty() && (!done() || type_ == "reset")) print_event(Json::parse(data_));
@@ -172,7 +172,7 @@ int logs(Terminal& terminal, const Arguments& arguments) {
                            "&level=" + http::percent_encode(arguments.get("--level").value_or("info"));
   std::string buffer;
   const auto print_piece = [&](std::string_view piece) {
-    if (!for_people(arguments))  // a line of a text log becomes an object with this line
+    if (!for_people(arguments))  // a plain-text log line is wrapped in a JSON object
       take_lines(buffer, piece, [&](std::string_view line) {
         if (line.empty()) return;
         const bool is_json = Json::parse(line, nullptr, false).is_object();

@@ -25,7 +25,7 @@ sys::error_code last_error() {
   return {errno, sys::system_category()};
 }
 
-// Waits until the socket can do `events`.
+// Waits until the socket is ready for `events`.
 sys::error_code wait_for(int fd, short events, Instant deadline) {
   for (;;) {
     const auto left = std::chrono::ceil<Millis>(deadline - Clock::now()).count();
@@ -67,7 +67,7 @@ Result<void, Failure> Connection::connect(Millis timeout) {
 Result<HttpResponse, Failure> Connection::ask(const HttpRequest& request, Millis timeout, const Sink& sink) {
   const Instant deadline = Clock::now() + timeout;
   if (const auto connected = connect(timeout); !connected) return connected.error();
-  // A server may respond and close before it has read a body that it refuses; then the response counts.
+  // A server may respond and close before it has read a body that it refuses. That response is still valid.
   const auto written = write(serialize(request), deadline);
   if (written && !tls_) (void)wait_for(fd_, POLLIN, deadline);  // saves a read that would find nothing
   auto response = !written && written.error() == Errc::timed_out
@@ -88,7 +88,7 @@ Result<HttpResponse, Failure> Connection::ask(const HttpRequest& request, Millis
   return response;
 }
 
-// As the daemon dials: all addresses of the host, and a slow one does not delay the others.
+// Connects like the daemon: it tries all addresses of the host, and a slow one does not delay the others.
 Result<void> Connection::dial(Instant deadline) {
   const auto addresses = net::find_addresses(at_.address, deadline - Clock::now());
   if (addresses.empty())
@@ -113,7 +113,7 @@ Result<void> Connection::shake_hands(Instant deadline) {
   tls_ = at_.tls->dial_server(at_.address.host);
   for (;;) {
     std::string output, input;
-    tls_->take_output(output);  // an alert too, for a server that is not trusted
+    tls_->take_output(output);  // includes the alert for an untrusted server
     if (const auto sent = send(output, deadline); !sent) return sent;
     if (tls_->state() == State::open) return {};
     if (tls_->state() == State::failed) break;

@@ -18,7 +18,7 @@ namespace ringside::cli {
 
 struct Endpoint {
   Address address;
-  security::TlsPtr tls = nullptr;  // judges the server's certificate; null: without TLS
+  security::TlsPtr tls = nullptr;  // verifies the server's certificate; null: no TLS
 };
 
 using Fields = std::vector<std::pair<std::string, std::string>>;
@@ -37,7 +37,7 @@ struct HttpResponse {
   std::string reason{};
   Fields fields{};
   std::string body{};                                            // empty if a sink took it
-  [[nodiscard]] std::string field(std::string_view name) const;  // in any case; "" without the field
+  [[nodiscard]] std::string field(std::string_view name) const;  // case-insensitive; "" if absent
 };
 
 struct Failure {
@@ -50,12 +50,11 @@ struct Failure {
   std::string text;  // one sentence: what, at which address, and what to do
 };
 
-// Takes the body piece by piece, as it arrives.
+// Receives the body piece by piece, as it arrives.
 struct Sink {
   std::function<bool(const HttpResponse&)> head{};  // called first; false: HttpResponse::body gets the body
   std::function<void(std::string_view)> body{};
-  std::function<bool()>
-      over{};  // true: the rest of the body is not wanted. Asked after each piece, and at `end`
+  std::function<bool()> over{};  // polled after each piece and at `end`; true: stop reading the body
   Instant end = never;
 };
 
@@ -66,7 +65,7 @@ class Connection {
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
-  [[nodiscard]] bool is_open() const { return fd_ >= 0; }  // the last response has left it open
+  [[nodiscard]] bool is_open() const { return fd_ >= 0; }  // the last response left it open
   // Does nothing if it is open.
   [[nodiscard]] Result<void, Failure> connect(Millis timeout);
   // Connects if necessary. `timeout` runs from the start to the response head, and again for each piece of
@@ -99,7 +98,7 @@ class Connection {
   bool keep_alive_ = false, ended_ = false;
 };
 
-// One request over a connection of its own.
+// Sends one request over a new connection.
 [[nodiscard]] Result<HttpResponse, Failure> fetch(const Endpoint&, const HttpRequest&, Millis timeout,
                                                   const Sink& = {});
 

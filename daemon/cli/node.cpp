@@ -1,4 +1,4 @@
-// status, health, wait: the state of a node. labels, weight, reload, log-level: its changes.
+// status, health, wait: show the state of a node. labels, weight, reload, log-level: change it.
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -16,15 +16,15 @@ using Json = nlohmann::ordered_json;
 constexpr Millis poll_interval{100};
 constexpr Millis stable_time{3'000};  // 15 gossip periods by default: enough to reach every member
 
-// Whether a condition holds. If not, `text` says what is missing; `exit` is not `ok` if the node gave no
-// answer.
+// The result of checking a condition. If it does not hold, `text` says what is missing. `exit` is not `ok` if
+// the node gave no usable response.
 struct Answer {
   bool yes = false;
   Exit exit = ok;
   std::string text;
 };
 
-// A node's response to a condition that it knows itself: 204, or 503 with reasons.
+// Checks a condition that the node evaluates itself. It responds with 204, or with 503 and reasons.
 Answer ask_health(const Terminal& terminal, const Endpoint& at, const std::string& path, Millis timeout) {
   const auto response = fetch(at, request_for(terminal, path), timeout);
   if (!response) return {false, exit_of(response.error()), response.error().text};
@@ -38,7 +38,7 @@ Answer ask_health(const Terminal& terminal, const Endpoint& at, const std::strin
   return {false, ok, "not ready: " + (reasons.empty() ? "the node gave no reason" : reasons)};
 }
 
-// The page /v1/members as JSON, or why there is none.
+// Returns /v1/members as JSON, or the error.
 Result<Json, Answer> read_members(const Terminal& terminal, const Endpoint& at, Millis timeout) {
   using Read = Result<Json, Answer>;
   const auto response = fetch(at, request_for(terminal, "/v1/members"), timeout);
@@ -133,7 +133,7 @@ int get_labels(Terminal& terminal, const Arguments& arguments) {
   return ok;
 }
 
-// Whether the members that have answered agree; nothing for a member that is alone.
+// Reports whether the members that responded agree. Empty for a cluster of one member.
 std::string agreement_of(const Json& cluster) {
   if (cluster.at("asked") == 1) return {};
   std::vector<std::string> answered;

@@ -26,7 +26,7 @@ std::string label_list(const Json& json) {
   return out;
 }
 
-// Of a field that is optional.
+// Returns an optional field, or `otherwise` if it is absent.
 std::string text_or(const Json& json, const char* name, const char* otherwise) {
   return json.contains(name) ? text(json, name) : otherwise;
 }

@@ -1,5 +1,5 @@
-// From the API's JSON to text for people. Pure; throws if the JSON lacks what it needs (cli::run tells the
-// user).
+// Renders the API's JSON as human-readable text. The functions are pure. They throw if the JSON lacks a
+// required field, and cli::run reports that to the user.
 #pragma once
 
 #include <string>

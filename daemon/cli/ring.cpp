@@ -1,4 +1,4 @@
-// lookup, ring, ranges, plan, dist: who owns which keys, and what would move.
+// lookup, ring, ranges, plan, dist: show the owners of keys, and which keys would move.
 #include <algorithm>
 #include <cmath>
 #include <fstream>
@@ -49,7 +49,7 @@ std::string render_plan(const std::string& body) {
          share_text(json.at("moved").at("fraction")) + " of the keys would move\n";
 }
 
-// "d", "d:2" (its weight), or host:port, where the last number is too large for a weight; then "host:port:2".
+// Parses "d", "d:2" (weight 2), "host:port" or "host:port:2". A number too large for a weight is a port.
 Json joining_member(const std::string& text) {
   const auto colon = text.rfind(':');
   if (colon == text.npos) return {{"name", text}, {"weight", 1}};
@@ -59,7 +59,7 @@ Json joining_member(const std::string& text) {
   return {{"name", text.substr(0, colon)}, {"weight", *weight}};
 }
 
-// How evenly keys are distributed, in one line. `shares`: of each member, 1 together.
+// Describes in one line how evenly keys are distributed. `shares` has one entry per member and sums to 1.
 std::string evenness(const std::vector<double>& shares) {
   if (shares.empty()) return "no member is in the ring\n";
   const double mean = 1.0 / static_cast<double>(shares.size());
@@ -70,7 +70,7 @@ std::string evenness(const std::vector<double>& shares) {
          percent(std::sqrt(squares / static_cast<double>(shares.size())) / mean, 2) + "\n";
 }
 
-// The number of keys by owner. `keys`: one per line; a request takes as many as the API permits.
+// Counts keys by owner. `keys` has one key per line. Each request carries as many as the API permits.
 std::map<std::string, std::uint64_t> count_keys(const Terminal& terminal, const Arguments& arguments,
                                                 std::istream& keys) {
   std::map<std::string, std::uint64_t> counts;
@@ -100,7 +100,7 @@ int lookup(Terminal& terminal, const Arguments& arguments) {
   const std::string key = http::percent_encode(arguments.words[0]);
   const auto wanted = arguments.number("--owners", 1, 1);
   if (!arguments.has("--all-nodes")) {
-    // People also want to know who takes over.
+    // The human-readable output also shows the next owner.
     const auto asked = for_people(arguments) ? std::max<std::int64_t>(wanted, 2) : wanted;
     show(terminal, arguments,
          "/v1/lookup?key=" + key + "&n=" + std::to_string(asked) +

@@ -19,7 +19,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 using Kind = routes::Decision::Kind;
 
-// A request as listen.ingress would receive it. The views of its head point into it.
+// A request as listen.ingress would receive it. head() returns views into this object.
 struct SampleRequest {
   std::string method, target, authority;
   Fields fields;
@@ -117,7 +117,7 @@ Json explained(const SampleRequest& request, const config::Config& config, const
                std::string& key) {
   const auto head = request.head();
   routes::Decision decision;
-  // Its own address stands for that of the client, which only the daemon sees.
+  // X-Forwarded-For or the loopback address stands in for the client address, which only the daemon sees.
   const auto forwarded = http::find(head.fields, "x-forwarded-for");
   routes::decide(head, config.ingress.hosts, table, forwarded.value_or("127.0.0.1"), decision);
   Json out;
@@ -155,7 +155,7 @@ Json explained(const SampleRequest& request, const config::Config& config, const
   return out;
 }
 
-// The owner of the key, or why it is unknown.
+// Adds the owner of the key to `out`, or the reason why it is unknown.
 void add_owner(const Terminal& terminal, const Endpoint& api, const std::string& key, Json& out) {
   const auto response =
       fetch(api, request_for(terminal, "/v1/lookup?key=" + http::percent_encode(key)), ask_timeout);

@@ -26,8 +26,8 @@ std::string host_name() {
   return name.data();
 }
 
-// Which instances on this machine find each other: those with the same app-id or, without one, those started
-// in the same folder. `group` distinguishes folders of the same name by their paths.
+// The instances on this machine that discover each other: those with the same app-id or, without one, those
+// started in the same folder. `group` distinguishes folders of the same name by their paths.
 struct InstanceGroup {
   std::string app_id, group;
 };

@@ -1,5 +1,5 @@
-// keygen, token, cert: new secrets, without a daemon. keys: the cluster keys of all members, listed and
-// changed through one of them.
+// keygen, token, cert: create secrets without a daemon. keys: lists and changes the cluster keys of all
+// members through one member.
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -19,7 +19,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-// As node.name may be (daemon/config); it becomes a file name.
+// Follows the rules for node.name (daemon/config). The name becomes a file name.
 bool is_node_name(std::string_view text) {
   return !text.empty() && text.size() <= 63 && text.front() != '.' &&
          text.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") ==
@@ -58,8 +58,8 @@ std::string install_key(Terminal& terminal, const Arguments& arguments) {
   return tell(terminal, arguments, "POST", "/v1/keyring", Json{{"key", security::hex(key.bytes)}}.dump());
 }
 
-// To standard output, or into a new file. A file that has a secret already stays as it is, so that a service may make its
-// secrets at each start.
+// Writes the secret to standard output or to a new file. A file that already has a secret is left unchanged,
+// so that a service can run the command at each start.
 int give_secret(Terminal& terminal, const Arguments& arguments, const std::string& text) {
   const auto file = arguments.get("--to");
   struct stat there{};

@@ -1,4 +1,4 @@
-// state: the state of keys, through a node; and copies of whole stores, without one.
+// state: reads and changes the state of keys through a node, and copies whole stores without one.
 #include <algorithm>
 #include <filesystem>
 #include <memory>
@@ -173,7 +173,7 @@ class Copy {
     return row.value_at(now_) == nullptr && row.alarm == WallTime{};
   }
 
-  // A key that the target has gets a later version than both, so that no former owner can overwrite it.
+  // A key that exists in the target gets a version above both, so that no former owner can overwrite it.
   void add(const std::vector<store::Listed>& rows) {
     const auto there = must(to_.read(keys_of(rows)));
     std::vector<state::Write> writes;
@@ -215,7 +215,7 @@ class Copy {
 int copy_store(Terminal& terminal, const Arguments& arguments, const std::string& from,
                const std::string& to) {
   constexpr std::string_view file = "file:";
-  std::error_code missing;  // of either file: then they are not the same
+  std::error_code missing;  // if either file is missing, they are not the same
   const bool is_same_file =
       from.starts_with(file) && to.starts_with(file) &&
       std::filesystem::equivalent(from.substr(file.size()), to.substr(file.size()), missing);

@@ -31,7 +31,7 @@ std::optional<std::int64_t> whole_number(std::string_view text) {
   return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
 }
 
-// What of Redis's protocol (RESP, version 2) is needed to read keys.
+// A minimal Redis client (RESP, version 2), sufficient to read keys.
 class Redis {
  public:
   explicit Redis(const Address& at) : at_(at) {
@@ -39,14 +39,14 @@ class Redis {
     stream_.connect(at.host, std::to_string(at.port));
     if (!stream_)
       throw Stop(not_reachable, "no Redis at " + at.to_string() + ": " + stream_.error().message());
-    // Otherwise a command leaves in many pieces, and Nagle's algorithm delays each command by 40 ms.
+    // Otherwise a command is sent in many writes, and Nagle's algorithm delays each command by 40 ms.
     stream_.unsetf(std::ios::unitbuf);
     boost::system::error_code ignored;
     stream_.socket().set_option(boost::asio::ip::tcp::no_delay(true), ignored);
   }
 
   struct Reply {
-    std::optional<std::string> text{};  // none: nil
+    std::optional<std::string> text{};  // nullopt: nil
     std::vector<Reply> parts{};
     bool is_error = false;
   };
@@ -113,7 +113,7 @@ DaprStore parse_dapr_store(Terminal& terminal, std::string_view text, std::uint1
     while (source.password.ends_with('\n')) source.password.pop_back();
     text = text.substr(0, mark);
   }
-  if (text.find_first_of("@?") != text.npos)  // not quoted: it may have a password
+  if (text.find_first_of("@?") != text.npos)  // not quoted in the error: it may contain a password
     throw Stop(usage,
                "a source is HOST:PORT/DB without a user; name a file with the password by ?passfile=FILE");
   const auto slash = std::min(text.find('/'), text.size());
@@ -130,7 +130,7 @@ class RedisMasters {
   void note(Redis& redis, dapr::Import& import) {
     const auto nodes = redis.ask({"CLUSTER", "NODES"});
     if (nodes.is_error) {
-      const auto about = redis.ask({"HELLO", "2"});  // every user may ask this
+      const auto about = redis.ask({"HELLO", "2"});  // allowed for every user
       if (std::ranges::any_of(about.parts, [](const auto& part) { return part.text == "cluster"; }))
         import.add_problem("Redis Cluster",
                            "it does not name its masters, so keys may be missing: " + *nodes.text);
@@ -219,7 +219,7 @@ void read_postgres(const std::string& url, const std::string& app, dapr::Import&
   }
 }
 
-// Returns where the next page begins; empty: this is the last one. nullopt: it is no page of etcd's keys from `from` on.
+// Returns the first key of the next page; empty: last page; nullopt: not a valid etcd page from `from` on.
 std::optional<std::string> read_etcd_page(const std::string& body, const std::string& from,
                                           dapr::Import& import) try {
   const Json page = Json::parse(body);
@@ -237,7 +237,7 @@ std::optional<std::string> read_etcd_page(const std::string& body, const std::st
   return std::nullopt;
 }
 
-// etcd answers in JSON, too. Its port is --etcd-client-port of Dapr's scheduler.
+// Uses etcd's JSON API. Its port is --etcd-client-port of Dapr's scheduler.
 void read_scheduler(const DaprStore& source, dapr::Import& import) {
   for (const std::string_view prefix : {dapr::counters_prefix, dapr::all_jobs_prefix}) {
     std::string end(prefix);
@@ -264,8 +264,8 @@ void read_scheduler(const DaprStore& source, dapr::Import& import) {
 constexpr std::string_view redis_scheme = "dapr-redis://", scheduler_scheme = "dapr-scheduler://",
                            postgres_scheme = "dapr-postgres://";
 
-// Returns the exit code of a source that could not be read to its end, or `ok`. The others are read all the same, so that
-// one run shows all problems. Sources are named by their number, because an address may have a password.
+// Returns `ok`, or the exit code of a source that could not be read completely. The others are still read, so
+// that one run shows all problems. Sources are named by number, because an address may contain a password.
 Exit read_sources(Terminal& terminal, std::span<const std::string> sources, const std::string& app,
                   dapr::Import& import) {
   Exit code = ok;
@@ -320,7 +320,7 @@ class ImportTarget {
  public:
   explicit ImportTarget(const std::string& where) : store_(open_store(where)) {}
 
-  // Comes before write(). False: it has state for some of the keys, and these are among the problems.
+  // Call before write(). Returns false, and adds problems, if existing state would be overwritten.
   bool takes(dapr::Import& import, bool replaces) {
     bool is_free = true;
     for (const auto& [key, document] : import.documents()) keys_.push_back(key);
@@ -378,7 +378,7 @@ class ImportTarget {
 
   std::unique_ptr<store::Store> store_;
   std::vector<std::string_view> keys_;    // of the import's documents
-  std::vector<state::Version> versions_;  // that the store has for them
+  std::vector<state::Version> versions_;  // their current versions in the store
 };
 
 }  // namespace
@@ -401,7 +401,7 @@ int import_state(Terminal& terminal, const Arguments& arguments) {
   terminal.err << actors << " of " << *app << ": " << plural(counts.values, "value") << ", "
                << plural(counts.reminders, "reminder") << "\n";
   if (counts.expired > 0) terminal.err << "left out: " << counts.expired << " that are over\n";
-  // Each is told before the next step, which may end the command.
+  // Problems are printed before each next step, because that step may end the command.
   std::set<std::string> told;
   const auto tell_problems = [&] {
     for (const std::string& problem : import.problems())

@@ -6,8 +6,8 @@
 
 namespace ringside::config {
 
-// No reload changes them. The callback of routes::actors_folder is the last, so a request that also matches another one
-// finds that.
+// A reload does not change the result. The callback of routes::actors_folder comes last, so any other
+// callback that matches a request takes precedence.
 [[nodiscard]] routes::Callbacks callbacks_of(const Config&);
 
 }  // namespace ringside::config

@@ -1,4 +1,4 @@
-// Compares a reloaded configuration with the one in force, and applies what needs no restart.
+// Compares a reloaded configuration with the active one, and applies the changes that need no restart.
 #pragma once
 
 #include <span>
@@ -13,13 +13,13 @@ namespace ringside::config {
 
 struct Change {
   const Option* option = nullptr;
-  std::string from, to;  // show_value
+  std::string from, to;  // as printed by show_value()
   std::string origin;    // of the new value
 };
 std::vector<Change> changes(const Loaded& in_force, const Loaded& wanted);
 
-// The configuration in force, with the live options of the new one. The combination may be invalid although
-// both are valid: API tokens cannot be removed while a listener that others can reach waits for a restart.
+// Returns the active configuration with the live options of the new one. The result may be invalid although
+// both are valid: API tokens cannot be removed while an exposed listener stays open until a restart.
 [[nodiscard]] Result<Loaded, std::vector<Problem>> with_live(const Loaded& in_force, const Loaded& wanted);
 
 }  // namespace ringside::config

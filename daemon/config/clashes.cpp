@@ -1,5 +1,5 @@
-// Finds options that are valid alone and conflict with each other. A conflict is reported at the source that
-// was read later, and names the other option with its origin.
+// Finds options that are valid individually but conflict with each other. A conflict is reported at the
+// source that was read later, and names the other option with its origin.
 #include <algorithm>
 #include <array>
 

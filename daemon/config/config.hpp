@@ -1,5 +1,5 @@
-// The configuration as one plain value: defaults here, meaning and range in options.cpp, the only table of
-// options. Read once at start on the main thread, then shared as a constant.
+// The configuration as one plain value. Defaults are here; meanings and ranges are in options.cpp, the only
+// table of options. It is read once at startup on the main thread, then shared as a constant.
 #pragma once
 
 #include <cstdint>
@@ -36,7 +36,7 @@ enum class LogLevel : std::uint8_t { trace, debug, info, warn, error };
 struct Webhook {
   std::string url;                 // https://..., http://... on this machine, or /path at the app
   std::vector<std::string> types;  // "ring-*"; empty: all
-  std::string secret_file;         // empty: what is sent is not signed
+  std::string secret_file;         // empty: requests are not signed
   std::string ca_file;             // authorities for https; empty: those of this host
   friend bool operator==(const Webhook&, const Webhook&) = default;
 };
@@ -47,13 +47,13 @@ struct AppSettings {
   std::string address;  // host:port or unix:/path; empty: this node has no app and owns no key
   AppProtocol protocol = AppProtocol::http1;
   Millis connect_timeout{500};
-  int max_concurrency = 0;  // requests at the app at once; 0: any number
-  int queue = 128;          // waiting requests, per worker
-  int key_concurrency = 0;  // requests for one key at the app; 0: one with state.store, else any number
-  std::string alarm_path = "/alarm";  // of the POST that an alarm is
-  Millis grace{5000};                 // for an app that restarts, before its keys move
+  int max_concurrency = 0;            // concurrent requests at the app; 0: no limit
+  int queue = 128;                    // waiting requests, per worker
+  int key_concurrency = 0;            // concurrent requests per key; 0: one with state.store, else no limit
+  std::string alarm_path = "/alarm";  // path of the POST that delivers an alarm
+  Millis grace{5000};                 // time for an app to restart before its keys move
   struct Health {
-    std::string path;  // of an HTTP GET that has to succeed; empty: any answer will do
+    std::string path;  // path of an HTTP GET that must succeed; empty: any response passes
     std::string host = "localhost";
     AppCheck check = AppCheck::answer;
     Millis interval{2000};
@@ -66,15 +66,15 @@ struct AppSettings {
   friend bool operator==(const AppSettings&, const AppSettings&) = default;
 };
 
-inline constexpr const char* dapr_address = "127.0.0.1:3500";  // where Dapr's SDKs look for it
+inline constexpr const char* dapr_address = "127.0.0.1:3500";  // the default address of Dapr's SDKs
 
 struct Config {
   std::string cluster = "ringside";  // Ringpop's `app` in join and ping
   struct {
     std::string name;                                         // empty: the host name
     std::vector<std::pair<std::string, std::string>> labels;  // sorted by key
-    std::string data_dir;                                     // empty: nothing is kept over a restart
-    int weight = 1;                                           // times the ring's points
+    std::string data_dir;                                     // empty: nothing survives a restart
+    int weight = 1;                                           // multiplies ring.points
   } node;
   struct {
     std::vector<std::string> api{"127.0.0.1:7600"};  // host:port, https://host:port or unix:/path
@@ -104,46 +104,46 @@ struct Config {
   } ring;
   AppSettings app;
   struct {
-    std::vector<std::string> hosts;                        // names answered; empty: any
+    std::vector<std::string> hosts;                        // accepted host names; empty: any
     ForwardedFields forwarded = ForwardedFields::replace;  // handling of X-Forwarded-* and Forwarded
-    std::vector<std::string> trusted;                      // networks of proxies in front of us, or unix
-    bool proxy_protocol = false;                           // the trusted ones send a PROXY protocol header
+    std::vector<std::string> trusted;                      // networks of trusted proxies, or unix
+    bool proxy_protocol = false;                           // trusted proxies send a PROXY protocol header
   } ingress;
-  std::vector<routes::Rule> routes;  // of requests on listen.ingress; the first match wins
+  std::vector<routes::Rule> routes;  // for requests on listen.ingress; the first match wins
   struct {
-    Millis timeout{60'000};       // to the response head
+    Millis timeout{60'000};       // until the response head
     Millis idle_timeout{60'000};  // between two pieces of a body
     int max_hops = 2;
     ForwardCheck check = ForwardCheck::key;       // what the receiver checks
-    WithoutKey without_key = WithoutKey::refuse;  // what a TChannel call without `sk` gets
+    WithoutKey without_key = WithoutKey::refuse;  // handling of a TChannel call without `sk`
     UpgradeOnMove upgrade_on_move = UpgradeOnMove::close;
     struct {
       int max = 2;
-      Percent budget{20};  // of a worker's requests, over ten seconds
-      Millis backoff{25};  // before the first, half of it to all of it; 0: none
+      Percent budget{20};  // share of a worker's requests, over ten seconds
+      Millis backoff{25};  // delay before the first retry, jittered to 50-100%; 0: none
       Millis backoff_max{1000};
-      std::int64_t buffer = limits::replay_bytes;  // of a body, kept until its request was accepted
+      std::int64_t buffer = limits::replay_bytes;  // body bytes kept until the request is accepted
     } retry;
     struct {
-      int failures = 5;   // in a row; 0: never opens
+      int failures = 5;   // consecutive failures that open the breaker; 0: never opens
       Millis open{1000};  // between two probes
     } breaker;
     int in_flight = 1024;                            // active requests, per worker
-    int in_flight_per_owner = 256;                   // to another member, without a response head, per worker
-    int queue_per_key = 64;                          // at the owner, without a response head, per worker
-    Millis queue_wait{50};                           // for app.max_concurrency
+    int in_flight_per_owner = 256;                   // requests without a response head, per owner and worker
+    int queue_per_key = 64;                          // the same at the owner, per key and worker
+    Millis queue_wait{50};                           // maximum wait for app.max_concurrency
     int streams = 10'000;                            // replies that last longer than a second, per worker
     std::int64_t body_max = std::int64_t{64} << 30;  // bytes
   } forward;
   struct {
     std::string store;                   // file, file:/path or postgres://...; empty: no state is kept
-    Millis fsync{1000};                  // of a file: how much a power cut may cost; 0: nothing
+    Millis fsync{1000};                  // files only: a power failure may lose this period; 0: nothing
     std::int64_t memory = 64 << 20;      // bytes of values that are kept in memory
     std::int64_t value_max = 1 << 20;    // bytes of one value
-    Millis ttl{0};                       // of a value without changes; 0: for ever
-    Millis answer_ttl{24 * 3'600'000};   // how long an answer is kept for a repeated request; 0: not at all
-    std::int64_t answer_max = 64 << 10;  // bytes of one
-    bool only = false;                   // requests have no other effect than the state that they answer
+    Millis ttl{0};                       // lifetime of an unchanged value; 0: unlimited
+    Millis answer_ttl{24 * 3'600'000};   // lifetime of a stored response; 0: responses are not stored
+    std::int64_t answer_max = 64 << 10;  // bytes of one stored response
+    bool only = false;                   // a request's only effect is the state in its response
   } state;
   struct {
     std::vector<std::pair<std::string, std::string>>
@@ -161,14 +161,14 @@ struct Config {
   struct {
     Millis timeout{30'000};    // for active requests to end
     Millis notice{1'000};      // minimum time of full service after the announcement
-    std::string app_path;      // of a POST that tells the app which keys it loses; empty: none
-    Millis app_timeout{5000};  // for its answer; the keys stay until then
+    std::string app_path;      // path of a POST that tells the app which keys it loses; empty: none
+    Millis app_timeout{5000};  // for the app's response; the keys do not move until then
     bool app_first = false;    // a leaving node waits until its app has ended
     GoodbyeStatus status = GoodbyeStatus::leave;
   } drain;
   struct {
     std::vector<std::string> api_hosts;    // more names[:port] that listen.api accepts; *: any
-    std::vector<std::string> api_origins;  // of web pages that may use listen.api
+    std::vector<std::string> api_origins;  // origins of web pages that may use listen.api
     std::string cluster_key_file;          // keys that all members share; empty: none
     struct {
       TlsMode mode = TlsMode::automatic;
@@ -200,7 +200,7 @@ struct Config {
     Traceparent traceparent = Traceparent::pass;
     struct {
       std::string address;  // host:port of a StatsD server; empty: none
-      std::string file;     // instead of it
+      std::string file;     // alternative to `address`
       std::string prefix;   // empty: ringpop.<address, with _ for . and :>
     } statsd;
   } observability;

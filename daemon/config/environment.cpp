@@ -1,5 +1,5 @@
-// Variables: RINGSIDE_GOSSIP_PERIOD for gossip.period. An unknown one is an error, since a misspelt setting
-// that does nothing is found too late.
+// Reads variables, such as RINGSIDE_GOSSIP_PERIOD for gossip.period. An unknown variable is an error, because
+// a misspelt setting that is silently ignored is noticed too late.
 #include <algorithm>
 #include <array>
 
@@ -10,11 +10,11 @@ namespace ringside::config {
 namespace {
 
 constexpr std::string_view prefix = "RINGSIDE_";
-// Variables of the command line, of the app beside us, and of the tests.
+// Variables that are not options: they belong to the CLI, the app or the tests.
 constexpr std::array<std::string_view, 3> foreign = {"RINGSIDE_ADDR", "RINGSIDE_CA_FILE", "RINGSIDE_SEED"};
 
-// Kubernetes describes each Service to each container (enableServiceLinks), Docker each link. For a Service
-// `ringside`:
+// Kubernetes sets variables for each Service in each container (enableServiceLinks), and Docker for each
+// link. For a Service `ringside`:
 //   RINGSIDE_SERVICE_HOST=10.0.0.1, RINGSIDE_SERVICE_PORT=7600, RINGSIDE_SERVICE_PORT_<port's name>=7600
 //   RINGSIDE_PORT=tcp://10.0.0.1:7600, RINGSIDE_PORT_7600_TCP=tcp://10.0.0.1:7600
 //   RINGSIDE_PORT_7600_TCP_PROTO=tcp, RINGSIDE_PORT_7600_TCP_PORT=7600, RINGSIDE_PORT_7600_TCP_ADDR=10.0.0.1

@@ -36,7 +36,7 @@ class Walker {
   }
 
   void section(const std::string& prefix, const YAML::Node& map) {
-    std::map<std::string, int> lines;  // key -> where it stood first
+    std::map<std::string, int> lines;  // key -> line of its first occurrence
     for (const auto& pair : map) {
       const auto& key = pair.first;
       if (!key.IsScalar()) {
@@ -133,7 +133,7 @@ class Walker {
     if (found.problems.empty()) give(option, key, std::move(found.webhooks));
   }
 
-  // Checks one entry alone, so that the error can point at it. load.cpp checks the whole.
+  // Checks one entry alone, so that the error has its position. load.cpp checks the whole value.
   static std::string try_alone(const Option& option, const Raw& value) {
     Config scratch;
     return assign(option, scratch, value).value_or("");

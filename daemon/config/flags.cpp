@@ -1,6 +1,6 @@
 // Command line flags, parsed by Boost.Program_options: --gossip-period 1s, --gossip-period=1s, and short
-// names. The library stops at a flag without a value, or takes the next flag for the value. Both are detected
-// before, so that all errors are reported at once.
+// names. The library stops at a flag without a value, or takes the next flag as the value. Both cases are
+// detected beforehand, so that all errors are reported at once.
 #include <algorithm>
 #include <boost/program_options.hpp>
 #include <map>
@@ -20,7 +20,7 @@ struct FlagTarget {
   std::string fixed{};  // the value, if the flag takes none
 };
 
-// Name without dashes -> what it sets.
+// Maps a flag name without dashes to the option that it sets.
 std::map<std::string, FlagTarget> targets() {
   std::map<std::string, FlagTarget> all;
   for (const auto& option : options()) {

@@ -45,7 +45,7 @@ struct Sheet {
   }
 };
 
-// The problems of the file by line, then the others in their order.
+// Sorts the problems of the file by line. The other problems follow in their original order.
 std::vector<Problem> in_order(const std::vector<Problem>& problems) {
   std::multimap<std::pair<int, int>, Problem> sorted;  // keeps the order of equal keys
   for (const auto& problem : problems)

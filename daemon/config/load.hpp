@@ -19,7 +19,7 @@ enum class Source : std::uint8_t { built_in, file, environment, flag };
 
 struct Origin {
   Source source = Source::built_in;
-  std::string name;                             // the file, the variable or the flag as it was written
+  std::string name;                             // the file name, or the variable or flag as written
   int line = 0, column = 0;                     // file only, from 1
   [[nodiscard]] std::string to_string() const;  // default, config.yaml:12, RINGSIDE_NODE_NAME, --name
 };
@@ -35,7 +35,7 @@ struct Problem {
   int line = 0, column = 0;  // file only, from 1; 0: the file as a whole
   std::string path;          // of the option; may be empty
   std::string message;
-  std::string suggestion;  // what to do about it; may be empty
+  std::string suggestion;  // how to fix the problem; may be empty
   friend bool operator==(const Problem&, const Problem&) = default;
 };
 
@@ -47,7 +47,7 @@ using Environment = std::vector<std::pair<std::string, std::string>>;
 [[nodiscard]] Result<Loaded, std::vector<Problem>> load(std::span<const std::string> arguments,
                                                         const Environment&, const FileReader&);
 
-[[nodiscard]] Result<std::string> read_file(const std::string& path);  // the FileReader of a real start
-[[nodiscard]] Environment environment(const char* const* environ);  // of a real start: environment(::environ)
+[[nodiscard]] Result<std::string> read_file(const std::string& path);  // the FileReader used outside of tests
+[[nodiscard]] Environment environment(const char* const* environ);     // usage: environment(::environ)
 
 }  // namespace ringside::config

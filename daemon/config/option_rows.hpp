@@ -1,4 +1,4 @@
-// For the files that hold rows of the table of options. Inside config/ only.
+// Helpers for the files that define rows of the option table. Private to config/.
 #pragma once
 
 #include <cstdint>

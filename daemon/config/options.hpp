@@ -42,15 +42,15 @@ struct Option {
   std::string_view help;    // one sentence
   std::string_view reason;  // for the default; continues "Default 5s: "
   Range range = {};         // of numbers, durations and sizes
-  // Returns what is wrong with a text, or with one entry of a list or map; empty: nothing.
+  // Validates a text, or one entry of a list or map. Returns the error, or an empty string.
   std::string (*check)(const std::string&) = nullptr;
   const char* unit = "";          // unit of a number; name of a text or an entry in the help
   const char* alias = "";         // a second, short flag without dashes; may be empty
   const char* variable = "";      // a second, common variable; may be empty
   const char* alias_value = "";   // the alias takes no value and stands for this one: --state means file
   const char* alias_prefix = "";  // added to the value of the alias: --app-port 5000 means localhost:5000
-  // A reload applies a new value at once; others need a restart. Workers read the configuration of the start, so an
-  // option that they use is live only if control hands it to them (app/running_config.cpp).
+  // A reload applies a live option at once; others need a restart. Workers read the startup configuration, so
+  // an option that they use is live only if control passes it to them (app/running_config.cpp).
   bool live = false;
   bool own = false;  // differs between members: identity, addresses, paths; not in the digest
 };
@@ -60,8 +60,8 @@ const Option* find_option(std::string_view path);
 
 std::string flag_of(const Option&);      // --gossip-suspect-timeout
 std::string variable_of(const Option&);  // RINGSIDE_GOSSIP_SUSPECT_TIMEOUT
-std::string form_of(const Option&);      // what to write: DURATION, go|node, HOST:PORT,...
-std::string range_of(const Option&);     // "10ms to 1m"; empty when anything goes
+std::string form_of(const Option&);      // syntax of the value: DURATION, go|node, HOST:PORT,...
+std::string range_of(const Option&);     // "10ms to 1m"; empty if there are no bounds
 
 bool is_list(const Option&);
 bool is_map(const Option&);

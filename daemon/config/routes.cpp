@@ -16,7 +16,7 @@ using routes::missing_words;
 using routes::Rule;
 using routes::Rules;
 
-// Sets a field of the rule from its text. Returns the error in one sentence, or nothing.
+// Sets a field of the rule from its text. Returns the error in one sentence, or an empty string.
 using Setter = std::string (*)(Rule&, const std::string&);
 
 std::string set_integer(const std::string& text, int most, std::optional<int>& field, int least) {
@@ -193,7 +193,7 @@ class RouteReader {
   }
 
   RoutesFound found_;
-  std::vector<std::map<std::string, YAML::Mark>> marks_;  // of each route: its fields, and "" for itself
+  std::vector<std::map<std::string, YAML::Mark>> marks_;  // per route: field positions; "": the route's own
   std::size_t number_ = 0;                                // of the current route; 0: the last one
 };
 

@@ -21,7 +21,7 @@ std::string json_text(const std::string& text) {
   return Json(text).dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
-// Unquoted if every YAML reader returns this text, else in quotes. JSON strings are valid YAML.
+// Quotes the text unless every YAML reader would read it back unchanged. JSON strings are valid YAML.
 std::string yaml_text(const std::string& text) {
   static constexpr std::string_view letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
   static constexpr std::string_view more = "0123456789._/:@+-";
@@ -125,8 +125,8 @@ struct JsonValue {
   }
 };
 
-// Secrets are in files, and the names of these files are no secret. But the query of a webhook's URL often
-// contains one.
+// Secrets are stored in files, whose names are not secret. Only the query of a webhook URL is masked, because
+// it often contains a secret.
 Config masked(Config config) {
   for (auto& hook : config.events.webhooks) hook.url = without_query(std::move(hook.url));
   return config;
@@ -135,7 +135,7 @@ Config masked(Config config) {
 // Prints the section headers between one option and the next, so that rows become a nested document.
 class Nesting {
  public:
-  // "gossip.reap.faulty" -> the new headers, then `faulty` as what remains to be printed.
+  // For "gossip.reap.faulty", returns the section headers not yet printed. The caller prints `faulty`.
   std::string enter(std::string_view path) {
     const auto parts = split(path, '.');
     std::size_t same = 0;
@@ -158,7 +158,7 @@ std::string section_of(const Option& option) {
   return std::string(option.path.substr(0, option.path.find('.')));
 }
 
-// "100ms to 10m", with the unit of plain numbers; empty when anything goes.
+// "100ms to 10m", with the unit of plain numbers; empty if there are no bounds.
 std::string range_and_unit(const Option& option) {
   const std::string unit = option.unit;
   const auto range = range_of(option);

@@ -12,7 +12,7 @@ namespace ringside::config {
 
 std::string generate_yaml();  // config/ringside.yaml: every option at its default, with help, unit and range
 std::string flags_help();  // grouped by section, wrapped at 100 columns; what `ringside agent --help` prints
-// What is in force, as YAML; with `origin` each line ends in a comment that says where its value came from.
+// The active configuration as YAML. With `origin`, each line ends in a comment that names the value's source.
 std::string show(const Loaded&, bool origin);
 // The same as one JSON object; with `origin` each value is {"value": ..., "origin": "..."}.
 std::string show_json(const Loaded&, bool origin);
@@ -20,7 +20,7 @@ std::string show_json(const Loaded&, bool origin);
 std::string show_masked(const Config&);
 // One option's value on one line, as in the file, without values that may be secret.
 std::string show_value(const Option&, const Config&);
-std::string render_problem(const Problem&);  // one line, without its end
+std::string render_problem(const Problem&);  // one line, without the newline
 // One line for each problem and a closing line with their number.
 std::string render_problems(std::span<const Problem>);
 

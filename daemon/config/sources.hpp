@@ -1,4 +1,4 @@
-// The three sources besides the defaults. Each gives the same list of findings, which load.cpp combines.
+// Readers for the file, the environment and the flags. Each returns Findings, which load.cpp combines.
 #pragma once
 
 #include <span>
@@ -27,7 +27,7 @@ struct Findings {
 
 struct Flags {
   Findings findings;
-  std::string config_file;  // of -c; empty: none
+  std::string config_file;  // value of -c; empty: none
 };
 
 Flags read_flags(std::span<const std::string> arguments);
@@ -45,10 +45,10 @@ RoutesFound read_routes(const YAML::Node&);
 RoutesFound read_routes(const std::string& text);
 std::string print_route(const routes::Rule&);  // as a flow map of YAML
 
-// The most similar path for an unknown one; empty: none.
+// Returns the option path that is most similar to an unknown one; empty: none.
 std::string closest_path(const std::string& path);
 
-// Conflicts between options that are valid alone. Options in `failed` have no value to check.
+// Finds conflicts between options that are valid individually. Options in `failed` have no value to check.
 std::vector<Problem> find_clashes(const Loaded&, std::span<const std::string_view> failed);
 
 }  // namespace ringside::config

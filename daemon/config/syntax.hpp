@@ -1,5 +1,5 @@
-// Checks of single values: names, labels, addresses, seeds. Each returns what is wrong in one sentence, or
-// nothing. clashes.cpp checks whether options fit together.
+// Validators for single values: names, labels, addresses, seeds. Each returns the error in one sentence, or
+// an empty string. clashes.cpp checks combinations of options.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 
 namespace ringside::config {
 
-inline constexpr std::uint16_t peer_port = 7601;  // default of seeds
+inline constexpr std::uint16_t peer_port = 7601;  // default port of seeds
 
 std::string check_cluster(const std::string&);
 std::string check_name(const std::string&);

@@ -1,4 +1,4 @@
-// How the fields of the option table are read from text and written back: one `read` for each type of field.
+// Parses and prints the fields of the option table. There is one `read` for each type of field.
 #include <algorithm>
 #include <array>
 #include <type_traits>
@@ -74,7 +74,7 @@ std::optional<std::string> out_of_range(const Option& option, std::int64_t value
   return shown + " is out of range, " + range_of(option);
 }
 
-// One `read` for each type of field: text in, field set, or one sentence.
+// Each `read` parses the text and sets the field, or returns the error in one sentence.
 std::optional<std::string> read(const Option& option, const std::string& text, std::string& field) {
   if (option.check != nullptr)
     if (auto wrong = option.check(text); !wrong.empty()) return wrong;
@@ -192,7 +192,7 @@ std::optional<std::string> read(const Option&, const std::string& text, Webhooks
   return first.message + (first.suggestion.empty() ? "" : "; " + first.suggestion);
 }
 
-// A source gave a shape that this field cannot have.
+// Fallbacks for a value whose shape does not match the type of the field.
 template <class T>
 std::optional<std::string> read(const Option& option, const Webhooks&, T&) {
   return "expected " + form_of(option) + ", found webhooks";
@@ -288,7 +288,7 @@ std::optional<std::string> assign(const Option& option, Config& config, const Ra
 }
 
 Raw value_of(const Option& option, const Config& config) {
-  Config copy = config;  // Access wants a mutable Config; values are read at start only
+  Config copy = config;  // Access needs a mutable Config; only called at startup and on reloads
   return std::visit([&](auto access) { return Print{}(access(copy)); }, option.field);
 }
 

@@ -12,7 +12,7 @@
 
 namespace ringside::config {
 
-// Problems have no source yet, and no place if they come from a text.
+// Problems have no source yet, and no position if they come from a text.
 struct WebhooksFound {
   Webhooks webhooks;
   std::vector<Problem> problems;
@@ -24,14 +24,14 @@ std::string print_webhook(const Webhook&);  // as a flow map of YAML
 // The target: "https://host/path"; "http://host/path" on this host only, since elsewhere others could read
 // and change the events; or "/path" of the app, wherever it is registered.
 struct WebhookUrl {
-  Address address;        // of the first two
-  std::string authority;  // as it is written; empty: at the app
+  Address address;        // set for https and http targets
+  std::string authority;  // as written; empty: the target is the app
   std::string path;
   [[nodiscard]] bool at_app() const { return authority.empty(); }
 };
 // The error is one sentence with the remedy.
 [[nodiscard]] Result<WebhookUrl, std::string> parse_webhook_url(std::string_view);
-// For output: the query belongs to the receiver, and often contains a token.
+// Masks the query for output, because it is specific to the receiver and often contains a token.
 [[nodiscard]] std::string without_query(std::string url);
 
 }  // namespace ringside::config

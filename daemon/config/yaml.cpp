@@ -1,6 +1,6 @@
-// Parses YAML after a check of its bytes. yaml-cpp treats some bytes as its own markers (4 as the end of the
-// text) and others as another encoding, and may then loop for ever. A closing bracket too many gives it
-// endless documents, so at most two are requested. It limits nesting itself, and an alias is no copy.
+// Validates the bytes of a text, then parses it as YAML. yaml-cpp treats some bytes as internal markers (4 as
+// the end of the text) and others as another encoding, and may then loop forever. An extra closing bracket
+// yields endless documents, so at most two are requested. yaml-cpp limits nesting and does not copy aliases.
 #include "daemon/config/yaml.hpp"
 
 #include <yaml-cpp/eventhandler.h>

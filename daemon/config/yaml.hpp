@@ -1,5 +1,5 @@
-// YAML for the file, and for options that are lists of maps (routes, events.webhooks): these use the same YAML in the
-// file and as one text in a flag or a variable. Private to config/.
+// YAML parsing for the file, and for options that are lists of maps (routes, events.webhooks). These options
+// use the same YAML in the file and as one text in a flag or a variable. Private to config/.
 #pragma once
 
 #include <yaml-cpp/yaml.h>
@@ -11,8 +11,8 @@
 
 namespace ringside::config {
 
-// The document of a text, and where a second one begins (a null mark: there is none). Throws YAML::Exception, with the
-// position, if the text is not YAML.
+// Parses the first document, and sets `second` to the start of a second one (a null mark if there is none).
+// Throws YAML::Exception, with the position, if the text is not YAML.
 YAML::Node load_yaml(const std::string& text, YAML::Mark& second);
 
 // A text in double quotes, as YAML.

@@ -1,4 +1,4 @@
-// An actor of Dapr is a key: dapr/TYPE/ID. TYPE is percent-encoded, so that no two actors share a key, and ID is as it is.
+// A Dapr actor is the key dapr/TYPE/ID. Only TYPE is percent-encoded, so that no two actors share a key.
 #pragma once
 
 #include <optional>
@@ -21,7 +21,7 @@ struct ActorName {
 [[nodiscard]] inline bool is_actor(std::string_view key) noexcept {
   return key.starts_with(key_prefix);
 }
-// nullopt: the key is no actor's.
+// nullopt: the key is not an actor's key.
 [[nodiscard]] std::optional<ActorName> actor_of(std::string_view key);
 // "dapr/TYPE/" of an actor's key; the whole key if it has no id.
 [[nodiscard]] std::string_view type_part(std::string_view key) noexcept;

@@ -9,13 +9,13 @@
 namespace ringside::dapr {
 namespace {
 
-// Before a deactivation is repeated: one that the app has not got, and one that it has answered with an error.
+// Delays before a deactivation is retried: if the app did not receive it, and if the app returned an error.
 constexpr Millis undelivered_pause = std::chrono::seconds(1), refused_pause{100};
-// SDKs also answer 500 for an actor that they do not have, so endless repeats would close the actor for ever.
+// SDKs also return 500 for an unknown actor, so unlimited retries would block the actor forever.
 constexpr int refusals_max = 3;
 constexpr int silences_max =
     2;  // deactivations without a response, after which an activation precedes the next
-constexpr std::size_t timer_overhead = 400;  // bytes of a timer beside its texts
+constexpr std::size_t timer_overhead = 400;  // bytes per timer in addition to its strings
 
 // An Instant counts nanoseconds, so it overflows after 292 years.
 Instant steady(WallTime time, Now now) {
@@ -115,7 +115,7 @@ std::optional<Actors::Due> Actors::next(Now now) {
     if (deadline == nullptr) return std::nullopt;
     Record& record = *deadline->record;
     if (Timer* const timer = deadline->timer) {
-      // A second timer would only wait for the actor's turn, and count against Limits::at_once. timer_ended() queues it again.
+      // A second timer would only wait for the turn and use up Limits::at_once. timer_ended() requeues it.
       if (record.timer_call != 0) continue;
       record.timer_call = timer->number = ++last_;
       ++under_way_;
@@ -186,7 +186,7 @@ void Actors::note_use(Record& record, Instant now) {
     record.place = by_use_.insert(by_use_.end(), &record);
 }
 
-// A deactivation takes time, so it begins before the limit is reached. A call that comes first keeps the actor.
+// Deactivation takes time, so it begins before the limit is reached. An earlier call keeps the actor active.
 void Actors::make_room(Instant now) {
   if (records_.size() < limits_.actors - limits_.actors / 10 || by_use_.empty()) return;
   Record& oldest = *by_use_.front();
@@ -235,7 +235,7 @@ Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64
 
 void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> status, Instant now) {
   Record* const record = find(key);
-  if (record == nullptr || record->calls == 0) return;  // the app is another process meanwhile
+  if (record == nullptr || record->calls == 0) return;  // the app's process has been replaced
   --record->calls;
   if (due != 0 && record->leaving_at_app == due) return own_call_ended(*record, status, now);
   record->used = now;
@@ -243,7 +243,7 @@ void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> s
     queue_.set(record->deadline, now + record->idle_timeout);
 }
 
-// Of a deactivation, or of the activation before it.
+// Handles the result of a deactivation, or of the activation before it.
 void Actors::own_call_ended(Record& record, std::optional<int> status, Instant now) {
   const bool is_answered = status && !is_unavailable(*status);
   const bool activates = record.cleanup == Cleanup::activate;
@@ -267,7 +267,7 @@ void Actors::own_call_ended(Record& record, std::optional<int> status, Instant n
   }
   record.refusals = is_answered ? record.refusals + 1 : 0;
   if (is_answered && (is_gone(*status) || record.refusals == refusals_max)) return deactivated(record);
-  // Usually ended() sets the deadline for a repeat. It has run already if the response came after the timeout.
+  // Usually ended() schedules the retry. It has already run if the response came after the timeout.
   if (record.leaving == 0 && !record.deadline.queued()) queue_.set(record.deadline, now + undelivered_pause);
 }
 
@@ -290,7 +290,7 @@ void Actors::saves(std::string_view key, std::uint64_t from, std::uint64_t to) {
   record.stamp = to;
 }
 
-// The former stamp must stop being valid, because another member can restore it: every empty state has the stamp 0.
+// Invalidates the former stamp, because another member can restore it: every empty state has the stamp 0.
 void Actors::saved(std::string_view key, std::uint64_t stamp) {
   Record* const record = find(key);
   if (record != nullptr && record->stamp == stamp) record->stamp_before = stamp;

@@ -44,7 +44,7 @@ std::string filter_of(const AppConfig& config) {
 using Ignored = std::vector<std::string>;
 constexpr std::size_t ignored_max = 20;
 
-// Null: the app has not made this setting.
+// Null: the app has not set it.
 const Json* setting(const Json& from, const char* name) {
   const auto found = from.find(name);
   return found == from.end() || found->is_null() || *found == "" || *found == 0 ? nullptr : &*found;

@@ -34,7 +34,7 @@ bool has_etag(const Members& members) {
   return !is_absent(etag) && etag != R"("")";
 }
 
-// "30" of ttlInSeconds; -1 and 0 are no limit.
+// Parses ttlInSeconds, such as "30". -1 and 0 mean no limit.
 Result<Millis, Error> parse_ttl(std::string_view text) {
   constexpr std::int64_t most = std::int64_t{100} * 365 * 24 * 3600;
   std::int64_t seconds = 0;
@@ -73,7 +73,7 @@ Result<Operation, Error> read_json_operation(const Members& members) {
                         std::string(member(*request, "value")), string_of(ttl).value_or(std::string(ttl)));
 }
 
-// google.protobuf.Any: its type says nothing here.
+// Returns the value of a google.protobuf.Any. Its type is ignored.
 std::string read_any(pbf_reader any) {
   std::string value;
   while (any.next()) {
@@ -116,7 +116,8 @@ std::string json_of_bytes(std::string_view bytes) {
   return bytes.empty() ? std::string() : '"' + encode_padded_base64(bytes) + '"';
 }
 
-// --- failure policies: {"drop": {}}, or {"constant": {"interval": "1s", "maxRetries": 3}} with both parts optional
+// --- failure policies: {"drop": {}} or {"constant": {"interval": "1s", "maxRetries": 3}}
+// Both fields of "constant" are optional.
 
 constexpr FailurePolicy drop_policy{.attempts = 1}, constant_policy{.interval = std::chrono::seconds(1)};
 constexpr Millis least_interval{1};
@@ -202,7 +203,7 @@ Result<FailurePolicy, Error> read_json_policy(std::string_view json) {
 
 // --- registrations
 
-// RegisterActorTimerRequest and RegisterActorReminderRequest, which differ behind the period.
+// RegisterActorTimerRequest and RegisterActorReminderRequest, whose fields differ after the period.
 Result<Registration, Error> read_registration_message(pbf_reader message, Registered what) {
   const bool timer = what == Registered::timer;
   const auto callback = timer ? 6U : 0U, data = timer ? 7U : 6U, ttl = timer ? 8U : 7U;
@@ -235,7 +236,7 @@ Result<Registration, Error> read_registration_message(pbf_reader message, Regist
   return registration;
 }
 
-// Null: this kind has no text of that name.
+// Null: this kind has no string field of that name.
 std::string* text_named(std::string_view name, Registered what, Registration& registration) {
   if (is_among(name, {"dueTime"})) return &registration.times.due_time;
   if (is_among(name, {"period"})) return &registration.times.period;

@@ -65,7 +65,7 @@ void add_reminder(protozero::pbf_writer& actor, const Reminder& reminder) {
   add_number(to, ReminderField::attempts, reminder.policy.attempts);
 }
 
-// Periods are read again from the text, so that the document says each thing once.
+// The period is parsed from its text again, so that the document does not store it twice.
 std::optional<Reminder> read_reminder(std::string_view bytes) {
   Reminder reminder;
   protozero::pbf_message<ReminderField> message(bytes.data(), bytes.size());
@@ -113,7 +113,7 @@ bool is_over(WallTime expires, WallTime now) {
   return expires != WallTime{} && expires <= now;
 }
 
-// A second after each of the first failures, as Dapr does; then twice as long each time.
+// One second after each of the first failures, as in Dapr. Then the pause doubles each time.
 Millis pause_after(std::int64_t failures) {
   constexpr int patience = 4;
   constexpr Millis longest = std::chrono::minutes(5);

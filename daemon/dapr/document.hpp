@@ -1,8 +1,8 @@
-// What the store has of an actor: its state and its reminders, in the one row of its key. The value is a message of Protocol
-// Buffers with this media type:
+// An actor's stored document: its state and its reminders, in the one row of its key. The value is this
+// Protocol Buffers message, with the media type document_type:
 //
 //   message Actor {
-//     fixed64 stamp = 1;               // another one after each change of `state`; the first field
+//     fixed64 stamp = 1;               // changes with each change of `state`; the first field
 //     repeated State state = 2;        // sorted by key
 //     repeated Reminder reminders = 3;
 //   }
@@ -11,7 +11,7 @@
 //     string name = 1; bytes data = 2;                       // JSON; empty: none
 //     string due_time = 3; string period = 4; string ttl = 5;  // as they were registered
 //     int64 due = 6; int32 calls_left = 7; int64 ends = 8;   // schedule.hpp
-//     int64 failures = 9; int64 retry = 10;                  // calls that failed since the last good one, and the next try
+//     int64 failures = 9; int64 retry = 10;                  // consecutive failed calls; time of the retry
 //     int64 retry_interval = 11; int64 attempts = 12;        // FailurePolicy
 //   }
 //
@@ -38,7 +38,7 @@ struct StateValue {
   friend bool operator==(const StateValue&, const StateValue&) = default;
 };
 
-// What follows a failed call of a reminder. After the last attempt, the reminder goes on with its next period.
+// The retry policy for a reminder's failed call. After the last attempt, the next period follows.
 struct FailurePolicy {
   Millis interval{};          // between two attempts; 0: a second at first, then more, up to five minutes
   std::int64_t attempts = 0;  // the first one included; 0: any number
@@ -71,25 +71,25 @@ struct Document {
   std::vector<StateValue> state;
   std::vector<Reminder> reminders;
 
-  // Also drops what has expired. `new_stamp` is not 0.
+  // Applies the operations and drops expired values. `new_stamp` must not be 0.
   void apply(std::span<const Operation>, WallTime now, std::uint64_t new_stamp);
 
   void set(Reminder);                           // replaces one of the same name
   bool remove_reminder(std::string_view name);  // false: there is none
   [[nodiscard]] const Reminder* find_reminder(std::string_view name) const;
   [[nodiscard]] const Reminder* next_reminder() const;  // null: there is none
-  // The call for this reminder has ended. False: it has been changed or removed meanwhile.
+  // Records the result of a reminder's call. False: the reminder has been changed or removed in the meantime.
   bool called(const Reminder&, bool succeeded, WallTime now);
 
   [[nodiscard]] bool empty() const { return state.empty() && reminders.empty(); }
-  // Until all of it has expired; 0: it stays.
+  // The time until the whole document has expired; 0: it never expires.
   [[nodiscard]] Millis lifetime(WallTime now) const;
   friend bool operator==(const Document&, const Document&) = default;
 };
 
 [[nodiscard]] std::string encode(const Document&);
 [[nodiscard]] std::size_t bytes_of_reminders(const Document&);  // their part of encode()
-// nullopt: it is no such document. Empty bytes are an empty one.
+// nullopt: the bytes are not a valid document. Empty input gives an empty document.
 [[nodiscard]] std::optional<Document> decode(std::string_view);
 // Document::stamp without reading the rest; 0 if it cannot be read.
 [[nodiscard]] std::uint64_t stamp_of(std::string_view) noexcept;

@@ -1,4 +1,4 @@
-// An error as daprd reports it: a status, and JSON with a code and a message. SDKs show the message to the caller.
+// An error in daprd's format: a status, and JSON with a code and a message, which SDKs show to the caller.
 #pragma once
 
 #include <string>

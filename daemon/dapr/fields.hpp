@@ -1,5 +1,5 @@
-// Fields of a message that is being read. One of another wire type than expected makes the message malformed: Protozero only
-// asserts it.
+// Reads the fields of a Protobuf message. An unexpected wire type throws, as for any malformed message;
+// Protozero itself only asserts the type.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +27,7 @@ inline void expect(const protozero::pbf_reader& message, protozero::pbf_wire_typ
   const auto view = view_of(message);
   return {view.data(), view.size()};
 }
-// One entry of a map of texts: its name and its value.
+// One entry of a map of strings: its name and its value.
 [[nodiscard]] inline std::pair<std::string, std::string> entry_of(protozero::pbf_reader& message) {
   std::pair<std::string, std::string> pair;
   protozero::pbf_reader entry = part_of(message);

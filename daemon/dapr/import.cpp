@@ -118,7 +118,7 @@ void Import::add_problem(std::string_view subject, std::string_view text) {
   problems_.insert(std::string(subject).append(": ").append(text));
 }
 
-// `text`: TYPE||ID||NAME. nullopt: it is not taken over, and that is among the problems.
+// `text`: TYPE||ID||NAME. nullopt: the item is not imported, and a problem has been added.
 std::optional<Import::Named> Import::name_of(std::string_view subject, std::string_view text) {
   const auto type = take_part(text);
   const auto last = text.rfind(bars);
@@ -143,7 +143,7 @@ std::optional<Import::Named> Import::name_of(std::string_view subject, std::stri
                              "; give the actor a shorter id");
     return std::nullopt;
   }
-  // An id has bars more often than a name does. `a|||b` has two readings, too.
+  // An id contains `||` more often than a name does. `a|||b` is ambiguous, too.
   if (text.find(bars) != last)
     add_problem(subject, "its bars allow several readings; it is taken as " + quote(named.name) +
                              " of the actor " + quote(actor.id) +
@@ -175,7 +175,7 @@ void Import::add_row(std::string_view key, std::string value, WallTime expires) 
   *at = {named->name, std::move(value), expires};
 }
 
-// These rows do not say whose they are.
+// These rows do not name their app.
 void Import::add_old_reminders(std::string_view key, std::string_view value) {
   if (key.ends_with("||metadata") || value.empty() || value == "null") return;
   const auto elements = elements_of(value);
@@ -199,7 +199,7 @@ void Import::add_key(std::string_view key, std::string_view value) {
   }
 }
 
-// Only its job says whether it belongs to this app.
+// Only the counter's job shows whether the counter belongs to this app.
 void Import::add_counter(std::string_view name, std::string_view value) {
   std::optional<Counter> counter(std::in_place);
   try {
@@ -250,10 +250,10 @@ void Import::add_job(std::string_view key, std::string_view value) {
   if (!policy) return left_out("its failure policy cannot be used: " + policy.error().message);
   const auto found = counters_.find(name);
   if (found != counters_.end() && !found->second) return left_out("the count of its calls cannot be read");
-  // A reminder that was registered again finds the counter of the former one until it has called.
+  // A re-registered reminder still has the counter of its predecessor until its first call.
   const Counter counter =
       found != counters_.end() && found->second->job == job.id ? *found->second : Counter();
-  // The scheduler's `@every 5s` is `5s` in the words of the app that has registered it.
+  // The scheduler stores `@every 5s` for a period that the app has registered as `5s`.
   constexpr std::string_view every = "@every ";
   const std::string period = job.schedule.substr(job.schedule.starts_with(every) ? every.size() : 0);
   Reminder reminder{.name = named->name, .data = data, .times = {.period = period}, .schedule = *schedule};

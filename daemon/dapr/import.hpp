@@ -1,11 +1,11 @@
-// Takes over what an installation of Dapr has of an app's actors. The sources are rows of its state store and, for reminders,
-// keys of its scheduler's etcd. Pure; daemon/cli/state_import.cpp reads them.
+// Imports an app's actors from a Dapr installation. The sources are rows of its state store and, for
+// reminders, keys of its scheduler's etcd. This class does no I/O; daemon/cli/state_import.cpp reads them.
 //
 //   APP||TYPE||ID||KEY                               a value of the state
 //   dapr/jobs/actorreminder||SPACE||TYPE||ID||NAME   a reminder (go-etcd-cron, stored.Job)
-//   dapr/counters/...                                how often it has called (stored.Counter)
+//   dapr/counters/...                                its number of calls (stored.Counter)
 //   dapr/jobs/...                                    other jobs, which ringside does not run
-//   actors||TYPE...                                  rows with lists of reminders, as Dapr kept them before 1.15
+//   actors||TYPE...                                  rows with lists of reminders, from Dapr before 1.15
 #pragma once
 
 #include <cstddef>
@@ -33,19 +33,19 @@ class Import {
   void add_row(std::string_view key, std::string value, WallTime expires);
   // A key of etcd and its value. The counters must come before the jobs.
   void add_key(std::string_view key, std::string_view value);
-  // `subject`: as a rule a key of Dapr. `text` says what is wrong with it, and has nothing of its value.
+  // `subject` is usually a Dapr key. `text` describes the problem and contains nothing of the key's value.
   void add_problem(std::string_view subject, std::string_view text);
-  // Adds the problems that only the whole shows. `value_max`: state.value_max, in bytes.
+  // Adds the problems that require all input to detect. `value_max`: state.value_max, in bytes.
   void finish(std::int64_t value_max);
 
-  // By ringside's keys.
+  // Indexed by ringside's key.
   [[nodiscard]] const std::map<std::string, Document>& documents() const { return documents_; }
   struct Counts {
     std::size_t values = 0, reminders = 0;
-    std::size_t expired = 0;  // values and reminders that are over
+    std::size_t expired = 0;  // values and reminders that have expired or finished
   };
   [[nodiscard]] Counts counts() const;
-  // What is not taken over, or will not work afterwards: one line each.
+  // One line for each item that is not imported or will not work afterwards.
   [[nodiscard]] const std::set<std::string>& problems() const { return problems_; }
 
  private:

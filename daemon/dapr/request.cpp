@@ -13,8 +13,8 @@ namespace ringside::dapr {
 namespace {
 
 struct Part {
-  std::string_view path;  // behind /v1.0/ and the like; empty: the part has only gRPC methods
-  std::string_view rpc;   // a text in the names of its gRPC methods
+  std::string_view path;  // the segment after /v1.0/ or similar; empty: the part has only gRPC methods
+  std::string_view rpc;   // a substring of the names of its gRPC methods
   std::string_view instead;
 };
 
@@ -22,7 +22,7 @@ constexpr std::string_view no_lock =
     "an actor does one thing at a time, and so does a key: let one of them guard what is locked";
 constexpr std::string_view no_crypto = "use a library of the app's language";
 
-// The first part that fits the name of a gRPC method counts.
+// For a gRPC method, the first matching part is used.
 constexpr std::array<Part, 19> elsewhere{{
     {"", "ActorEvents", "let the app serve its actors over HTTP, at /dapr/config and /actors/"},
     {"", "GetActorReminder", "use GET /v1.0/actors/TYPE/ID/reminders/NAME on the same port"},

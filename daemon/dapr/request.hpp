@@ -1,4 +1,4 @@
-// What a request to listen.dapr asks for, by its path. The paths are those of Dapr's HTTP API, version 1.0.
+// Parses the target of a request to listen.dapr. The paths are those of Dapr's HTTP API, version 1.0.
 #pragma once
 
 #include <cstdint>
@@ -26,11 +26,11 @@ enum class What : std::uint8_t {
 struct Target {
   What what = What::unknown;
   ActorName actor{};
-  // The key of the state, the name of the reminder or timer, or the id of the app. Empty: a transaction of the state.
+  // The state key, the name of the reminder or timer, or the app id. Empty: a state transaction.
   std::string name{};
-  // What the app gets to see of a call: path and query.
+  // The path and query that the app receives for a call.
   std::string rest{};
-  std::string_view instead{};  // with What::elsewhere: what ringside has for it; one sentence
+  std::string_view instead{};  // with What::elsewhere: ringside's alternative, in one sentence
   friend bool operator==(const Target&, const Target&) = default;
 };
 
@@ -38,9 +38,9 @@ struct Target {
 // The path for a part of an actor: "state/KEY", "reminders/NAME".
 [[nodiscard]] std::string target_of(const ActorName&, std::string_view part, std::string_view name = {});
 
-// Of a call that failed for this: the code that daprd reports.
+// The error code that daprd reports when such a request fails.
 [[nodiscard]] std::string_view error_code(What, std::string_view method) noexcept;
-// What ringside has instead of a gRPC method that it does not serve: one sentence.
+// One sentence that names the alternative to a gRPC method that ringside does not serve.
 [[nodiscard]] std::string_view instead_of_rpc(std::string_view name) noexcept;
 
 }  // namespace ringside::dapr

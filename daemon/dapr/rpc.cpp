@@ -18,7 +18,7 @@ namespace {
 struct Method {
   std::string_view name;
   What what;
-  std::string_view verb, word;  // of the HTTP API: the method, and what follows the actor's id in the path
+  std::string_view verb, word;  // the HTTP method, and the path segment after the actor's id
   Reply reply = Reply::empty;
 };
 
@@ -63,7 +63,7 @@ Common read_common(protozero::pbf_reader message) {
   return common;
 }
 
-// The request to the app has a connection and a framing of its own.
+// Detects fields that are not passed on, because the request to the app has its own connection and framing.
 bool is_of_connection(std::string_view name) {
   using http::Name;
   constexpr std::array names{Name::connection,
@@ -80,7 +80,7 @@ bool is_of_connection(std::string_view name) {
   return std::ranges::find(names, http::name_of(name)) != names.end() || http::imitates_reserved_name(name);
 }
 
-// The metadata become fields of a request. No parser of HTTP has seen them, so they are checked here.
+// The metadata become request headers. No HTTP parser has validated them, so they are checked here.
 Result<Rpc, Error> add_arguments(Rpc rpc, protozero::pbf_reader message) {
   std::size_t bytes = 0;
   while (message.next()) {
@@ -111,7 +111,7 @@ Result<Rpc, Error> translate(const Method& method, std::string_view message) {
   if (actor.type.empty() || actor.id.empty())
     return bad_message("the message has no actor_type or no actor_id");
   if (method.verb == "POST")
-    name.clear();  // a transaction has its operations there
+    name.clear();  // in a transaction, this field holds the operations
   else if (name.empty())
     return bad_message("the message has no method, key or name");
   rpc.path = target_of(actor, method.word, name);

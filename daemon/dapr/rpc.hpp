@@ -1,5 +1,5 @@
-// Dapr's gRPC API for actors (dapr.proto.runtime.v1.Dapr): each call is translated into a request of the HTTP API. Messages are
-// read by field number, with Protozero.
+// Dapr's gRPC API for actors (dapr.proto.runtime.v1.Dapr). Each call is translated into a request of the HTTP
+// API. Messages are read by field number, with Protozero.
 #pragma once
 
 #include <cstddef>
@@ -24,7 +24,7 @@ enum class Reply : unsigned char {
 };
 
 struct Rpc {
-  std::string_view method{};  // of HTTP
+  std::string_view method{};  // the HTTP method
   Target target{};
   std::string path{};  // target as a path
   std::vector<std::pair<std::string, std::string>> headers{};
@@ -32,9 +32,10 @@ struct Rpc {
   Reply reply = Reply::empty;
 };
 
-// `name`: what follows service_path. The error (501) of a call that is not served; it needs no message, so a stream gets it too.
+// Returns an error (501) if the call is not served. `name` is the path after service_path. The check needs no
+// message, so it also works for streaming calls.
 [[nodiscard]] std::optional<Error> refusal_of_rpc(std::string_view name);
-// Of a call that is served. The error (400) says what is malformed.
+// Translates a call that is served. The error (400) says what is malformed.
 [[nodiscard]] Result<Rpc, Error> read_rpc(std::string_view name, std::string_view message);
 
 // One message with its prefix (gRPC over HTTP/2, "Length-Prefixed-Message").

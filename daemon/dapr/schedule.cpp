@@ -18,7 +18,7 @@ using std::chrono::nanoseconds;
 constexpr nanoseconds longest = std::chrono::hours(24 * 365 * 100);
 constexpr int months_max = 12 * 100;
 
-// A number with at most nine digits behind its point, taken off the front, in billionths.
+// Consumes a decimal number. Returns its whole part and its fraction in billionths (nine digits are used).
 std::optional<std::pair<std::int64_t, std::int64_t>> take_number(std::string_view& text) {
   std::int64_t whole = 0, part = 0, unit = 1'000'000'000;
   const auto end = text.data() + text.size();
@@ -36,7 +36,7 @@ std::optional<std::pair<std::int64_t, std::int64_t>> take_number(std::string_vie
   return std::pair(whole, part);
 }
 
-// False: it is too long.
+// False: the sum would exceed `longest`.
 bool add(nanoseconds& sum, std::pair<std::int64_t, std::int64_t> number, nanoseconds unit) {
   if (number.first > longest / unit) return false;
   // A unit of less than a second times the billionths fits into 64 bits.
@@ -58,7 +58,7 @@ std::optional<Step> iso_duration(std::string_view text) {
   text.remove_prefix(1);
   Step step;
   nanoseconds sum{};
-  std::string_view units = "YMWD";  // those that may still come
+  std::string_view units = "YMWD";  // the units that may still follow
   bool in_time = false, any = false;
   while (!text.empty()) {
     if (!in_time && text.front() == 'T') {
@@ -109,7 +109,7 @@ Result<Period, std::string> parse_period(std::string_view text) {
       return quote(text) + " is no period such as R3/PT1S, which is three calls, one a second";
     text.remove_prefix(slash + 1);
   }
-  // As daprd shows periods.
+  // daprd prints periods with this prefix.
   constexpr std::string_view every = "@every ";
   if (text.starts_with(every)) text.remove_prefix(every.size());
   auto step = parse_step(text);

@@ -1,4 +1,4 @@
-// When a timer or reminder of an actor is due. Its times are texts, as Dapr's SDKs write them:
+// The schedule of an actor's timer or reminder. Times are strings in the formats of Dapr's SDKs:
 //
 //   1.5s  0h0m2s500ms0μs   durations of Go
 //   PT1S  P1DT2H  P1M      durations of ISO 8601
@@ -14,7 +14,7 @@
 
 namespace ringside::dapr {
 
-// A distance on the calendar: months first, then the time.
+// A calendar interval. The months are added first, then the time.
 struct Step {
   int months = 0;
   Millis time{};
@@ -26,7 +26,7 @@ struct Step {
 // The error is one sentence.
 [[nodiscard]] Result<Step, std::string> parse_step(std::string_view);
 
-// As it was registered; empty: not said.
+// The strings as they were registered; empty: unspecified.
 struct Times {
   std::string due_time{}, period{}, ttl{};
   friend bool operator==(const Times&, const Times&) = default;
@@ -34,16 +34,17 @@ struct Times {
 
 struct Schedule {
   WallTime due{};      // of the next call
-  Step period{};       // zero: there is no other call
+  Step period{};       // zero: the call is not repeated
   int calls_left = 0;  // the next one included; 0: any number
-  WallTime ends{};     // no call comes then or later; the epoch: it has no end
+  WallTime ends{};     // no call is made at or after this time; the epoch: no end
 
-  // After a call, for the next one; false: there is none. Calls that were missed meanwhile become one.
+  // Advances to the next call; false: there is none. Missed calls are merged into one.
   [[nodiscard]] bool advance(WallTime now);
   friend bool operator==(const Schedule&, const Schedule&) = default;
 };
 
-// A ttl that is a duration counts from the due time. Without a due time a timer begins now, and a reminder after its first period. The error is one sentence.
+// A ttl that is a duration starts at the due time. Without a due time, a timer begins now and a reminder
+// after its first period. The error is one sentence.
 enum class Begins : unsigned char { now, after_a_period };
 [[nodiscard]] Result<Schedule, std::string> make_schedule(const Times&, Begins, WallTime now);
 

@@ -8,7 +8,7 @@
 namespace ringside::state {
 namespace {
 
-// Longer paths and further ones are left out. Then a deadlock ends with the time limits of its requests.
+// Limits on the length and number of paths. Beyond them, only request timeouts end a deadlock.
 constexpr std::size_t longest = 16, most = 8;
 
 }  // namespace
@@ -41,7 +41,7 @@ WaitPaths CallWaits::from(const Hold& hold) const {
   return found;
 }
 
-// Each call of a deadlock sees the same circle, and the one whose caller has the greatest ticket gives way.
+// Every call in a deadlock sees the same cycle. The call whose caller has the greatest ticket is the victim.
 Deadlock find_deadlock(const WaitPaths& paths, std::string_view callers) {
   const auto is_caller = [callers](const Hold& hold) {
     return callers.find(hex(hold.ticket, 16)) != callers.npos;

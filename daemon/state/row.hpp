@@ -1,4 +1,4 @@
-// The state of one key: a value of the app, and the version that names it. In the store it is one row.
+// The state of one key: the app's value and its version. It is one row in the store.
 #pragma once
 
 #include <compare>
@@ -14,8 +14,8 @@
 
 namespace ringside::state {
 
-// Names one value of one key, as in `17-a3f9c1`: how often the key has changed, and 24 random bits, so that
-// two members that change the same value never give two values the same name. One number in the store.
+// Identifies one value of one key, as in `17-a3f9c1`: the key's change count and 24 random bits. The random
+// bits keep versions distinct when two members change the same value. Stored as one number.
 // 0: the key has never had a value.
 struct Version {
   static constexpr int random_bits = 24;
@@ -34,26 +34,25 @@ struct Version {
 
 struct Value {
   std::string bytes;
-  std::string type{};  // media type; empty: not said
+  std::string type{};  // media type; empty: unspecified
   friend bool operator==(const Value&, const Value&) = default;
 };
 // Value::type of the daemon's own rows. They are not listed, and so not exported.
 inline constexpr std::string_view own_type = "application/vnd.ringside.own";
-using ValuePtr = std::shared_ptr<const Value>;  // null: there is none, or no longer
+using ValuePtr = std::shared_ptr<const Value>;  // null: no value, or deleted or expired
 
 struct Row {
   Version version;
   ValuePtr value;
-  WallTime expires{};  // the value counts until then, or was deleted then; the epoch: it stays for ever
-  WallTime alarm{};    // the app gets a request for the key then; the epoch: never
+  WallTime expires{};  // when the value expires or was deleted; the epoch: never
+  WallTime alarm{};    // when the app gets an alarm request for the key; the epoch: never
 
   [[nodiscard]] ValuePtr value_at(WallTime now) const {
     return expires != WallTime{} && expires <= now ? nullptr : value;
   }
 };
 
-// Names a request that may be sent again: a digest of its key, Idempotency-Key, method and target. Zero: it has no such
-// name.
+// Identifies a repeatable request: a digest of its key, Idempotency-Key, method and target. Zero: no id.
 struct RepeatId {
   std::uint64_t high = 0, low = 0;
 
@@ -63,7 +62,7 @@ struct RepeatId {
 [[nodiscard]] std::string to_string(RepeatId);  // 32 hex digits
 [[nodiscard]] std::optional<RepeatId> parse_repeat_id(std::string_view);
 
-// The answer that a repeated request gets, instead of running again.
+// A stored response. A repeated request gets it instead of running again.
 struct KeptAnswer {
   RepeatId id;
   std::string response{};  // the HTTP response, or erased_response
@@ -72,19 +71,19 @@ struct KeptAnswer {
 };
 using KeptAnswerPtr = std::shared_ptr<const KeptAnswer>;
 
-// What erasure leaves of a response. It is no HTTP, so earlier versions refuse the repeat, too.
+// Replaces an erased response. It is not valid HTTP, so earlier versions also refuse the repeat.
 inline constexpr std::string_view erased_response = "erased";
-// Says only that the request has run.
+// Returns a copy that records only that the request has run.
 [[nodiscard]] KeptAnswerPtr erased(const KeptAnswer&);
 
-// One row for the store, and the answers that belong to it. It counts only if the key's row there still has the version
-// `was`; otherwise nothing of it is stored.
+// One row to write, with its responses. The write succeeds only if the key's row in the store still has the
+// version `was`; otherwise nothing is stored.
 struct Write {
   std::string_view key;
   Row row;
   Version was;
   std::vector<KeptAnswerPtr> answers{};
-  bool erases = false;  // the key's other answers in the store become erased_response
+  bool erases = false;  // the key's other stored responses become erased_response
 };
 
 }  // namespace ringside::state

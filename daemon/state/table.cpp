@@ -10,13 +10,13 @@
 namespace ringside::state {
 namespace {
 
-// Beside the bytes of key and value: the entry, the value's own memory, and the map's node.
+// Bytes in addition to key and value: the entry, the Value object and the map's node.
 constexpr std::size_t entry_overhead = 256;
 constexpr std::size_t spare_traffic = 256;
 
 }  // namespace
 
-// What is going on with a key. Entries that are not in use have none.
+// The requests and store operations in progress for a key. Entries that are not in use have none.
 struct Table::Traffic {
   // Whether the value has changed since a request began to run.
   enum class Changed : std::uint8_t { no, by_own_call, here, elsewhere };
@@ -27,59 +27,58 @@ struct Table::Traffic {
     bool takes_turn, reads_only;
     RepeatId repeat;
     WallTime began;
-    bool replays;            // it has got a kept answer
-    bool void_ = false;      // it has seen a change that was refused later, or an answer that was erased
-    bool is_erased = false;  // the key was erased while it ran, so its answer may have erased data
+    bool replays;            // it replays a stored response
+    bool void_ = false;      // it has seen a change that was refused later, or an erased response
+    bool is_erased = false;  // the key was erased while it ran, so its response may contain erased data
     Changed changed = Changed::no;
     bool was_shown = false;  // Table::note_shown()
 
     [[nodiscard]] bool is_among(std::string_view callers) const {
       return ticket != 0 && callers.find(hex(ticket, 16)) != callers.npos;
     }
-    // A version that was made only for an answer or an alarm has the same value as the one before it.
+    // A version created only for a stored response or an alarm has the same value as its predecessor.
     [[nodiscard]] bool comes_too_late(const Change& change, Version latest) const {
       if (is_erased && change.alarm) return true;  // the alarm would bring the key back
       if (!change.value && change.lifetime) return changed > Changed::by_own_call;
-      if (!change.value) return changed == Changed::elsewhere;  // its answer may be stored already
+      if (!change.value) return changed == Changed::elsewhere;  // its response may be stored already
       return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);
     }
   };
   struct Waiting : Access {
-    std::uint64_t read = 0;  // the number of the read that it waits for; 0: of none
-    std::uint64_t lookup =
-        0;  // the number of the lookup of its answer; 0: none yet, or it does not count any more
-    KeptAnswerPtr answer{};     // that the lookup has found
-    bool is_looked_up = false;  // it is over
-    bool unchecked = false;     // the read failed, and it goes on from memory
+    std::uint64_t read = 0;    // the number of the read that it waits for; 0: none
+    std::uint64_t lookup = 0;  // the number of the lookup of its stored response; 0: none yet, or invalidated
+    KeptAnswerPtr answer{};    // the result of the lookup
+    bool is_looked_up = false;  // the lookup has finished
+    bool unchecked = false;     // the read failed, so it is served from memory
   };
-  struct Kept {  // an answer that was made here
+  struct Kept {  // a response for repeats that this node has produced
     KeptAnswerPtr answer;
     Version made;
     std::uint64_t lookups =
-        0;  // that had been taken when it was stored. Later ones find it; 0: it is not stored yet
+        0;  // the number of the first lookup that can find it in the store; 0: not stored yet
   };
-  struct Held {  // an answer, until its version is stored
+  struct Held {  // a response that waits until its version is stored
     AccessId id;
     Version saw;
   };
   std::vector<Running> running;
-  std::vector<Waiting> waiting;  // in the order in which they came
+  std::vector<Waiting> waiting;  // in arrival order
   std::vector<Held> held;
   std::vector<Kept> kept;
   std::uint64_t lookups_taken = 0;
   std::uint64_t others_changes = 0;          // how often a change of another member was found
-  std::optional<Version> erasure;            // of the latest erasure, until it is stored or dropped
+  std::optional<Version> erasure;            // version of the latest erasure, until stored or dropped
   std::uint64_t lookups_before_erasure = 0;  // lookups_taken when the latest erasure was stored
   bool lookup_wanted = false;
   int looking_up = 0;
   std::uint64_t reads_taken = 0, reads_done = 0;
   bool read_wanted = false, write_wanted = false;
   bool reading = false, writing = false;
-  bool written_since = false;      // since the read began, the store has answered a write
-  std::optional<Row> replaced_by;  // was read instead of the change that is under way; counts after that
-  // Of the last write, and before it of those that ended without an answer: any of them may be in the store.
+  bool written_since = false;      // a write has completed since the read began
+  std::optional<Row> replaced_by;  // a read row that conflicts with the pending write; used after it
+  // Versions of the last write and of earlier writes that got no reply. Any of them may be in the store.
   std::vector<Version> tried;
-  bool in_doubt = false;         // there were such
+  bool in_doubt = false;         // a write got no reply
   Instant locked_since = never;  // all writes since then have found the row locked
   std::string lock_cause;
   std::int64_t tenure_wanted = 0, tenure_reading = 0;
@@ -90,7 +89,7 @@ struct Table::Traffic {
         std::ranges::find_if(running, [callers](const Running& run) { return run.is_among(callers); });
     return found == running.end() ? nullptr : &*found;
   }
-  // A call that shares the turn of its caller, and outlasts it, keeps the turn.
+  // A call that shares its caller's turn inherits the turn if it outlasts the caller.
   Running stop(std::vector<Running>::iterator at) {
     const Running run = *at;
     running.erase(at);
@@ -112,7 +111,7 @@ struct Table::Traffic {
     const auto found = std::ranges::find_if(kept, is_it);
     return found == kept.end() ? nullptr : found->answer;
   }
-  // A lookup that began before the last erasure was stored may have read an answer that is erased now.
+  // A lookup that began before the last erasure was stored may have read a response that is erased now.
   [[nodiscard]] KeptAnswerPtr as_found(const KeptAnswerPtr& answer) const {
     if (!erasure && lookups_taken > lookups_before_erasure) return answer;
     const KeptAnswerPtr own = answer_to(answer->id);
@@ -135,7 +134,7 @@ struct Table::Traffic {
   [[nodiscard]] bool runs_same(RepeatId id) const {
     return id && std::ranges::find(running, id, &Running::repeat) != running.end();
   }
-  // Stored answers are needed by requests whose lookup was too early to find them.
+  // Stored responses stay in memory for requests whose lookup was too early to find them.
   void drop_kept() {
     std::uint64_t earliest = lookups_taken + 1;
     for (const auto& next : waiting)
@@ -159,11 +158,11 @@ struct Table::Traffic {
 
 struct Table::Entry {
   const std::string* key = nullptr;
-  Row row;                  // the newest one; the store may not have it yet
+  Row row;                  // the newest row; the store may not have it yet
   Version stored;           // what the store has, as far as this node knows
-  std::int64_t tenure = 0;  // for which the row counts
+  std::int64_t tenure = 0;  // the tenure in which the row is valid
   bool known = false;       // the row has been read
-  std::uint32_t bytes = 0;  // counted for it
+  std::uint32_t bytes = 0;  // its share of Table::bytes_
   std::unique_ptr<Traffic> traffic;
   Entry *newer = nullptr, *older = nullptr;
 
@@ -224,8 +223,8 @@ Begun Table::begin(std::string_view key, const Access& access, Now now, Seen& se
   return Begun::waits;
 }
 
-// A change that the store was not sent yet counts, whoever owns the key: the store will decide about it. One that it
-// may have already, another member may have replaced since.
+// A change that has not been sent to the store is valid whichever member owns the key, because the store will
+// check it. A change that may already be stored may have been replaced by another member since.
 bool Table::counts(const Entry& entry, const Access& access) const {
   if (!settings_.stored) return true;
   if (entry.has_unstored() && !entry.traffic->has_tried(entry.row.version)) return true;
@@ -241,7 +240,7 @@ void Table::run(Entry& entry, const Access& access, Now now, Seen& seen, bool un
                                     seen.answer != nullptr});
 }
 
-// Those that wait for a read do not let others overtake them.
+// Requests that wait for a read keep their place in the queue.
 void Table::give_turns(Entry& entry, Now now) {
   Traffic& traffic = *entry.traffic;
   if (traffic.waiting.empty() || is_held_back(*entry.key)) return;
@@ -391,8 +390,8 @@ void Table::read(std::span<const Row> rows, Now now) {
     // The store may have read the row before it wrote the one that is known by now.
     const bool is_older = traffic.written_since && has.count() < entry.stored.count();
     if (!entry.has_unstored() && !is_older) take(entry, rows[i], traffic.tenure_reading);
-    // A change that is not stored yet stays, as long as it builds on what the store has. If not, those that wait for the
-    // row must not see the change; what has become of it, the answer to the write says.
+    // An unstored change stays if it is based on the store's row. Otherwise requests that wait for the row
+    // must not see the change, and the result of the write decides its outcome.
     traffic.replaced_by.reset();
     if (is_older || has == entry.stored || traffic.has_tried(has))
       traffic.reads_done = traffic.reads_taken;
@@ -403,7 +402,7 @@ void Table::read(std::span<const Row> rows, Now now) {
   }
 }
 
-// Requests that wait for a value are refused, but for those that only read and have one in memory.
+// Refuses requests that wait for the read, except read-only requests for a key that is in memory.
 void Table::read_failed(Now now) {
   reading_since_ = never;
   read_failed_ = true;
@@ -440,11 +439,11 @@ void Table::fill_batch(std::vector<Entry*>& from) {
 std::vector<Write> Table::take_writes(Instant now) {
   assert(writing_.empty());
   std::vector<Write> writes;
-  // Rows that were locked probably still are. In a batch with others they would make that batch fail each time.
+  // Locked rows are probably still locked. In a batch with other rows they would fail it each time.
   const bool retries = retry_at() <= now;
   fill_batch(retries ? locked_ : to_write_);
-  if (retries) retry_at_ = never;  // until they have been answered
-  // In one order at all members: otherwise two transactions could wait for each other.
+  if (retries) retry_at_ = never;  // until the batch has a result
+  // All members write in the same order; otherwise two transactions could deadlock.
   std::ranges::sort(writing_, {}, [](const Entry* entry) { return std::string_view(*entry->key); });
   for (Entry* entry : writing_) {
     Traffic& traffic = *entry->traffic;
@@ -493,7 +492,7 @@ void Table::written(std::span<const Written> results, Now now) {
   if (!locked_.empty()) retry_at_ = std::min(retry_at_, now.steady + settings_.lock_pause);
 }
 
-// After a lost reply the lock may be that of this member's own write, so its change stays until the store decides.
+// After a lost reply this member's own write may hold the lock, so the change stays until the store decides.
 void Table::wait_for_lock(Entry& entry, const std::string& cause, Instant now) {
   Traffic& traffic = *entry.traffic;
   traffic.locked_since = std::min(traffic.locked_since, now);
@@ -527,12 +526,12 @@ void Table::stored(Entry& entry, Version version) {
   });
 }
 
-// Another member has changed the key: all that was built on the former value is void.
+// Another member has changed the key, so everything based on the former value is stale.
 void Table::refused(Entry& entry, const Row& row) {
   drop_changes(entry, row, entry.traffic->in_doubt ? Fate::unsure : Fate::refused, {});
 }
 
-// The key goes on from `row`, which the store has.
+// The key continues from `row`, the store's current row.
 void Table::drop_changes(Entry& entry, const Row& row, Fate fate, const std::string& cause) {
   Traffic& traffic = *entry.traffic;
   traffic.tried.clear();
@@ -541,10 +540,10 @@ void Table::drop_changes(Entry& entry, const Row& row, Fate fate, const std::str
   for (auto& run : traffic.running) run.void_ = run.void_ || run.saw.count() > entry.stored.count();
   std::erase_if(traffic.kept, [](const Traffic::Kept& each) { return each.lookups == 0; });
   traffic.erasure.reset();
-  take(entry, row, 0);  // somebody else may serve the key, too
+  take(entry, row, 0);  // another member may also serve the key
 }
 
-// The row that was read during the write, unless the write's answer had a later one.
+// Adopts the row that was read during the write, unless the write returned a later one.
 void Table::take_replacement(Entry& entry) {
   Traffic& traffic = *entry.traffic;
   const Row row = *std::exchange(traffic.replaced_by, std::nullopt);
@@ -552,12 +551,12 @@ void Table::take_replacement(Entry& entry) {
   traffic.reads_done = traffic.reads_taken;
 }
 
-// What the store has, and nothing else.
+// Replaces the entry's row with the store's row.
 void Table::take(Entry& entry, const Row& row, std::int64_t tenure) {
   if (entry.row.version != row.version) {
     ++entry.traffic->others_changes;
     entry.traffic->note(Traffic::Changed::elsewhere);
-    // The change may have added answers, or erased them.
+    // The change may have added or erased stored responses.
     entry.traffic->kept.clear();
     for (auto& next : entry.traffic->waiting) {
       next.answer = nullptr;
@@ -592,7 +591,7 @@ std::vector<RepeatId> Table::take_lookups(Instant now) {
       looking_up_.push_back({entry, next.id, traffic.others_changes});
       lookups.push_back(next.repeat);
     }
-    rest(*entry);  // nobody may wait for an answer any more
+    rest(*entry);  // the waiting requests may all have ended
   }
   reading_since_ = lookups.empty() ? never : now;
   return lookups;
@@ -671,7 +670,7 @@ Table::Entry& Table::open(std::string_view key) {
   return entry;
 }
 
-// An entry that is not in use any more may be forgotten.
+// Makes the entry evictable if it is no longer in use.
 void Table::rest(Entry& entry) {
   if (!entry.traffic->idle()) return;
   entry.traffic->clear();
@@ -739,7 +738,7 @@ std::size_t Table::unstored() const {
 std::vector<std::string> Table::in_use(const std::function<bool(std::string_view)>& wanted) const {
   const auto is_used = [this](std::string_view key, const Entry& entry) {
     if (entry.has_unstored()) return true;
-    // The response to a GET can change the value, too. A long poll takes no turn, and would delay the new owner.
+    // A GET's response can change the value, too. A long poll takes no turn and would delay the new owner.
     const bool runs = std::ranges::any_of(entry.traffic->running,
                                           [](const auto& run) { return !run.reads_only || run.takes_turn; });
     return runs || (!entry.traffic->waiting.empty() && !is_elsewhere(key));

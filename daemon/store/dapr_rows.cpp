@@ -8,7 +8,7 @@ namespace {
 
 constexpr int dapr_page = 1000;
 
-// Version 1 has JSON, and bytes as JSON strings in base64. Version 2 has bytes.
+// Version 1 stores JSON, with binary values as base64 JSON strings. Version 2 stores bytes.
 std::string select_rows(bool is_second) {
   const std::string value = is_second ? "value" : "convert_to(value::text, 'UTF8')";
   const std::string expires =
@@ -34,7 +34,7 @@ Answer<void> read_dapr_rows(const std::string& url, const std::string& prefix,
   PgConnection connection(url);
   if (auto good = connection.check(); !good) return good;
   if (!connection.connect()) return connection.failure();
-  // With this a policy that would hide rows causes an error.
+  // With this setting, a policy that would hide rows raises an error instead.
   if (!connection.is_cockroach() && !connection.ask("SET row_security = off")) return connection.failure();
   const PgRows version = connection.ask(
       "SELECT count(*)::int8 FROM information_schema.columns WHERE table_name = 'state' AND column_name = "

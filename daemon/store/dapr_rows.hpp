@@ -1,4 +1,4 @@
-// Reads the table in which Dapr keeps state in PostgreSQL (its components state.postgresql, versions 1 and 2).
+// Reads Dapr's state table in PostgreSQL (component state.postgresql, versions 1 and 2).
 #pragma once
 
 #include <functional>
@@ -11,10 +11,10 @@ namespace ringside::store {
 
 struct DaprRow {
   std::string key;
-  std::optional<std::string> value;  // nullopt: it is null, or marked as binary and no base64
+  std::optional<std::string> value;  // nullopt: null, or marked as binary but not valid base64
   WallTime expires{};                // the epoch: never
 };
-// All rows whose keys begin with `prefix`. `url` as for PostgreSQL's own clients.
+// Calls `take` for each row whose key begins with `prefix`. `url` is a libpq connection URL.
 [[nodiscard]] Answer<void> read_dapr_rows(const std::string& url, const std::string& prefix,
                                           const std::function<void(DaprRow)>& take);
 

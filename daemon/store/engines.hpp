@@ -1,4 +1,4 @@
-// The engines, and what they have in common. Inside store/ only.
+// The storage engines and their shared helpers. Private to store/.
 #pragma once
 
 #include <cstdint>
@@ -27,24 +27,24 @@ inline std::int64_t millis(WallTime time) {
 Answer<std::unique_ptr<Store>> open_file(const std::string& path, const Options&);
 Answer<std::unique_ptr<Store>> open_postgres(const std::string& url, const Options&);
 
-// A key as text of the table, and back.
+// Encode a key for the table's key column, and decode it.
 std::string key_text(std::string_view key);
 std::string key_of(std::string_view text);
 
 std::string new_id();
 
-// The result for a row that is the obstacle of this failure.
+// Returns the write result for the row that caused this failure.
 state::Written not_written(const Failure&);
 
 // Writes rows in one transaction. After a Failure with an obstacle none of them is stored.
 using WriteTogether = std::function<Answer<std::vector<state::Written>>(std::span<const state::Write>)>;
 
-// Store::write() for both engines. If a row is in the way, the batch is halved until that row is alone: a database
-// does not say which row has made a statement fail. `store` reads the rows that were not written.
+// Store::write() for both engines. If a row blocks the batch, the batch is bisected until that row is alone,
+// because a database does not report which row made a statement fail. `store` reads the unwritten rows.
 Answer<std::vector<state::Written>> write_batch(Store& store, std::span<const state::Write>,
                                                 const WriteTogether&);
 
-// What a store says of itself: whether this ringside may use it.
+// Checks a store's recorded format and app. Returns an error if this ringside must not use the store.
 Answer<void> check_tables(const std::string& where, int its_format, std::string_view its_app,
                           const std::string& app);
 

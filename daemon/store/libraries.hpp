@@ -1,5 +1,5 @@
-// SQLite and PostgreSQL's client library, loaded when the first store needs them. A ringside without state does not pay
-// for them (SQLite: 256 KB of memory), and one without PostgreSQL does not need libpq installed. Inside store/ only.
+// SQLite and libpq, loaded when the first store needs them. A ringside without state thus saves their memory
+// (SQLite: 256 KB), and one without PostgreSQL does not need libpq installed. Private to store/.
 #pragma once
 
 #include <libpq-fe.h>
@@ -34,7 +34,7 @@ struct Libpq {
 };
 #undef RINGSIDE_POINTER
 
-// Null: the library is not installed.
+// Return null if the library is not installed.
 [[nodiscard]] const Sqlite* sqlite();
 [[nodiscard]] const Libpq* libpq();
 

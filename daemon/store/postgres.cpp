@@ -1,8 +1,8 @@
 // The state of keys in PostgreSQL, CockroachDB or YugabyteDB, for the ringsides of several machines.
 //
-// A batch of rows is one statement, and it is its own transaction: one round trip. Rows that are in the way of each
-// other are written in the order of their keys by everybody, so two batches seldom lock each other out. A row that
-// is locked or rejected makes the statement fail, and is then set apart from the others (decisions/0079).
+// A batch of rows is one statement and its own transaction, so it takes one round trip. All members write
+// rows in key order, so two batches seldom deadlock. A locked or rejected row makes the statement fail, and
+// is then separated from the other rows (decisions/0079).
 #include <algorithm>
 #include <deque>
 #include <map>
@@ -22,16 +22,16 @@ using state::Row;
 using state::Written;
 
 constexpr std::size_t columns = 8;
-constexpr std::size_t rows_at_once = 1000;  // of a statement; PostgreSQL takes 65,535 parameters
+constexpr std::size_t rows_at_once = 1000;  // per statement; PostgreSQL allows 65,535 parameters
 constexpr std::size_t rows_kept = 32;       // larger statements are not prepared: their sizes seldom repeat
 constexpr int swept_at_once = 1000;         // a longer DELETE would delay reads and writes
-constexpr int most_tries = 10;              // of a transaction that another one was in the way of
+constexpr int most_tries = 10;              // attempts of a transaction that conflicts with another one
 constexpr const char* replace_answer =
     "ON CONFLICT (id) DO UPDATE SET key = excluded.key, answer = excluded.answer, expires = excluded.expires";
 constexpr const char* index_answers =
     "CREATE INDEX IF NOT EXISTS ringside_answers_key ON ringside_answers (key)";
 
-// Adds answers from four arrays, of which `first` is the number of the first parameter.
+// Returns SQL that inserts stored responses from four arrays. `first` is the number of the first parameter.
 std::string keep_text(std::size_t first) {
   const auto place = [first](std::size_t i) { return "$" + std::to_string(first + i); };
   return "INSERT INTO ringside_answers (id, key, answer, expires) SELECT new.id, new.key, new.answer, "
@@ -40,8 +40,8 @@ std::string keep_text(std::size_t first) {
          ") AS new (id, key, answer, expires)";
 }
 
-// `with_answers`: behind the parameters of the rows there are four for the answers, as arrays. Those of refused rows are
-// not stored. `condition` must be true. It is evaluated in the first row, because a WHERE clause would take more time.
+// With `with_answers`, four arrays of responses follow the row parameters. Responses of refused rows are not
+// stored. `condition` must be true. It is evaluated in the first row, because a WHERE clause is slower.
 std::string insert_text(std::size_t rows, bool with_answers, const std::string& condition) {
   std::string sql = with_answers ? "WITH stored AS (" : "";
   sql += "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm) VALUES ";
@@ -61,7 +61,7 @@ std::string insert_text(std::size_t rows, bool with_answers, const std::string& 
          " WHERE new.key IN (SELECT key FROM stored) " + replace_answer + ") SELECT key FROM stored";
 }
 
-// Answers as parameters of keep_text().
+// Stored responses as the parameters of keep_text().
 class AnswerArrays {
  public:
   void add(const std::string& encoded_key, const state::KeptAnswer& answer) {
@@ -209,7 +209,7 @@ class Postgres final : public Store {
     PgParameters parameters(2);
     parameters.add_number(millis(now - tombstone_time));
     parameters.add_number(swept_at_once);
-    // The outer condition looks again at a row that somebody has written since it was selected.
+    // The outer condition rechecks a row that another transaction has written since it was selected.
     const PgRows removed = connection_.ask(
         R"(DELETE FROM ringside_state
            WHERE expires > 0 AND expires < $1 AND alarm = 0 AND key IN (SELECT key FROM ringside_state
@@ -284,8 +284,8 @@ class Postgres final : public Store {
     return texts;
   }
 
-  // After a statement that changes rows has failed. A missing table or privilege can have the same SQLSTATE as a trigger
-  // or a policy for one row. A row is the cause if a write without rows works.
+  // Classifies the failure of a statement that changes rows. A missing table or privilege can have the same
+  // SQLSTATE as a trigger or a policy for one row. A row is the cause if a write without rows succeeds.
   Failure failure_with_rows() {
     Failure failure = connection_.failure();
     const std::string message = connection_.message();
@@ -300,8 +300,8 @@ class Postgres final : public Store {
     return {"PostgreSQL: " + message + "; " + std::string(rejection_remedy), false, Obstacle::rejected};
   }
 
-  // One UPDATE of an operator can lock thousands of rows. One query finds them all, while halving would wait for each.
-  // The query does not find locked answers, or rows that another transaction is inserting. Halving finds those.
+  // An operator's UPDATE can lock thousands of rows. One query finds them all, whereas bisection would wait
+  // for each. Only bisection finds locked responses, and rows that another transaction is inserting.
   Answer<std::vector<Written>> write_unlocked(std::span<const state::Write> writes, WallTime now) {
     auto all = write_together(writes, now);
     if (all || all.error().obstacle != Obstacle::locked || writes.size() == 1) return all;
@@ -337,7 +337,7 @@ class Postgres final : public Store {
     return results;
   }
 
-  // One transaction. False: nothing is stored, or the connection is lost.
+  // Writes in one transaction. Returns false if nothing was stored or the connection was lost.
   bool write_all(std::span<const state::Write> writes, std::span<const std::string> keys, WallTime now,
                  std::vector<Written>& results) {
     results.assign(writes.size(), {});
@@ -394,8 +394,8 @@ class Postgres final : public Store {
     return true;
   }
 
-  // Erases the key's answers except `written`, which are stored with the erasure. It is a statement of its own,
-  // because CockroachDB lets one statement change a table only once.
+  // Erases the key's stored responses except `written`, which are stored with the erasure. This is a separate
+  // statement, because CockroachDB lets one statement change a table only once.
   bool erase_answers(const std::string& encoded, std::span<const state::KeptAnswerPtr> written) {
     std::vector<std::string> ids;
     for (const auto& answer : written) ids.push_back(to_string(answer->id));
@@ -412,7 +412,7 @@ class Postgres final : public Store {
     return left && left.size() == 0;
   }
 
-  // Does nothing if the connection is there.
+  // Does nothing if the connection is open and the tables have been checked.
   Answer<void> connect() {
     if (!connection_.is_open()) {
       is_prepared_ = false;
@@ -420,7 +420,7 @@ class Postgres final : public Store {
     }
     if (is_prepared_) return {};
     if (!connection_.await_abandoned()) return connection_.failure();
-    // A store that fails to open is destroyed, and nobody would await a statement that waits for a locked table.
+    // A store that fails to open is destroyed, so nothing would await a statement blocked on a table lock.
     if (!connection_.ask("SET lock_timeout = '2500ms'") && !connection_.is_open())
       return connection_.failure();
     auto checked = prepare_tables();
@@ -449,14 +449,14 @@ class Postgres final : public Store {
     return connection_.failure();
   }
 
-  // CREATE TABLE IF NOT EXISTS fails if somebody else creates the table at this moment: it finds no table, and then
-  // the name taken: that of the table, of an index, or of the type that belongs to the table.
+  // CREATE TABLE IF NOT EXISTS fails if another session creates the table concurrently. It finds no table,
+  // and then finds the name of the table, of an index or of the table's row type in use.
   [[nodiscard]] bool is_race() const {
     const auto state = connection_.sqlstate();
     return connection_.may_repeat() || state == "23505" || state == "42P07" || state == "42710";
   }
 
-  // Earlier versions made no alarms and no answers.
+  // Tables created by earlier versions lack the alarm column and ringside_answers.
   bool is_complete() {
     return bool(connection_.ask("SELECT alarm, answer FROM ringside_state, ringside_answers LIMIT 0"));
   }
@@ -473,8 +473,8 @@ class Postgres final : public Store {
                "CREATE INDEX IF NOT EXISTS ringside_answers_expires ON ringside_answers (expires)") &&
            connection_.ask(index_answers);
   }
-  // For a table of an earlier version. Only the speed of erasure depends on the index, so connect() does not wait for it,
-  // and it is tried once: the server goes on with a statement that has taken too long for its client.
+  // Upgrades a table of an earlier version. The index only speeds up erasure, so connect() does not wait for
+  // it. It is tried only once, because the server continues a statement after its client has timed out.
   Answer<void> add_key_index() {
     if (has_tried_index_) return {};
     const PgRows there = connection_.ask(
@@ -486,7 +486,7 @@ class Postgres final : public Store {
     return Failure{connection_.failure().text +
                    "; erasure is slow until the owner of the tables has run: " + index_answers};
   }
-  // CockroachDB compares bytes anyway, and refuses the word.
+  // CockroachDB compares bytewise by default, and rejects this COLLATE clause.
   [[nodiscard]] std::string key_type() const {
     return connection_.is_cockroach() ? "text" : "text COLLATE \"C\"";
   }
@@ -496,8 +496,8 @@ class Postgres final : public Store {
                         "WHERE alarm > 0"));
   }
 
-  // Each statement for itself, because YugabyteDB creates no tables in transactions. The row of ringside_store is the
-  // last one: who finds it finds everything. Its key is the format, so that only one of several members can add it.
+  // Each statement runs alone, as YugabyteDB cannot create tables in a transaction. The ringside_store row is
+  // last, so it implies a complete schema. Its key is the format, so only one member can add it.
   bool create_tables() {
     const std::string id = new_id();
     PgParameters about(3);

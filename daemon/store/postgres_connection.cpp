@@ -14,14 +14,14 @@ constexpr int silence_ms = 3000;
 constexpr int abandoned_looks = 20;
 constexpr auto abandoned_pause = std::chrono::milliseconds(100);
 
-// SQLSTATEs, or their classes, that say nothing about a row: connection, outdated plan, transaction state, prepared
-// statements, rollback, resources, operator intervention, system and internal errors. A trigger may raise any other one.
+// SQLSTATEs or classes that no row causes: connection, outdated plan, transaction state, prepared statement,
+// rollback, resources, operator intervention, system and internal errors. A trigger may raise any other.
 constexpr std::string_view of_the_server[] = {"08",    "0A", "25", "26", "40",
                                               "42P05", "53", "57", "58", "XX000"};
 
-// What fails, and what helps. Errors of a statement are known by their SQLSTATE. libpq does not give that of a refused
-// connection, so there the words of the message count; a server that speaks another language has its own, and then the
-// message goes without a remedy.
+// Maps errors to remedies. Statement errors are matched by SQLSTATE. libpq reports no SQLSTATE for a refused
+// connection, so these errors are matched by their message text. A message in another language does not
+// match, and is reported without a remedy.
 struct Cause {
   std::string_view sqlstate, words, remedy;
   bool is_lasting;
@@ -51,7 +51,7 @@ constexpr Cause causes[] = {
     {"", "closed the connection", "see the server's log", false},
 };
 
-// libpq's hints are lines with a tab. Of several servers each has a line.
+// Joins the lines of a message (one for each server), and drops libpq's hints, which begin with a tab.
 std::string one_sentence(std::string_view message) {
   std::string text;
   while (!message.empty()) {
@@ -63,8 +63,8 @@ std::string one_sentence(std::string_view message) {
   return text;
 }
 
-// libpq takes a URL with special characters in the password apart at the wrong places. Its messages then quote a piece of
-// the password as a host, a port or a database.
+// libpq splits a URL at the wrong places if the password has special characters. Its messages then quote part
+// of the password as a host, a port or a database.
 bool is_plain(const std::string& url) {
   const bool has_scheme = url.starts_with("postgres://") || url.starts_with("postgresql://");
   const std::string_view rest = std::string_view(url).substr(has_scheme ? url.find("//") + 2 : 0);
@@ -87,8 +87,8 @@ void PgParameters::add_number(std::int64_t number) {
   add(number_type, bytes.data(), bytes.size());
 }
 
-// The format of array_recv() in PostgreSQL: the number of dimensions, whether there are nulls, the type; for each
-// dimension its size and its first index; then the elements.
+// The format of array_recv() in PostgreSQL: the number of dimensions, whether there are nulls, the type; for
+// each dimension its size and its first index; then the elements.
 std::string pg_array(std::span<const std::string> texts, Oid element) {
   std::string array;
   for (const std::uint32_t each :
@@ -129,13 +129,13 @@ Answer<void> PgConnection::check() const {
 }
 
 bool PgConnection::connect() {
-  // The URL comes last, so what it sets counts.
+  // The URL comes last, so its parameters override these defaults.
   const char* const names[] = {"connect_timeout",           "tcp_user_timeout", "keepalives_idle",
                                "keepalives_interval",       "keepalives_count", "target_session_attrs",
                                "fallback_application_name", "dbname",           nullptr};
   const char* const values[] = {"2", "3000", "10", "1", "3", "read-write", "ringside", url_.c_str(), nullptr};
   kept_.clear();
-  connection_.reset();  // before the new one: the server may allow few
+  connection_.reset();  // closed first, because the server may allow few connections
   connection_.reset(libpq()->PQconnectdbParams(names, values, 1));
   if (libpq()->PQstatus(connection_.get()) != CONNECTION_OK) {
     fail_lost();
@@ -146,7 +146,7 @@ bool PgConnection::connect() {
   return true;
 }
 
-// A server that was stopped has said goodbye. Who reads that before the next statement knows that it was never sent.
+// Detects a connection that the server has closed. The caller then knows that its statement was never sent.
 bool PgConnection::is_open() {
   if (!connection_) return false;
   pollfd socket{libpq()->PQsocket(connection_.get()), POLLIN, 0};
@@ -215,8 +215,8 @@ PgRows PgConnection::ask(const std::string& sql, const PgParameters& parameters,
   return {};
 }
 
-// A statement that is its own transaction sends its result before it commits. If the commit fails, an error follows as a
-// second result (findings/libpq-result-before-failed-commit.sh). So the first error counts, whatever came before it.
+// An autocommit statement sends its result before it commits. If the commit fails, an error follows as a
+// second result (findings/libpq-result-before-failed-commit.sh). So the first error takes precedence.
 PgRows PgConnection::answer() {
   const auto is_success = [](const PgRows& result) {
     const auto status = libpq()->PQresultStatus(result.get());
@@ -242,7 +242,7 @@ PgRows PgConnection::answer() {
   return {};
 }
 
-// Until the whole statement is sent and something of the answer can be taken.
+// Waits until the whole statement is sent and a result can be read.
 bool PgConnection::wait() {
   for (;;) {
     const int unsent = libpq()->PQflush(connection_.get());

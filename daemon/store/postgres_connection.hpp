@@ -1,4 +1,4 @@
-// A connection to PostgreSQL on which no call blocks for long, and what its errors mean. Inside store/ only.
+// A PostgreSQL connection on which no call blocks for long. It also classifies errors. Private to store/.
 #pragma once
 
 #include <array>
@@ -36,7 +36,7 @@ class PgParameters {
   [[nodiscard]] const char* const* values() const { return values_.data(); }
   [[nodiscard]] const int* lengths() const { return lengths_.data(); }
 
-  // The same in every PostgreSQL (pg_type.dat), and in what speaks its protocol.
+  // Type OIDs. They are the same in every PostgreSQL (pg_type.dat) and in compatible servers.
   static constexpr Oid bytes_type = 17, number_type = 20, text_type = 25, byte_strings_type = 1001,
                        texts_type = 1009;
 
@@ -53,10 +53,10 @@ class PgParameters {
   std::vector<std::array<char, 8>> numbers_;
 };
 
-// Texts or byte strings as one parameter, for PgParameters::add_texts and add_byte_strings.
+// Encodes texts or byte strings as one array parameter, for PgParameters::add_texts and add_byte_strings.
 [[nodiscard]] std::string pg_array(std::span<const std::string>, Oid element = PgParameters::text_type);
 
-// What a statement has returned, in the binary format.
+// The result of a statement, in the binary format.
 class PgRows {
  public:
   PgRows() = default;
@@ -85,33 +85,33 @@ class PgConnection {
  public:
   explicit PgConnection(std::string url) : url_(std::move(url)) {}
 
-  // Whether libpq is there and understands the URL.
+  // Checks that libpq is installed and can parse the URL.
   [[nodiscard]] Answer<void> check() const;
 
-  // False: failure() says why.
+  // Returns false on error; see failure().
   [[nodiscard]] bool connect();
-  // Whether it is there, as far as one can know without asking the server.
+  // Whether the connection is open, as far as is known without a round trip to the server.
   [[nodiscard]] bool is_open();
   void close() { connection_.reset(); }
-  // A server process that waits does not notice that its connection was closed. This waits up to 2 s for the end of a
-  // statement that was given up, so that such processes do not pile up. False: failure() says why; send nothing else.
+  // Waits up to 2 s for an abandoned statement to end. A blocked server process does not notice that its
+  // connection was closed, so such processes could pile up. If false, see failure() and send nothing else.
   [[nodiscard]] bool await_abandoned();
-  // Null: failure() says why. The server keeps a statement with a `name` as long as the connection lasts, and parses it
-  // once.
+  // Runs a statement. Returns null on error; see failure(). A statement with a `name` is prepared: the server
+  // parses it once and keeps it for the lifetime of the connection.
   [[nodiscard]] PgRows ask(const std::string& sql, const PgParameters& = PgParameters(0),
                            const std::string& name = {});
 
   // Makes the last call a failure, as if a trigger had raised this error.
   void reject(std::string_view message) { fail("P0001", message); }
 
-  // Of the last call that failed.
+  // Details of the last failed call.
   [[nodiscard]] const Failure& failure() const { return failure_; }
   [[nodiscard]] const std::string& message() const { return message_; }  // without a remedy
   [[nodiscard]] std::string_view sqlstate() const { return sqlstate_; }
-  // It has changed nothing, and the same may work now.
+  // The failed statement has changed nothing, and a retry may succeed.
   [[nodiscard]] bool may_repeat() const { return sqlstate_ == "40001" || sqlstate_ == "40P01"; }
   [[nodiscard]] bool met_lock() const { return sqlstate_ == "55P03"; }
-  // It has changed nothing, and the cause is neither the connection nor the condition of the server.
+  // The failed statement has changed nothing, and neither the connection nor the server's state caused it.
   [[nodiscard]] bool may_be_of_row() const;
 
   [[nodiscard]] std::string database() const;  // for messages
@@ -130,10 +130,10 @@ class PgConnection {
   };
   std::string url_;
   std::unique_ptr<PGconn, Finish> connection_;
-  std::set<std::string> kept_;  // names of statements
+  std::set<std::string> kept_;  // names of the prepared statements
   Failure failure_;
   std::string message_, sqlstate_;
-  int abandoned_ = 0;  // the server process whose statement was given up; 0: none
+  int abandoned_ = 0;  // pid of the server process whose statement was abandoned; 0: none
 };
 
 }  // namespace ringside::store

@@ -1,9 +1,9 @@
-// The state of keys in a file, for all ringsides of one machine, also those in containers that share a volume.
+// Stores the state of keys in a file for all ringsides of one machine, including containers sharing a volume.
 //
-// SQLite's write-ahead log lets everybody read while one writes. Who may write next is decided by a lock file:
-// SQLite's own waiting asks again and again, so that one process can wait for a second while others pass it
-// (measured with four). Checkpoints take the same lock, because in Debian's SQLite 3.40.1 one that meets a commit
-// can damage the log (sqlite.org/wal.html, "The WAL-Reset Bug").
+// SQLite's write-ahead log allows readers concurrently with one writer. A lock file selects the next writer,
+// because SQLite's own busy handler polls: one process can wait for a second while others overtake it
+// (measured with four). Checkpoints take the same lock, because in Debian's SQLite 3.40.1 a checkpoint
+// concurrent with a commit can damage the log (sqlite.org/wal.html, "The WAL-Reset Bug").
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -251,8 +251,8 @@ class File final : public Store {
  private:
   using Statement = std::unique_ptr<sqlite3_stmt, Finalize>;
 
-  // For ringsides of several users in one group: SQLite gives its other files the mode of this one. An existing file is
-  // not opened, because closing it would end the locks that SQLite has on it in this process (POSIX.1-2017, fcntl).
+  // The mode lets users of one group share the store; SQLite gives its other files the same mode. An existing
+  // file is not opened: closing it would release SQLite's locks in this process (POSIX.1-2017, fcntl).
   Answer<void> make_file() {
     const int fd = ::open(path_.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0660);
     if (fd >= 0) ::close(fd);
@@ -276,7 +276,7 @@ class File final : public Store {
     }
   }
 
-  // After a statement that changes rows. SQLITE_ERROR comes from an expression in a trigger, or from a missing table.
+  // Classifies a failed write. SQLITE_ERROR comes from an expression in a trigger, or from a missing table.
   [[nodiscard]] Failure trouble_with_rows() const {
     const int code = sqlite()->sqlite3_errcode(db_.get()) & 0xff;
     Failure why = trouble();
@@ -294,7 +294,7 @@ class File final : public Store {
 
   bool begin_writing() { return run(begin_, "BEGIN IMMEDIATE"); }
   bool commit() { return run(commit_, "COMMIT"); }
-  // Once compiled, it is kept.
+  // Compiles the statement on first use and caches it in `kept`.
   bool run(Statement& kept, const char* sql) const {
     sqlite3_stmt* const made = statement(kept, sql);
     if (made == nullptr) return false;
@@ -394,7 +394,7 @@ class File final : public Store {
     const int step = sqlite()->sqlite3_step(change);
     sqlite()->sqlite3_reset(change);
     if (step != SQLITE_DONE) return trouble_with_rows();
-    // RETURNING, as PostgreSQL needs it, makes a temporary table for each row here.
+    // RETURNING, which PostgreSQL needs, would make SQLite create a temporary table for each row.
     if (sqlite()->sqlite3_changes(db_.get()) > 0) {
       if (auto erased = write.erases ? erase_answers(encoded) : Answer<void>(); !erased)
         return std::move(erased).error();
@@ -465,7 +465,7 @@ class File final : public Store {
     return answers ? swept : answers;
   }
 
-  // Some at a time, so that nobody waits long for the lock.
+  // Deletes in batches, so that other writers do not wait long for the lock.
   Answer<void> remove_all(const char* sql, WallTime before) {
     Statement old;
     sqlite3_stmt* const remove = statement(old, sql);
@@ -479,7 +479,7 @@ class File final : public Store {
     return {};
   }
 
-  // A table that an earlier version has made.
+  // Detects a table that an earlier version created without the alarm column.
   bool has_no_alarms() {
     Statement about;
     sqlite3_stmt* const query =
@@ -527,7 +527,7 @@ class File final : public Store {
   Options options_;
   std::optional<LockFile> lock_;
   std::unique_ptr<sqlite3, CloseDb> db_;
-  // After db_: finalized before it is closed.
+  // Declared after db_, so that the statements are finalized before the database is closed.
   Statement begin_, commit_, read_, write_, list_, alarms_, answers_, keep_;
   std::string id_;
   WallTime sweep_at_{};

@@ -52,7 +52,7 @@ Answer<std::vector<Written>> write_batch(Store& store, std::span<const state::Wr
     Written& result = (*results)[i];
     if (result.stored) continue;
     result.now = std::move(*row++);
-    // A trigger has skipped the row. If that counted as a conflict, the request would be repeated without end.
+    // A trigger has skipped the row. Treating that as a conflict would retry the request forever.
     if (result.obstacle == Obstacle::none && result.now.version == writes[i].was) {
       result.obstacle = Obstacle::rejected;
       result.cause =
@@ -69,7 +69,7 @@ std::string key_text(std::string_view key) {
 }
 
 std::string key_of(std::string_view text) {
-  return http::percent_decode(text).value_or(std::string(text));  // a row that somebody else has made
+  return http::percent_decode(text).value_or(std::string(text));  // fallback: a row of another program
 }
 
 std::string new_id() {

@@ -1,7 +1,7 @@
-// Where the state of keys is kept: one table of a database that all ringsides of a cluster reach. Two engines
-// have the same table and the same statement: a file of SQLite for the ringsides of one machine, and
-// PostgreSQL, or what speaks its protocol, for several. All functions may block, so they are called on threads
-// of their own (worker/state/).
+// Stores the state of keys in one table of a database that all ringsides of a cluster can reach. Two engines
+// use the same table and the same statement: an SQLite file for the ringsides of one machine, and PostgreSQL
+// or a compatible server for several machines. All functions may block, so they are called on dedicated
+// threads (worker/state/).
 //
 //   ringside_state  key      text     percent-encoded where it is not plain ASCII (%XX)
 //                   version  bigint   state/row.hpp
@@ -11,8 +11,8 @@
 //                   expires  bigint   milliseconds since 1970; 0: never
 //                   changed  bigint   the same
 //                   alarm    bigint   the same: when the app gets a request for the key
-//   ringside_answers  id, key, answer, expires   what repeated requests get (state::KeptAnswer); indexed by key for erasure
-//   ringside_store  id, format, app   one row: a random name of the store, the version of the table, and whose it is
+//   ringside_answers  id, key, answer, expires   stored responses (state::KeptAnswer); key index for erasure
+//   ringside_store  id, format, app   one row: random store name, table version, and the app that owns it
 #pragma once
 
 #include <memory>
@@ -29,14 +29,14 @@
 
 namespace ringside::store {
 
-inline constexpr int format = 1;  // of the table; a later one is refused
+inline constexpr int format = 1;  // version of the table; a store with a later version is refused
 
-// Why it does not work, in a sentence that names the remedy.
+// A store error. `text` is a sentence that names the cause and the remedy.
 struct Failure {
   std::string text;
-  bool is_lasting = false;  // it will not end by itself: a wrong password, a later format
+  bool is_lasting = false;  // permanent error, such as a wrong password or a later format
   state::Obstacle obstacle =
-      state::Obstacle::none;  // otherwise the store works, and only a row was in the way
+      state::Obstacle::none;  // any other value: the store works, and only a row caused the failure
 };
 template <class T>
 using Answer = Result<T, Failure>;
@@ -56,36 +56,36 @@ class Store {
  public:
   virtual ~Store() = default;
 
-  // The rows of these keys, in their order. A key without a row has version 0.
+  // Returns the rows of these keys, in the same order. A key without a row has version 0.
   virtual Answer<std::vector<state::Row>> read(std::span<const std::string_view> keys) = 0;
-  // The answers that these requests have had, in their order; null: none, or it has expired.
+  // Returns the stored responses to these requests, in the same order; null: none, or expired.
   virtual Answer<std::vector<state::KeptAnswerPtr>> answers(std::span<const state::RepeatId>,
                                                             WallTime now) = 0;
-  // In one transaction, each row with its answers for itself. The keys are in ascending order, and none is there twice. After a
-  // failure nobody knows whether anything was stored. A row that is locked or rejected is no failure: its result names the
-  // obstacle, and the other rows are written without it, in several transactions.
+  // Writes the rows in one transaction; each succeeds or fails together with its stored responses. Keys must
+  // be unique and ascending. After a Failure the commit result is unknown. A locked or rejected row is no
+  // Failure: its result names the obstacle, and the other rows are written in several transactions.
   virtual Answer<std::vector<state::Written>> write(std::span<const state::Write>, WallTime now) = 0;
-  // Up to `most` keys with a value or an alarm, in ascending order of their encoded text, behind `after`.
+  // Returns up to `most` keys after `after` that have a value or an alarm, ordered by their encoded text.
   virtual Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                            WallTime now) = 0;
-  // Up to `most` alarms that are due before `until`, in the order of time and encoded key, behind `after`.
+  // Returns up to `most` alarms after `after` that are due before `until`, ordered by time and encoded key.
   virtual Answer<std::vector<state::Alarm>> alarms(const state::Alarm& after, WallTime until, int most) = 0;
-  // Up to `most` answers that have not expired, in ascending order of their ids, behind `after`.
+  // Returns up to `most` unexpired stored responses after `after`, ordered by id.
   virtual Answer<std::vector<KeptFor>> list_answers(state::RepeatId after, int most, WallTime now) = 0;
-  // Adds answers, whatever the rows of their keys are. Each replaces an earlier one to the same request.
+  // Stores responses regardless of the rows of their keys. Each replaces an earlier one to the same request.
   virtual Answer<void> add_answers(std::span<const KeptFor>) = 0;
-  // What has to be done now and then: makes what was written safe from a power cut, and forgets expired answers and rows
-  // that have had no value for a day. Returns when to call it again. Locked rows stay for the next time. A row that the
-  // database does not let go is a Failure with an obstacle.
+  // Periodic maintenance: syncs earlier writes to disk, and deletes expired responses and rows that have had
+  // no value for a day. Returns the delay until the next call. Locked rows are left for that call. If the
+  // database refuses to delete a row, the result is a Failure with an obstacle.
   virtual Answer<Millis> maintain(WallTime now) = 0;
-  // The random name that the store got when it was made.
+  // Returns the random name that the store was given at its creation.
   [[nodiscard]] virtual const std::string& id() const = 0;
 };
 
 struct Options {
   std::string where{};   // file:/path or postgres://...
-  std::string app{};     // whose state it is; a store of another app is refused. Empty: not checked
-  Millis fsync{1000};    // files: how much a power cut may cost; 0: nothing. PostgreSQL has its own settings
+  std::string app{};     // owner of the state; a store of another app is refused. Empty: not checked
+  Millis fsync{1000};    // files only: a power failure may lose the writes of this period; 0: none
   Millis lock_wait{10};  // PostgreSQL: how long a write waits for a locked row; all other writes wait as long
 };
 

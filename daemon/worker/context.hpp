@@ -1,4 +1,4 @@
-// What the parts of one worker share. Everything in here belongs to one thread.
+// State shared by the components of one worker. Only that worker's thread may access it.
 #pragma once
 
 #include <array>
@@ -39,7 +39,7 @@
 
 namespace ringside::worker {
 
-// The table's limits as the parser takes them.
+// The limits of base/limits.hpp, in the form that the HTTP/1 parser takes.
 inline constexpr http1::Limits http_limits{.request_line = limits::request_line_bytes,
                                            .field_line = limits::field_line_bytes,
                                            .head = limits::head_bytes,
@@ -49,13 +49,13 @@ inline constexpr http1::Limits http_limits{.request_line = limits::request_line_
                                            .trailer_fields = limits::trailer_fields,
                                            .trailer = limits::trailer_bytes};
 
-// The same for both ends of a link.
+// Settings of a link between members. Both ends use the same values.
 inline constexpr http2::Settings link_settings{.stream_window = limits::stream_window_bytes,
                                                .frame_bytes = limits::link_frame_bytes,
                                                .trailer_bytes_max = limits::h2_trailer_bytes,
                                                .upgrades = true};
 
-// A client's connection: its heads are those that HTTP/1 takes, beside four pseudo-fields.
+// Settings of a client connection. The head limits are those of HTTP/1, plus four pseudo-fields.
 inline constexpr http2::Settings client_settings{.streams_max = limits::client_streams,
                                                  .stream_window = limits::stream_window_bytes,
                                                  .head_bytes_max = limits::head_bytes + 32 * limits::fields,
@@ -64,8 +64,8 @@ inline constexpr http2::Settings client_settings{.streams_max = limits::client_s
                                                  .resets_burst = limits::client_resets_burst,
                                                  .resets_per_second = limits::client_resets_per_second};
 
-// A connection to an app that speaks HTTP/2. Until the app has said how many streams it takes, it is asked
-// for no more than the least that RFC 9113 5.1.2 recommends.
+// Settings of a connection to an HTTP/2 app. Until the app announces its stream limit, this node opens at
+// most the minimum that RFC 9113 5.1.2 recommends.
 inline constexpr http2::Settings app_settings{.streams_max = 100,
                                               .stream_window = limits::stream_window_bytes,
                                               .trailer_bytes_max = limits::h2_trailer_bytes,
@@ -90,65 +90,65 @@ struct Load;
 
 class HttpExchange;
 
-// Which of the requests under way are ended from here.
+// Selects the in-flight requests that this node aborts.
 enum class Cut : std::uint8_t {
-  hanging,  // reads at this node's app, which answers nobody: they go on to the next owner
-  at_app,   // what is at this node's app, or waits for it
+  hanging,  // reads at this node's unresponsive app; they move to the next owner
+  at_app,   // requests that are at this node's app or wait for it
   all,
 };
 
-// The parts of one worker, which Worker owns. Null only while the worker is made.
+// The components of one worker, owned by Worker. The pointers are null only during its construction.
 struct Parts {
   Control* control = nullptr;             // the control thread
-  Admission* admission = nullptr;         // how many requests this worker takes on
+  Admission* admission = nullptr;         // limits the requests that this worker accepts
   AppPool* app = nullptr;                 // connections to this node's app
-  AppLinks* app_links = nullptr;          // the same, when it speaks HTTP/2
-  Breakers* breakers = nullptr;           // members whose connections fail again and again
+  AppLinks* app_links = nullptr;          // connections to an app that speaks HTTP/2
+  Breakers* breakers = nullptr;           // members whose connections fail repeatedly
   PeerLinks* peers = nullptr;             // links to the other ringsides
   RingpopClient* proxy = nullptr;         // requests to ringpop-node members
   Relay* relay = nullptr;                 // TChannel: connections and calls
-  RestartQueue* restart_queue = nullptr;  // for requests while the app restarts
-  Watches* watches = nullptr;             // requests of the API that wait for news
+  RestartQueue* restart_queue = nullptr;  // holds requests while the app restarts
+  Watches* watches = nullptr;             // API requests that wait for a change
   HeldKeys* held_keys = nullptr;          // members that hold keys; shared by all workers
   StateClient* state = nullptr;  // the state of keys; stays null without state.store and app.key_concurrency
-  ActorService* actors = nullptr;        // actors of Dapr at the app; stays null without listen.dapr
-  OtherApps* other_apps = nullptr;       // ringsides of other apps; likewise
+  ActorService* actors = nullptr;        // the app's Dapr actors; stays null without listen.dapr
+  OtherApps* other_apps = nullptr;       // ringsides of other apps; stays null without listen.dapr
   DetachedRequests* detached = nullptr;  // requests without a client
   UpstreamHeads* upstream_heads = nullptr;
-  Load* load = nullptr;  // which owners and keys are asked for
+  Load* load = nullptr;  // request counts by owner and by key
 };
 
 // Keys, certificates and tokens, for connections that are dialled or accepted from now on.
 struct Credentials {
-  security::PeerSecurity security;  // of members
-  security::TlsPtr client_tls;      // of clients that come over TLS; null: no listener speaks it
+  security::PeerSecurity security;  // for connections between members
+  security::TlsPtr client_tls;      // for TLS clients; null: no listener uses TLS
   security::AppTokenPtr app_token;  // for the app; null: none
 };
 
-// Log lines that strangers can cause.
+// Rate limits for log lines that untrusted parties can trigger.
 struct StrangersLog {
   obs::LogPace bad_proxy_headers, bad_handshakes, turned_away, large_heads;
   std::array<obs::LogPace, 256> response_fields;  // by a hash of the field's name and of the kind of cause
 };
 
-// Memory that each request uses again.
+// Memory that is reused for each request.
 struct Scratch {
-  DateField date;                    // of replies to clients
-  Times deadlines;                   // that apps are told
+  DateField date;                    // Date field of responses to clients
+  Times deadlines;                   // formats the deadlines that are sent to apps
   http::ResponseHead scratch_reply;  // a head that is being written
-  Route route;                       // where a request belongs
+  Route route;                       // routing result of the current request
 };
 
-// What this worker knows of the ring beside its view, and the requests that depend on its changes.
+// Ring state that this worker keeps in addition to its view, and the requests that depend on ring changes.
 struct Waiting {
   explicit Waiting(obs::WorkerMetrics& metrics) : ring_waiters(waiting_limit, metrics) {}
 
-  WaitingLimit waiting_limit;  // of requests that wait for an owner or for the app
+  WaitingLimit waiting_limit;  // limits the requests that wait for an owner or for the app
   RingWaiters ring_waiters;
-  Instant owner_until = Clock::now() + limits::owner_expected;  // while there is none, one is expected
-  // Tunnels, event streams and long polls: they end when their key moves. Each knows its place.
+  Instant owner_until = Clock::now() + limits::owner_expected;  // end of the wait for a first owner
+  // Tunnels, event streams and long polls, which end when their key moves. Each stores its own index.
   std::vector<HttpExchange*> open_ended;
-  forward::PastRings past_rings;  // that named this node's keys until lately
+  forward::PastRings past_rings;  // recent rings, to tell whether this node owned a key
 };
 
 struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
@@ -168,7 +168,7 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
     if (!configuration.drain.app_path.empty()) served_keys.emplace();
   }
 
-  // Of the member at that address; empty: it has none, or there is none.
+  // Returns the name of the member at `address`; empty if there is no such member or it has no name.
   [[nodiscard]] std::string name_of(std::string_view address) const {
     const api::MemberView* member = api::member_at(*view, address);
     return member == nullptr || member->name == address ? std::string() : member->name;
@@ -176,20 +176,20 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
 
   void take_routes() { routes.push_back(*routes::Table::compile(*view->routes)); }
 
-  // After a view. Requests that are under way keep the address with which they began.
+  // Call after a view change. In-flight requests keep the address with which they began.
   void take_self_address() {
     if (view->address == self_address) return;
     self_address = *own_addresses.insert(view->address).first;
   }
 
-  // Of this member's cluster, for a connection that the member with the name `server` accepts.
+  // Identifies this member's cluster on a connection that the member named `server` accepts.
   [[nodiscard]] http2::ClusterMark cluster_mark(const std::string& server) const {
     const auto hash = [](const std::string& text) { return text.empty() ? 0 : ring::fingerprint32(text); };
     return {hash(view->cluster), hash(view->cluster_app), hash(server)};
   }
   [[nodiscard]] http2::Settings peer_settings(const std::string& server) const {
     http2::Settings settings = link_settings;
-    // One link carries all that another worker has for this member.
+    // One link carries all requests of a remote worker to this member.
     settings.streams_max = static_cast<std::uint32_t>(config.forward.streams + config.forward.in_flight);
     settings.mark = cluster_mark(server);
     return settings;
@@ -201,12 +201,12 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
            differ(ours.member, peer.member);
   }
 
-  // What is to go wrong on purpose towards that member; null: nothing.
+  // Returns the fault to inject into traffic to that member; null: none.
   [[nodiscard]] const Fault* fault_towards(std::string_view address) const {
     return view->faults ? view->faults->of(address) : nullptr;
   }
 
-  // Of a request's body, kept so that a try can be repeated.
+  // Maximum number of bytes of a request body that are buffered for a retry.
   [[nodiscard]] std::size_t replay_bytes() const {
     return static_cast<std::size_t>(config.forward.retry.buffer);
   }
@@ -219,15 +219,15 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
   WriteBatch batch;
   AccessLog access_log;
   Rng rng;                     // request ids
-  ClientLimits client_limits;  // before the first connection
-  // Of listen.ingress; checked when the configuration was loaded. The last table is in force. A request that is
-  // under way keeps a pointer into its own.
+  ClientLimits client_limits;  // set before the first connection
+  // Route tables of listen.ingress, validated when the configuration was loaded. The last one is current. An
+  // in-flight request keeps a pointer into the table with which it began.
   std::list<routes::Table> routes;
   forward::RetryBudget retry_budget;
-  api::ViewPtr view;                      // of the latest membership and ring; replaced between two handlers
-  std::string_view self_address;          // this node's in the ring, as of `view`
-  std::set<std::string> own_addresses;    // all that this node has had
-  std::optional<ServedKeys> served_keys;  // by this node's app; only if it is told of them
+  api::ViewPtr view;                      // latest membership and ring; replaced only between handlers
+  std::string_view self_address;          // this node's address in the ring, as of `view`
+  std::set<std::string> own_addresses;    // all addresses that this node has had
+  std::optional<ServedKeys> served_keys;  // keys that the app has served; only with drain.app_path
   bool draining = false;
 };
 

@@ -1,4 +1,4 @@
-// What a worker asks of the control thread. Called on the worker's thread; nothing here waits.
+// A worker's interface to the control thread. All functions run on the worker's thread and do not block.
 #pragma once
 
 #include <functional>
@@ -19,11 +19,11 @@ class Control {
   virtual void run(api::Command, api::Reply) = 0;
   virtual void proxy(net::ProxyCall) = 0;       // a request for a ringpop-node member
   virtual void receive(net::IncomingCall) = 0;  // a TChannel call to this node itself
-  // A peer's connection for gossip that came in through TLS. Takes over its descriptor.
+  // Hands over a peer's gossip connection that arrived over TLS. Takes ownership of its descriptor.
   virtual void adopt_gossip(net::Stream::Released, std::string remote) = 0;
   virtual void app_refused() = 0;                          // nothing listens at the app's address
   virtual void peer_lost(const std::string& address) = 0;  // a connection to that member broke or was refused
-  // Sums up the load of all workers (Worker::add_stats). The answer may come on any of their threads.
+  // Sums the load of all workers (Worker::add_stats). `answer` may run on any worker's thread.
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)> answer) = 0;
 
  protected:

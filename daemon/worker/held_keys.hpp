@@ -2,11 +2,11 @@
 // holder, until it has been unused for limits::stay_idle. The holder is often not the key's owner in the
 // ring.
 //
-// All workers share one table: a key that one of them serves is in use for all. A mutex guards it.
-// Nobody takes it for a visit until a first key has stayed.
+// All workers share one table, so a key that one worker serves is in use for all. A mutex guards the table.
+// Visits do not lock it until the first key has been held.
 //
-// A visit is a request for a key with state that has not come by such a route: an alarm, a call of /v1/state, or a
-// request of another route. It goes to the holder, too. It neither begins a stay nor restarts its idle time.
+// A visit is a request for a key with state that arrives by any other path: an alarm, a /v1/state call, or a
+// request on another route. It also goes to the holder, but neither begins a stay nor resets its idle time.
 #pragma once
 
 #include <atomic>
@@ -28,52 +28,52 @@ namespace ringside::worker {
 class HeldKeys {
  public:
   struct Holder {
-    bool here = false;     // this node's app
-    std::string member{};  // or this other member; empty: none is known
+    bool here = false;     // this node's app holds the key
+    std::string member{};  // the other member that holds it; empty: none is known
   };
-  // Counts as a use of the key.
+  // Returns the holder of the key, and records a use of the key.
   [[nodiscard]] Holder find(std::string_view key, Instant now);
-  // The same for a visit. It does not count as a use.
+  // Like find(), but for a visit: it does not record a use.
   [[nodiscard]] Holder peek(std::string_view key, Instant now) const;
   [[nodiscard]] bool is_elsewhere(std::string_view key, Instant now) const {
     return !peek(key, now).member.empty();
   }
-  // False: no key has ever stayed, as far as this node knows. Takes no lock.
+  // Returns false if no key has ever been held, as far as this node knows. Takes no lock.
   [[nodiscard]] bool was_used() const { return was_used_.load(std::memory_order_acquire); }
 
-  // A request for the key is at this node's app, and has left it. Each enter() is followed by a leave().
+  // Record that a request for the key enters or leaves this node's app. Each enter() needs one leave().
   void enter(std::string_view key, Instant now);
   void leave(std::string_view key, Instant now);
 
-  // A stay does not end during a visit, because the owner would read the state before the visit has changed it.
-  // False: the key is not held here, and no end_visit() follows.
+  // A stay does not end during a visit, because the owner would read the state before the visit changes it.
+  // Returns false if the key is not held here; end_visit() must not be called then.
   [[nodiscard]] bool begin_visit(std::string_view key, Instant now);
   void end_visit(std::string_view key);
 
-  // A response came from that member, though the ring names another one.
+  // Records `member` as the holder: a response came from it, although the ring names another owner.
   void learn(std::string_view key, std::string_view member, Instant now);
-  // The member that was taken for the holder, or this one, does not serve the key any more.
+  // Called when the presumed holder, which may be this node, no longer serves the key.
   void forget(std::string_view key);
 
-  // The keys that this node owns and other members hold, as they all have said. Replaces what they said before.
-  // Of several claims to a key, this node's wins unless the other outranks it, and then the first one.
-  // Returns the claims that have lost. `member` is empty for this node's.
+  // Replaces the other members' previous claims to keys that this node owns. Among several claims to a key,
+  // this node's wins unless the other member outranks it; otherwise the first claim wins.
+  // Returns the losing claims. `member` is empty for this node's.
   [[nodiscard]] std::vector<api::HeldBy> replace_told(const std::vector<api::HeldBy>&, Instant now);
-  // This node's claim has lost. Requests that are open here still end with leave() or end_visit().
+  // Drops this node's losing claims. Requests that are open here still end with leave() or end_visit().
   void give_up(const std::vector<std::string>& keys);
 
-  // The keys that this node's app holds, as far as `wanted` takes them.
+  // Returns the keys that this node's app holds and that `wanted` accepts.
   [[nodiscard]] std::vector<std::string> held_here(Instant now,
                                                    const std::function<bool(std::string_view)>& wanted) const;
 
-  [[nodiscard]] std::size_t size() const;  // entries, also those that are over
+  [[nodiscard]] std::size_t size() const;  // number of entries, including expired ones
 
  private:
   struct Entry {
     std::string member{};    // empty: this node's app
-    std::uint32_t open = 0;  // requests at this node's app, also visits
-    bool told = false;       // by the member itself: holds until all are asked again
-    bool given_up = false;   // it only counts `open`, until the next enter()
+    std::uint32_t open = 0;  // requests at this node's app, including visits
+    bool told = false;       // reported by the member itself; valid until all members are asked again
+    bool given_up = false;   // the entry only tracks `open`, until the next enter()
     Instant used{};
   };
   [[nodiscard]] static bool is_current(const Entry&, Instant now);
@@ -83,7 +83,7 @@ class HeldKeys {
   std::atomic<bool> was_used_ = false;
   mutable std::mutex mutex_;
   boost::unordered_flat_map<std::string, Entry, TextHash, std::equal_to<>> keys_;
-  std::size_t sweep_at_ = 1024;  // entries, after which those that are over are removed
+  std::size_t sweep_at_ = 1024;  // expired entries are removed when the table reaches this size
 };
 
 }  // namespace ringside::worker

@@ -14,7 +14,7 @@ void Load::count(std::string_view address, std::string_view key) {
   if (!key.empty() && rng.below(limits::hot_key_sample) == 0) keys.count(key, ring::fingerprint32(key));
 }
 
-// Members that are gone are counted until there are too many of them.
+// Counters of departed members are kept until the table exceeds limits::members.
 void Load::forget_absent(const api::View& view) {
   if (owners.size() <= limits::members) return;
   boost::unordered::erase_if(

@@ -1,6 +1,5 @@
-// For whom this worker's requests are: how many each owner got, and which keys are asked for most. One
-// worker's; GET /v1/stats adds up all. On the way of every request, so it allocates only for an owner that it
-// has not met yet.
+// One worker's request statistics: the count for each owner, and the most requested keys. GET /v1/stats sums
+// them over all workers. This code runs for every request, so it allocates only when it sees a new owner.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -20,8 +19,8 @@ namespace ringside::worker {
 struct Load {
   explicit Load(std::uint64_t seed) : rng(seed) {}
 
-  // A try at the app or the ringside of the member at `address`. The key is empty when there is none. Which
-  // keys are looked at is by chance: one in so many would always miss what comes in turns.
+  // Counts an attempt at the app or the ringside of the member at `address`. `key` is empty if there is none.
+  // Keys are sampled at random, because a fixed interval would always miss some keys of a periodic pattern.
   void count(std::string_view address, std::string_view key);
   void forget_absent(const api::View&);
   [[nodiscard]] api::Stats stats() const;

@@ -1,5 +1,5 @@
-// An admin command that the control thread runs for a request of the API. Its reply comes back to this thread
-// by post. Belongs to the request; a reply that comes after forget() or the end of this object is dropped.
+// An admin command that the control thread runs for an API request, which owns this object. The reply is
+// posted back to this thread. A reply that arrives after forget() or after destruction is dropped.
 #pragma once
 
 #include <boost/asio/post.hpp>

@@ -1,5 +1,5 @@
-// Sends a piece of a body on a stream of an HTTP/2 connection. Long pieces are written at once and without a copy, as far as
-// the connection takes them. The rest leaves with the next flush, which must follow in either case.
+// Sends a piece of a body on an HTTP/2 stream. Long pieces are written immediately and without a copy, as far
+// as the connection accepts them. The next flush sends the rest. The caller must always flush.
 #pragma once
 
 #include <string>

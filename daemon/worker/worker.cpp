@@ -149,7 +149,7 @@ struct Worker::State {
     load.forget_absent(*context.view);
     if (ring_moved || holders_known) context.ring_waiters.wake();
     if (ring_moved && state_client) state_client->ring_changed();
-    // Until the others know that this member leaves, they would lead clients that come back here again.
+    // Until the other members know that this one is leaving, they would route reconnecting clients back here.
     if (ring_moved && context.view->drain.state == api::DrainState::announcing)
       after_announcement.after(limits::announced_time);
     else if (ring_moved)
@@ -160,7 +160,7 @@ struct Worker::State {
     watches.on_view();
   }
 
-  // It is elsewhere now: what is under way ends where it began.
+  // Called when the app's address has changed. In-flight requests finish at the old address.
   void leave_app() {
     app.leave();
     app_links.leave();
@@ -189,7 +189,7 @@ struct Worker::State {
     end_open_ended([](HttpExchange& exchange) { exchange.ring_moved(); });
   }
 
-  // One that ends leaves its place to the last, so the last come first.
+  // Iterates backwards, because an exchange that ends is replaced by the last element.
   void end_open_ended(const auto& end) {
     if (context.config.forward.upgrade_on_move != config::UpgradeOnMove::close) return;
     const auto& all = context.open_ended;
@@ -197,7 +197,7 @@ struct Worker::State {
       if (i < all.size()) end(*all[i]);
   }
 
-  // Members' connections that may not be plain any longer: what is under way on them ends well.
+  // Gracefully closes the plaintext connections between members that are no longer allowed.
   void end_plain() {
     if (!context.security.dials_plain) links.retire_plain();
     relay.end_plain(context.security);
@@ -216,8 +216,8 @@ struct Worker::State {
     if (callbacks) callbacks->cut(what);
   }
 
-  // A peer's link ends when its requests are answered and the GOAWAY has been written: the peer must know
-  // what ran.
+  // A peer's link closes only after its responses and the GOAWAY have been written, because the peer must
+  // know which requests were executed.
   void finish_draining() {
     if (on_drained && clients.empty() && http2_clients.empty() && peers.empty() && proxied.idle() &&
         detached.idle() && (!callbacks || callbacks->idle()) && relay.drained())
@@ -242,11 +242,11 @@ struct Worker::State {
   std::optional<StateClient> state_client;
   std::shared_ptr<ActorService> actors;
   std::optional<OtherApps> other_apps;
-  std::optional<ActorCallbacks> callbacks;  // at the first worker, as are the alarms
+  std::optional<ActorCallbacks> callbacks;  // on the first worker only, like `alarms`
   std::optional<AlarmCalls> alarms;
   TlsAcceptor door;
-  std::vector<std::unique_ptr<const WebGuard>> guards;  // one for each listener of the API and of Dapr's
-  std::vector<std::unique_ptr<ApiAccess>> accesses;     // the same
+  std::vector<std::unique_ptr<const WebGuard>> guards;  // one for each API or Dapr listener
+  std::vector<std::unique_ptr<ApiAccess>> accesses;     // one for each API listener
   std::vector<std::unique_ptr<net::Acceptor>> acceptors;
   std::unordered_map<ClientSession*, std::unique_ptr<ClientSession>> clients;
   std::unordered_map<Http2Server*, std::unique_ptr<Http2Server>> http2_clients, peers;
@@ -362,8 +362,8 @@ void Worker::adopt(int fd, std::function<void(net::Socket)> taker) {
       ::close(fd);
       return;
     }
-    // As on connections that we dial: a member whose host has vanished is noticed though answers are under
-    // way.
+    // As on outgoing connections, this detects a member whose host has vanished, even while responses are in
+    // flight.
     net::end_when_silent(fd);
     socket.non_blocking(true, error);
     if (!error) taker(std::move(socket));

@@ -1,6 +1,6 @@
-// One data thread: accepts clients on every listener but that of peers, takes over peers'
-// links from the control thread, and forwards. It shares nothing: a new View comes by post, counters are read
-// by others and written here alone.
+// One data thread. It accepts clients on every listener except the peer listener, takes over peer links from
+// the control thread, and forwards requests. It shares nothing: a new View is posted to it, and only this
+// thread writes its counters, which other threads read.
 #pragma once
 
 #include <functional>
@@ -28,8 +28,8 @@ namespace ringside::worker {
 
 class Worker {
  public:
-  // `index` is its place in metrics.workers. Made on the main thread before the threads start.
-  // `app`: made for all workers; empty: this one has the app for itself.
+  // `index` is the position in metrics.workers. Constructed on the main thread before the threads start.
+  // `app` is shared by all workers. If it is empty, this worker is the only user of the app.
   Worker(int index, const config::Config&, const obs::Metrics&, std::uint64_t seed, api::ViewPtr first_view,
          Control&, SharedApp app = {}, const ClientLimits& = {});
   ~Worker();  // stops and joins
@@ -39,15 +39,15 @@ class Worker {
   struct Listeners {
     std::span<const net::ListeningSocket> api{}, ingress{}, tchannel{}, telemetry{}, dapr{};
   };
-  void start(const Listeners&, std::unique_ptr<net::Uring>);  // nullptr: with epoll alone
+  void start(const Listeners&, std::unique_ptr<net::Uring>);  // nullptr: uses epoll only
 
-  // From any thread.
+  // These functions may be called from any thread.
   void set_view(api::ViewPtr);
-  void adopt_http2(int fd, std::string first_bytes);     // takes over the descriptor
-  void adopt_tchannel(int fd, std::string first_bytes);  // of another ringside, for calls; the same
-  void adopt_tls(int fd, std::string first_bytes, std::string remote);  // of who knows: TlsAcceptor finds out
-  // Before start(), and when keys, certificates or tokens have changed. `clients`: for the listeners that
-  // speak TLS. No tokens: none are asked for, and the app is sent none.
+  void adopt_http2(int fd, std::string first_bytes);     // takes ownership of the descriptor
+  void adopt_tchannel(int fd, std::string first_bytes);  // likewise, for calls from another ringside
+  void adopt_tls(int fd, std::string first_bytes, std::string remote);  // TlsAcceptor detects the protocol
+  // Set before start(), and whenever keys, certificates or tokens change. `clients` is for the TLS listeners.
+  // With null tokens, none is required of clients and none is sent to the app.
   struct Security {
     security::PeerSecurity peers{};
     security::TlsPtr clients{};
@@ -57,20 +57,20 @@ class Worker {
   void set_security(Security);
   void relay(net::TunnelNews);
   void serve_proxied(net::ProxiedRequest);
-  // Calls `next` on this worker's thread, when it has taken all that it was given before.
+  // Calls `next` on this worker's thread, after it has processed everything that was posted earlier.
   void after_all(std::function<void()> next);
-  // Adds the keys that this node's app has served last through this one, then calls `next` on its thread.
+  // Adds the keys that the app has recently served through this worker, then calls `next` on its thread.
   struct KeysServed {
     std::set<std::string> names;
-    bool complete = true;  // none has been forgotten
+    bool complete = true;  // no key has been evicted
   };
   void add_served_keys(std::shared_ptr<KeysServed>, std::function<void()> next);
-  // Adds this one's load, then calls `next` on this worker's thread.
+  // Adds this worker's load to the sum, then calls `next` on this worker's thread.
   void add_stats(std::shared_ptr<api::Stats>, std::function<void()> next);
-  // Stops accepting, lets what is under way finish, then calls `done` on this worker's thread.
+  // Stops accepting, lets in-flight requests finish, then calls `done` on this worker's thread.
   void drain(std::function<void()> done);
-  // Ends the requests that are at this node's app, or with `all` every one; with a reason where there is room
-  // for it.
+  // Aborts the requests that are at this node's app, or every request if `all` is set. The client gets a
+  // reason where the protocol allows one.
   void cut(bool all);
   void end_moved();  // closes the tunnels and streams of keys that another member serves now
   void stop();

@@ -1,6 +1,6 @@
-// What one iteration of a worker's event loop has to write. Each connection with output asks to be flushed, and all are
-// written once, after the handlers that are ready now have run. So a link to another member carries the requests of a
-// whole iteration in one write, which makes forwarding fast. Links go first, because another process waits for them.
+// Batches the writes of one iteration of a worker's event loop. Each connection with output schedules a
+// flush, and is written once after the ready handlers have run. A link thus sends an iteration's requests in
+// one write, which makes forwarding fast. Links go first, because another process waits for them.
 //
 // Finished objects are deleted at the end of the iteration, so that callers further up the stack stay valid.
 #pragma once
@@ -24,7 +24,7 @@ class Deletable {
 class Flushable {
  public:
   virtual void flush() = 0;
-  // The stream whose output may be sent just before flush(), together with that of others.
+  // Returns the stream whose output may be sent just before flush(), in one batch with other streams.
   [[nodiscard]] virtual net::Stream* stream_to_flush() { return nullptr; }
 
  protected:
@@ -47,7 +47,7 @@ class WriteBatch {
   void flush_link(Flushable& link) { schedule(links_, link); }
   void flush(Flushable& session) { schedule(sessions_, session); }
 
-  // Takes over a finished object. It must not be scheduled again; what is scheduled is dropped.
+  // Takes ownership of a finished object and cancels its pending flush. It must not be scheduled again.
   void delete_later(std::unique_ptr<Deletable> object, Flushable* flushable) {
     if (flushable != nullptr && std::exchange(flushable->scheduled_, true)) {  // never scheduled again
       for (auto* list : {&links_, &sessions_})
@@ -65,7 +65,7 @@ class WriteBatch {
     end_soon();
   }
 
-  // Not by a post from within a round: that would have the loop ask the kernel for more before it writes.
+  // Does not post during a poller round, because the loop would then poll the kernel again before it writes.
   void end_soon() {
     if (poller_.in_round() || std::exchange(posted_, true)) return;
     boost::asio::post(io_, [this] {

@@ -53,7 +53,7 @@ void ActorCall::cancel() {
   if (std::exchange(saving_, false)) lose_actor();
 }
 
-// A save has failed or may fail. The app's instance has the change, so it must not go on.
+// A save has failed or may fail. The app's instance contains the change, so it must be deactivated.
 void ActorCall::lose_actor() {
   context_.actors->use([this](dapr::Actors& actors) { actors.lose(key_, Clock::now()); });
 }
@@ -107,7 +107,7 @@ std::optional<state::Change> ActorCall::fail(std::string why) {
   return std::nullopt;
 }
 
-// A document may be above the limit already, after an import or a smaller state.value_max. It can still shrink.
+// A document may already exceed the limit, after an import or a lowered state.value_max. It may still shrink.
 std::optional<state::Change> ActorCall::change_within_limit(const dapr::Document& document,
                                                             const state::Seen& seen) {
   auto change = change_to(document, net::wall_now());
@@ -220,7 +220,7 @@ std::optional<state::Change> ActorCall::read_reminder(const state::Seen& seen) {
 std::optional<state::Change> ActorCall::set_reminder(const state::Seen& seen) {
   auto document = document_in(seen);
   if (!document) return fail(foreign_value(key_));
-  // The registration may come from the call that is running, and have erased data.
+  // The registration may come from the running call and contain erased data.
   if (context_.actors->use([this](dapr::Actors& actors) { return actors.has_erased_instance(key_); }))
     return fail("the actor's state was erased during a call; the actor is activated anew after that call");
   if (!overwrites_ && document->find_reminder(target_.name) != nullptr) {

@@ -1,5 +1,5 @@
-// A request for the state, a reminder or a timer of an actor, in the words of Dapr's HTTP API. The state is answered where the
-// request comes in: daprd takes changes of it only at the host of the actor. Reminders and timers are answered by the host.
+// Serves a request of Dapr's HTTP API for an actor's state, reminder or timer. The receiving node serves
+// state requests: daprd accepts state changes only at the actor's host. The host serves reminders and timers.
 #pragma once
 
 #include <optional>
@@ -51,7 +51,7 @@ class ActorCall final : public KeyCall {
   dapr::Encoding encoding_ = dapr::Encoding::json;
   std::vector<dapr::Operation> operations_;
   bool saving_ = false;      // a transaction is in flight
-  std::uint64_t stamp_ = 0;  // of the state that it makes
+  std::uint64_t stamp_ = 0;  // the stamp of the state after that transaction
   dapr::Reminder reminder_;
   bool overwrites_ = true;
   std::string answer_;                // JSON; empty: 204

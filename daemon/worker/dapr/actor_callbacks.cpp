@@ -15,7 +15,7 @@
 
 namespace ringside::worker {
 
-// One request to the app. Reused, because a request then needs no memory of its own.
+// One request to the app. Calls are reused to avoid allocations per request.
 class ActorCallbacks::Call final : public Downstream {
  public:
   explicit Call(ActorCallbacks& all) : all_(all), document_(all.context_), exchange_(all.context_, *this) {}
@@ -29,7 +29,7 @@ class ActorCallbacks::Call final : public Downstream {
       target_ += "/method/timer/" + http::percent_encode(due.timer->name);
       body_ = timer_call(due.timer->registration);
     } else if (due.activates) {
-      // An SDK makes the instance before it looks for the method.
+      // An SDK creates the instance before it looks up the method.
       target_ += "/method/RingsideActivate";
       body_ = "{}";
     }
@@ -43,7 +43,7 @@ class ActorCallbacks::Call final : public Downstream {
          .due = number});
   }
 
-  // The reminder that is due then has to be read first.
+  // Reads the document first, to find the reminder that is due at the alarm's time.
   void remind(state::Alarm alarm) {
     key_ = alarm.key;
     what_ = std::move(alarm);
@@ -77,7 +77,7 @@ class ActorCallbacks::Call final : public Downstream {
     return must_repeat_ ? End::undelivered : cancelled_ ? End::cancelled : End::over;
   }
 
-  // After the app's answer to a reminder: stores when the next one is due. True: finish() is called again.
+  // After the app's response to a reminder, stores the next due time. True: finish() is called again.
   [[nodiscard]] bool settle_reminder() {
     if (!reminder_ || result_.end == OwnResult::End::is_void || must_repeat_) return false;
     const dapr::Reminder reminder = *std::exchange(reminder_, std::nullopt);
@@ -131,7 +131,7 @@ class ActorCallbacks::Call final : public Downstream {
          .target = target_,
          .alarm = std::get<state::Alarm>(what_).due,
          .pinned = host && !host->owns_key,
-         // It has the whole turn: after a timeout it would be repeated although its handler succeeds.
+         // The timeout is the whole turn; a shorter one would repeat a reminder whose handler succeeds.
          .timeout = dapr::turn_factor * all_.context_.config.forward.timeout});
   }
 
@@ -147,14 +147,14 @@ class ActorCallbacks::Call final : public Downstream {
     if (!body_.empty() && exchange_->active()) more_body();
   }
 
-  // The reminder is over here: there was none to send, or its next time is stored.
+  // Ends the call after a document access: there was no reminder to send, or storing its next time has ended.
   void document_ended(ActorDocument::End end) {
     result_.end = OwnResult::End::is_void;
     must_repeat_ = end != ActorDocument::End::done;
     finish();
   }
 
-  // Later, because the request is in the middle of ending its response.
+  // Deferred, because the exchange is still ending its response.
   void finish() {
     if (all_.ended_.empty()) boost::asio::post(all_.context_.io, [&all = all_] { all.end_calls(); });
     all_.ended_.push_back(this);
@@ -169,7 +169,7 @@ class ActorCallbacks::Call final : public Downstream {
       false;  // it has not reached the app, or a reminder's document could not be read or written
   bool cancelled_ = false;  // by the app
   std::optional<dapr::Reminder> reminder_;
-  // Another reminder of the actor is due at the same time. The alarm of the row is unchanged then, so it is not announced.
+  // Set if another reminder is due at the same time. The row's alarm is then unchanged and is not announced.
   std::optional<WallTime> following_;
   ActorDocument document_;
   ExchangeHandle exchange_;
@@ -225,7 +225,7 @@ void ActorCallbacks::go_on() {
 void ActorCallbacks::end_calls() {
   const Now now = net::now();
   for (Call* const call : std::exchange(ended_, {})) {
-    // An activation gets an error by design, and what has not reached the app comes again.
+    // An activation gets an error by design, and a request that has not reached the app is retried.
     const bool expects_error = call->due() != nullptr && (call->due()->activates || call->must_repeat());
     const bool failed = call->result().end == OwnResult::End::failed && !expects_error;
     if (failed && failures_.due(Clock::now()))

@@ -1,5 +1,5 @@
-// What this node asks its app for by itself: reminders and timers that are due (PUT), and the end of actors that have been idle
-// or live elsewhere (DELETE). Each request waits for the actor's turn. One worker does it for the whole node.
+// Sends this node's own requests to actors: due reminders and timers (PUT), and deactivations of idle or
+// moved actors (DELETE). Each request waits for the actor's turn. One worker serves the whole node.
 #pragma once
 
 #include <functional>
@@ -21,7 +21,7 @@ class ActorCallbacks {
   ActorCallbacks(Context&, ActorService&);
   ~ActorCallbacks();
 
-  // Alarms of actors that this node hosts. Others are dropped.
+  // Schedules the alarm if this node hosts the actor, and drops it otherwise.
   void remind(const state::Alarm&);
   [[nodiscard]] std::size_t reminders_known() const { return reminders_.size(); }
   void go_on();
@@ -41,9 +41,9 @@ class ActorCallbacks {
   ActorService& service_;
   AppHistory history_;
   state::Alarms reminders_;
-  std::vector<std::unique_ptr<Call>> calls_;  // as many as were ever under way
+  std::vector<std::unique_ptr<Call>> calls_;  // grows to the peak number in flight
   std::vector<Call*> idle_, ended_;
-  std::function<void()> on_idle_;  // null: it does not drain
+  std::function<void()> on_idle_;  // null: not draining
   obs::LogPace failures_;
   net::Timer timer_;
 };

@@ -25,7 +25,7 @@ void ActorDocument::run(bool anew) {
   }
 }
 
-// As for StateCall: a change is checked by the store. That there is nothing to change is not.
+// As in StateCall: the store validates a change, but not the decision to change nothing.
 void ActorDocument::state_is_here(state::Seen&& seen) {
   auto change = edit_(seen);
   changes_ = change.has_value();

@@ -1,5 +1,5 @@
-// Reads the document of an actor (dapr/document.hpp) from the state of its key, and changes it. It takes no turn: the app asks
-// for it while the actor's turn is running.
+// Reads and changes an actor's document (dapr/document.hpp) in the state of its key. It takes no turn,
+// because the app accesses the document during the actor's turn.
 #pragma once
 
 #include <cstdint>
@@ -20,8 +20,8 @@ class ActorDocument final : public StateClient::User {
     unconfirmed,  // the change may have been stored or not
     dropped,      // the key's row is locked or was rejected: nothing was changed
   };
-  // Looks at the state, and says what to change; nullopt: nothing. It is called again when others have changed the key
-  // meanwhile, or when nothing is to be changed and the state was not read for this call. The last call counts.
+  // Returns the change for the given state; nullopt: no change. It is called again after a concurrent change
+  // of the key, or if it returned no change for a state that was not freshly read. The last result is used.
   using Edit = std::function<std::optional<state::Change>(const state::Seen&)>;
   using OnEnd = std::function<void(End)>;
 
@@ -57,7 +57,7 @@ class ActorDocument final : public StateClient::User {
   bool writes_ = false, anew_ = false, changes_ = false;
 };
 
-// nullopt: the state is none of an actor.
+// nullopt: the value is not an actor's document.
 [[nodiscard]] std::optional<dapr::Document> document_in(const state::Seen&);
 [[nodiscard]] state::Change change_to(const dapr::Document&, WallTime now);
 

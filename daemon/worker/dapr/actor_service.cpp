@@ -16,7 +16,7 @@ Instant ActorService::wake_at() {
 }
 
 void ActorService::on_view(const api::View& view) {
-  // An app that was only unhealthy still has its instances. So they are forgotten only if the process is known to be new.
+  // An app that was only unhealthy keeps its instances. Only a process known to be new clears them.
   if (view.actors && !view.actors->process.empty()) {
     const std::string former = std::exchange(process_, view.actors->process);
     if (!former.empty() && former != process_) use([](dapr::Actors& actors) { actors.forget_all(); });

@@ -14,7 +14,7 @@ namespace ringside::worker {
 
 class ActorService {
  public:
-  // `sooner` is called on any thread when something is due before the time that wake_at() gave last. Null: nobody is told.
+  // `sooner` is called on any thread when something is due before the last result of wake_at(). May be null.
   void on_sooner(std::function<void()> sooner);
 
   // Calls `use` with the actors.
@@ -27,7 +27,7 @@ class ActorService {
   // When dapr::Actors::next() has to be called again.
   [[nodiscard]] Instant wake_at();
 
-  // The view that the workers get next. On the control thread.
+  // Called on the control thread with the view that the workers get next.
   void on_view(const api::View&);
 
  private:
@@ -45,7 +45,7 @@ class ActorService {
   dapr::Actors actors_{{.at_once = limits::alarms_at_once}};
   Instant armed_ = never;
   std::function<void()> sooner_;
-  // Of the last view. The ring and the members' types decide where actors live.
+  // From the last view. The ring and the members' actor types determine the hosts of actors.
   std::string process_, types_;
   ring::SnapshotPtr ring_;
 };

@@ -30,7 +30,7 @@ void AppHistory::write() {
   row_.change(
       std::string(dapr::key_prefix) + "/" + context_.view->name,
       [this](const state::Seen& seen) {
-        // A process that is not known may be any.
+        // An unknown process is assumed to be the same one.
         const bool is_same = seen.value != nullptr && (seen.value->bytes == *process_ ||
                                                        seen.value->bytes.empty() || process_->empty());
         if (history_ == History::unknown) history_ = is_same ? History::inherited : History::fresh;
@@ -41,7 +41,7 @@ void AppHistory::write() {
       [this](ActorDocument::End end) { written(end); });
 }
 
-// Calls wait until the row is stored, so that the next run finds it. A row that is locked or rejected must not close all actors.
+// Calls wait until the row is stored for the next run. A locked or rejected row must not block all actors.
 void AppHistory::written(ActorDocument::End end) {
   using End = ActorDocument::End;
   if (end != End::done && end != End::dropped) return again_.after(limits::store_pause);

@@ -1,6 +1,6 @@
-// Finds out whether an earlier run of this member has served the same process of the app, which may then have instances of
-// actors (decisions/0082). A row of the store, dapr//MEMBER, names the process that was served last. One worker does it for
-// the whole node.
+// Detects whether an earlier run of this member has served the same app process, which may then still have
+// actor instances (decisions/0082). The store's row dapr//MEMBER names the process that was served last. One
+// worker serves the whole node.
 #pragma once
 
 #include <optional>
@@ -25,8 +25,8 @@ class AppHistory {
   void written(ActorDocument::End);
 
   Context& context_;
-  std::optional<std::string> process_;  // dapr::AppConfig::process; none: the app has not been up yet
-  dapr::Actors::History history_ = dapr::Actors::History::unknown;  // by the first read of the row
+  std::optional<std::string> process_;  // dapr::AppConfig::process; nullopt: the app has not been up yet
+  dapr::Actors::History history_ = dapr::Actors::History::unknown;  // set by the first read of the row
   ActorDocument row_;
   net::Timer again_;
 };

@@ -21,9 +21,9 @@ namespace {
 using dapr::What;
 
 constexpr std::string_view api_version = "1.16.0+ringside." RINGSIDE_VERSION;  // of Dapr's API
-constexpr std::size_t error_bytes = 8 * 1024;  // of an app's response, for a message
+constexpr std::size_t error_bytes = 8 * 1024;  // of the app's response that an error message quotes
 
-// Clients of gRPC refuse a head of more than 8 KiB, and grpc-message may take three bytes for one.
+// gRPC clients refuse a head above 8 KiB, and the encoding of grpc-message may triple the size.
 constexpr std::size_t rpc_error_bytes = 2 * 1024;
 
 http::ResponseHead rpc_head() {
@@ -124,7 +124,7 @@ void DaprRequest::serve(const http::RequestHead& head, bool end) {
     case What::metadata: return answer_page();
     case What::elsewhere: return fail(missing_part(target_.instead));
     case What::unknown:
-      // The caller would take a 404 for that of the app.
+      // The caller would mistake a 404 for the app's response.
       if (http::find(head.fields, "dapr-app-id"))
         return fail(missing_part("instead of the header dapr-app-id, use /v1.0/invoke/APP/method/PATH"));
       return fail({.status = 404, .code = "ERR_NOT_FOUND", .message = "there is nothing at this path"});
@@ -182,7 +182,7 @@ bool DaprRequest::find_route(const http::RequestHead& head) {
   return true;
 }
 
-// False: it has been refused.
+// False: the request has been refused.
 bool DaprRequest::find_app(const http::RequestHead& head) {
   const std::string_view own = api::app_id_of(*context_.view);
   const bool is_own = target_.name == own;
@@ -231,7 +231,7 @@ void DaprRequest::start(const http::RequestHead& head, bool end) {
   if (calls) {
     if (sent.framing.kind == http::BodyKind::none) sent.framing = {http::BodyKind::length, 0};
     sent.fields.push_back(
-        {"Ringside-Retry", "0", http::Name::ringside_retry});  // an actor is no idempotent PUT
+        {"Ringside-Retry", "0", http::Name::ringside_retry});  // an actor call is not idempotent
     if (!http::find(sent.fields, http::Name::dapr_reentrancy_id)) {
       chain_ = hex(context_.rng.next(), 16) + hex(context_.rng.next(), 16);
       sent.fields.push_back({"Dapr-Reentrancy-Id", chain_});
@@ -396,7 +396,7 @@ void DaprRequest::fail(const dapr::Error& error) {
   client_.send_reply(head, true);
 }
 
-// `data`: the body of a good response, or with Reply::metadata the whole message.
+// `data`: the body of a successful response, or with Reply::metadata the whole message.
 void DaprRequest::reply_rpc(std::string_view data) {
   phase_ = Phase::none;
   client_.send_reply(rpc_head(), false);

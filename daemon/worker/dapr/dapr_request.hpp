@@ -1,5 +1,5 @@
-// A request to listen.dapr, over HTTP or gRPC. It becomes an HttpExchange, whose response is translated into what daprd would
-// answer.
+// A request to listen.dapr, over HTTP or gRPC. It becomes an HttpExchange, whose response is translated into
+// the response that daprd would send.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +22,7 @@ class DaprRequest final : public Downstream {
   DaprRequest(Context&, Downstream& client);
   ~DaprRequest();
 
-  // Begins another request. The head's views are needed only during the call; the Client must outlive the request.
+  // Begins a request. The head's views are used only during the call; the Client must outlive the request.
   void begin(const http::RequestHead&, const Client&, bool end);
   [[nodiscard]] std::size_t body_room() const;
   void body(std::string_view);
@@ -45,9 +45,9 @@ class DaprRequest final : public Downstream {
  private:
   enum class Phase : unsigned char {
     none,
-    gathering,  // the message of a gRPC call is coming
+    gathering,  // the message of a gRPC call is being received
     waiting,    // no member has actors of this type yet
-    asked,      // the exchange has it
+    asked,      // the request has been passed to the exchange
   };
 
   void serve(const http::RequestHead&, bool end);
@@ -64,7 +64,7 @@ class DaprRequest final : public Downstream {
   void answer(int status, std::string json);
   void fail(const dapr::Error&);
   void reply_rpc(std::string_view data);
-  [[nodiscard]] std::string trouble() const;  // of the response that was gathered
+  [[nodiscard]] std::string trouble() const;  // the error message of the buffered response
 
   Context& context_;
   Downstream& client_;
@@ -74,20 +74,20 @@ class DaprRequest final : public Downstream {
   bool to_head_ = false, body_ended_ = false;
   std::string method_;
   dapr::Target target_;
-  OwnedHead head_;  // while it waits
+  OwnedHead head_;  // a copy for use while the request waits
   Route route_;
   std::string chain_;
   http::RequestHead sent_;  // memory for the head that the exchange gets
 
   bool is_rpc_ = false;
-  std::string rpc_name_, message_;  // message_: as it came, with its prefix
+  std::string rpc_name_, message_;  // message_: as received, with its prefix
   std::optional<dapr::Rpc> rpc_;
   std::size_t body_sent_ = 0;
 
   // A response that is translated.
   bool gathers_ = false;
-  bool of_ringside_ = false, too_deep_ = false;  // by its Ringside-Error
-  bool is_cut_ = false;                          // reply_ lacks its end
+  bool of_ringside_ = false, too_deep_ = false;  // derived from its Ringside-Error
+  bool is_cut_ = false;                          // reply_ is truncated
   int status_ = 0;
   std::string reply_;
 

@@ -1,5 +1,5 @@
-// The member that hosts an actor: the owner of its key, or if the owner's app does not have this type, the next member in the
-// ring whose app has it. Members tell each other by a label which types their apps have. Pure.
+// Finds the member that hosts an actor: the key's owner, or, if its app lacks the actor's type, the next
+// member in the ring whose app has it. Members announce their apps' types in a label. Pure functions.
 #pragma once
 
 #include <optional>
@@ -10,12 +10,12 @@
 namespace ringside::worker {
 
 struct ActorHost {
-  const api::MemberView* member = nullptr;  // of the view; null: this node does not know the members yet
+  const api::MemberView* member = nullptr;  // points into the view; null: the members are not known yet
   bool owns_key = true;
 };
-// `key`: an actor's. nullopt: no member in the ring has actors of its type.
+// `key` must be an actor's key. nullopt: no member in the ring has actors of its type.
 [[nodiscard]] std::optional<ActorHost> host_of_actor(const api::View&, std::string_view key);
 
-[[nodiscard]] bool hosts_actor(const api::View&, std::string_view key);  // this node does
+[[nodiscard]] bool hosts_actor(const api::View&, std::string_view key);  // true if this node is the host
 
 }  // namespace ringside::worker

@@ -32,7 +32,7 @@ Admission::Entry Admission::enter_app(Request& request, std::string_view key) {
     ++keys_[place];
     request.key_ = static_cast<std::uint16_t>(place + 1);
   }
-  if (!slots_ || request.at_app_) return Entry::go;  // a repeat keeps its place
+  if (!slots_ || request.at_app_) return Entry::go;  // a retry keeps its slot
   if (first_ == nullptr && (spare_ > 0 || slots_->take())) {
     if (spare_ > 0) --spare_;
     request.at_app_ = true;
@@ -93,8 +93,8 @@ void Admission::unlink(Request& request) {
   context_.metrics.app_queue.set(--queued_);
 }
 
-// Not at once: who gives it back is in the middle of ending its request, and its connection to the app is not
-// free yet.
+// The slot is not reused at once. The request that returns it is still ending, and its connection to the app
+// is not free yet.
 void Admission::place_came_back() {
   ++spare_;
   context_.batch.flush(*this);
@@ -119,7 +119,7 @@ void Admission::flush() {
     ++spare_;
   }
   slots_->wait_no_more(worker_);
-  for (; spare_ > 0; --spare_) (void)slots_->give_back(worker_);  // never to us: we do not wait
+  for (; spare_ > 0; --spare_) (void)slots_->give_back(worker_);  // always false: no request waits here
 }
 
 }  // namespace ringside::worker

@@ -1,12 +1,13 @@
-// The limits of a worker, and the queue for slots at the app. Every HttpExchange is a Request of it. Nothing is allocated for
-// one: the queue is a list through the requests, and keys are counted by their hash in a fixed table (two keys may
-// share a count; with the default limits that takes two hot ones).
+// Enforces a worker's request limits and holds the queue for slots at the app. Every HttpExchange is an
+// Admission::Request. Nothing is allocated per request: the queue is an intrusive list, and keys are counted
+// by hash in a fixed table. Two keys may share a count; with the default limits that matters only if both are
+// hot.
 //
-//   in flight   from the head of the request to the end of its reply, or to a second after the reply's head
-//   streams     replies that go on after that second, and requests that wait long for their key's turn; when there are
-//               too many, they stay in flight
-//   of a key    at this node's app, without a reply's head yet
-//   at the app  from being sent to it to the end of its reply, or to becoming a stream (app.max_concurrency)
+//   in flight   from the request head to the end of the response, or to one second after the response head
+//   streams     responses that last beyond that second, and requests that wait long for their key's turn;
+//               if there are too many streams, they stay in flight
+//   per key     requests at this node's app that have no response head yet
+//   at the app  from sending until the response ends or becomes a stream (app.max_concurrency)
 #pragma once
 
 #include <array>
@@ -25,7 +26,7 @@ class Admission final : public Flushable {
  public:
   class Request {
    public:
-    virtual void its_turn() = 0;  // after Entry::wait: it has a place at the app now
+    virtual void its_turn() = 0;  // after Entry::wait: the request now has a slot at the app
 
    protected:
     virtual ~Request() = default;
@@ -33,13 +34,13 @@ class Admission final : public Flushable {
    private:
     friend class Admission;
     Request *before_ = nullptr, *after_ = nullptr;  // in the queue
-    std::uint16_t key_ = 0;                         // 1 and up: its place in the table of keys
+    std::uint16_t key_ = 0;                         // index in keys_ plus 1; 0: not counted
     bool in_flight_ = false, stream_ = false, queued_ = false, at_app_ = false;
   };
 
   enum class Entry : std::uint8_t {
     go,
-    wait,        // in the queue; its_turn() or leave() ends it
+    wait,        // queued until its_turn() or leave()
     key_full,    // forward.queue_per_key
     queue_full,  // app.queue
   };
@@ -48,20 +49,20 @@ class Admission final : public Flushable {
   Admission(Context&, std::shared_ptr<AppSlots> slots, std::size_t worker);
   ~Admission() override;
 
-  [[nodiscard]] bool enter(Request&);  // false: forward.in_flight
+  [[nodiscard]] bool enter(Request&);  // false: forward.in_flight is reached
   [[nodiscard]] Entry enter_app(Request&, std::string_view key);
   void leave_key(
-      Request&);  // the head of its reply has come, or its client may be gone: it counts for no key
-  [[nodiscard]] bool become_stream(Request&);  // false: forward.streams
+      Request&);  // stops counting it for its key: the response head has arrived, or the client may be gone
+  [[nodiscard]] bool become_stream(Request&);  // false: forward.streams is reached
   void leave_app(Request& request) {
     if (request.key_ != 0 || request.queued_ || request.at_app_) give_up_app(request);
   }
   void leave(Request&);
 
-  // By AppSlots, on another worker's thread.
+  // Gives this worker a slot. AppSlots calls it on another worker's thread.
   void hand_over();
 
-  void flush() override;  // slots that came back go to the head of the queue
+  void flush() override;  // gives returned slots to the head of the queue
 
  private:
   static constexpr std::size_t keys = 8192;  // a power of two
@@ -75,7 +76,7 @@ class Admission final : public Flushable {
   std::shared_ptr<AppSlots> slots_;
   std::size_t worker_;
   int streams_ = 0, queued_ = 0;
-  int spare_ = 0;  // slots that are ours and not used yet
+  int spare_ = 0;  // slots that this worker holds and has not used yet
   Request *first_ = nullptr, *last_ = nullptr;
   std::array<std::uint16_t, keys> keys_{};
 };

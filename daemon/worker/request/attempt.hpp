@@ -1,6 +1,6 @@
-// The connection between a request and the side that answers its current attempt. It has two ends, Attempt and
-// Upstream. Ending it at one end, or destroying one end, clears both. So neither can reach the other after the end,
-// and neither has a pointer of its own that could become stale.
+// Links a request to the side that responds to its current attempt. The link has two ends, Attempt and
+// Upstream. Ending it at one end, or destroying one end, clears both. So neither end can reach the other
+// afterwards, and neither keeps a pointer that could dangle.
 #pragma once
 
 #include <cassert>
@@ -15,13 +15,13 @@ namespace ringside::worker {
 class HttpExchange;
 class Attempt;
 
-// The side that answers one attempt: a connection or stream to an app or a member, or a call that this node serves.
+// The side that serves one attempt: a connection or stream to an app or member, or a call served locally.
 class Upstream {
  public:
   Upstream(const Upstream&) = delete;
   Upstream& operator=(const Upstream&) = delete;
 
-  // The request that it serves; null before attach() and after the end of the attempt.
+  // The request being served; null before attach() and after the attempt has ended.
   [[nodiscard]] HttpExchange* exchange() const;
 
  protected:
@@ -41,16 +41,16 @@ class Upstream {
   [[nodiscard]] virtual bool sent() const = 0;  // some of the request may have left this process
   virtual void more_reply() = 0;                // HttpExchange::reply_room() has grown
   virtual void cancel() = 0;      // the request has ended the attempt; exchange() is null already
-  virtual void client_ended() {}  // HttpExchange::client_ended() was called: another ringside wants to know
-  // Tells the app that the rest of the body will not come, and goes on waiting for its response. False: the protocol
-  // cannot say that without ending the attempt.
+  virtual void client_ended() {}  // HttpExchange::client_ended() was called; for telling a peer
+  // Tells the app that the rest of the body will not come, and keeps waiting for its response. Returns false
+  // if the protocol cannot signal that without ending the attempt.
   [[nodiscard]] virtual bool break_off_body() { return false; }
-  virtual void is_queued() {}  // the member has said that the request waits for its key
+  virtual void is_queued() {}  // the member reported that the request waits for its key
 
   Attempt* attempt_ = nullptr;
 };
 
-// The request's end. Every function may be called at any time: without an Upstream it does nothing.
+// The request's end of the link. Every function may be called at any time; without an Upstream it is a no-op.
 class Attempt {
  public:
   explicit Attempt(HttpExchange& exchange) : exchange_(exchange) {}

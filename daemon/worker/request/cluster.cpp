@@ -9,8 +9,8 @@ namespace {
 
 using api::AppState;
 
-// While nobody owns keys: whether somebody will. This node does when its app is there; the others come back
-// after a restart of all, or have apps that are still to come up.
+// Whether the ring, which is empty now, is expected to get an owner. This node becomes one when its app is
+// up. Other members return after a restart of the whole cluster, or have apps that are still starting.
 bool expects_owner(const api::View& view) {
   if (view.drain.leaving || view.app.state == AppState::down) return false;
   if (view.app.state != AppState::none && view.drain.state == api::DrainState::none) return true;

@@ -1,4 +1,4 @@
-// What a worker tells forward::Routing of the cluster.
+// The cluster state that a worker passes to forward::Routing.
 #pragma once
 
 #include "daemon/forward/request.hpp"

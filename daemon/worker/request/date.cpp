@@ -44,7 +44,7 @@ void DateField::add_to(http::ResponseHead& head) {
   head.fields.push_back({"Date", text_, http::Name::date});
 }
 
-// The distance of the two clocks is measured anew for each second, so a step of the system's is followed.
+// The offset between the two clocks is measured for each second, so a step of the system clock is followed.
 std::string_view Times::at(Instant moment) {
   using namespace std::chrono;
   constexpr std::size_t to_millis = 20;  // "2025-01-02T03:04:05."

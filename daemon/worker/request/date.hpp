@@ -1,4 +1,4 @@
-// Times as HTTP has them: the Date field of replies (RFC 9110 6.6.1), made once a second, and deadlines.
+// Formats times for HTTP: deadlines, and the Date field of responses (RFC 9110 6.6.1), built once a second.
 #pragma once
 
 #include <string>
@@ -12,7 +12,7 @@ namespace ringside::worker {
 
 class DateField {
  public:
-  // Adds it where the app did not; the view lives until the next call.
+  // Adds Date unless the app has set it. The field's value is valid until the next call.
   void add_to(http::ResponseHead&);
 
  private:
@@ -20,14 +20,14 @@ class DateField {
   std::string text_;
 };
 
-// Moments of our clock as times of day, of which most fall into the same second as the one before.
+// Formats instants as wall-clock times. Caches the text, as most fall into the same second as the last one.
 class Times {
  public:
-  // RFC 3339: "2025-01-02T03:04:05.678Z"; the view lives until the next call.
+  // RFC 3339: "2025-01-02T03:04:05.678Z". The view is valid until the next call.
   [[nodiscard]] std::string_view at(Instant);
 
  private:
-  Instant second_ = never;  // that text_ is of
+  Instant second_ = never;  // start of the second that text_ shows
   TimeText text_{};
 };
 

@@ -1,5 +1,6 @@
-// Requests that go on without their client until the end of their key's turn (exchange_handle.hpp). What the app answers is
-// stored. Nobody gets the response, so its body is not read. They still count in forward.in_flight.
+// Requests that continue without their client until their key's turn ends (exchange_handle.hpp). The app's
+// response is committed, but has no recipient, so its body is not read. These requests still count towards
+// forward.in_flight.
 #pragma once
 
 #include <functional>
@@ -14,13 +15,13 @@ namespace ringside::worker {
 
 class DetachedRequests final : public Downstream {
  public:
-  // `on_idle` is called when the last one has ended.
+  // `on_idle` is called when the last request has ended.
   DetachedRequests(Context& context, std::function<void()> on_idle)
       : context_(context), on_idle_(std::move(on_idle)) {}
   ~DetachedRequests();
 
   void take(std::unique_ptr<HttpExchange>);
-  void ended(HttpExchange&);  // it is destroyed at the end of the event loop's iteration
+  void ended(HttpExchange&);  // destroys it at the end of the event loop's iteration
   void cut(Cut);
   [[nodiscard]] bool idle() const { return all_.empty(); }
 

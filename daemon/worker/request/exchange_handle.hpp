@@ -1,8 +1,8 @@
-// Owns the HttpExchange of a Downstream, for one request after the other.
+// Owns the HttpExchange of a Downstream, which is reused for consecutive requests.
 //
-// A request that the app is running in its key's turn does not end when its client leaves, or has no time left: the next
-// request of the key would run beside it, and its change would be lost. The handle then gives that exchange to
-// DetachedRequests, and holds an idle one instead.
+// A request that the app is running in its key's turn does not end when its client leaves or times out.
+// Otherwise the key's next request would run concurrently with it, and its change would be lost. The handle
+// passes such an exchange to DetachedRequests and replaces it with an idle one.
 #pragma once
 
 #include <memory>

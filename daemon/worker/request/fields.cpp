@@ -17,12 +17,12 @@
 namespace ringside::worker {
 namespace {
 
-// The one field that Connection may name and not take along: without it the request would lose its way.
+// The only field that is not removed when Connection names it, because routing depends on it.
 constexpr std::string_view kept = "ringside-key";
 
-constexpr std::string_view nobody = "-";  // in a passport: no client to tell of
+constexpr std::string_view nobody = "-";  // in Ringside-Passport: no client address
 
-// Whether this Connection field names more than what goes anyway.
+// Whether this Connection value names a field other than the hop-by-hop fields, which are always removed.
 bool nominates(std::string_view value) noexcept {
   while (!value.empty()) {
     const auto option = http::next_element(value);
@@ -38,7 +38,7 @@ std::string_view next_word(std::string_view& text) noexcept {
   return word;
 }
 
-// Returns the HTTP version at the entry.
+// Returns the HTTP version at the entry node.
 std::string_view read_passport(std::string_view text, Passport& passport) {
   const auto hops = next_word(text);
   std::from_chars(hops.data(), hops.data() + hops.size(), passport.hops);
@@ -51,14 +51,14 @@ std::string_view read_passport(std::string_view text, Passport& passport) {
   return version;
 }
 
-// What is left behind us; what is no number is passed on as it came.
+// Decrements Max-Forwards for the next hop. A value that is not a number is passed on unchanged.
 bool take_max_forwards(std::string_view value, Passport& passport) {
   const auto left = http1::parse_length(value);
   if (left) passport.max_forwards = std::to_string(*left - (*left > 0));
   return left.has_value();
 }
 
-// What is no number is read with care: nothing is repeated.
+// A value that is not a number is treated as 0, the safe choice: nothing is retried.
 int parse_retries(std::string_view value) noexcept {
   std::uint16_t number = 0;
   const auto parsed = std::from_chars(value.data(), value.data() + value.size(), number);
@@ -66,7 +66,7 @@ int parse_retries(std::string_view value) noexcept {
   return parsed.ec == std::errc::result_out_of_range ? std::numeric_limits<std::uint16_t>::max() : number;
 }
 
-// A time limit, where zero means that there is none. One that has passed is the shortest.
+// Parses a time limit; zero means no limit. A negative value gives the shortest limit, 1 ms.
 Result<Millis, std::string> parse_limit(std::string_view text) {
   auto limit = parse_time_left(text);
   if (limit && *limit < Millis::zero()) return Millis(1);
@@ -85,7 +85,7 @@ constexpr std::array<Word<config::ForwardCheck>, 3> checks = {{{"key", config::F
                                                                {"view", config::ForwardCheck::view},
                                                                {"none", config::ForwardCheck::none}}};
 
-// A field with one of these words, once; else why not, naming the field and the words.
+// Reads a field whose value is one of `words`. If it is repeated or unknown, `fault` names it and the words.
 template <class Words, class Value>
 void take_word(std::string_view field, std::string_view text, const Words& words, std::optional<Value>& value,
                std::string& fault) {
@@ -104,15 +104,15 @@ bool take_hex(std::string_view text, std::uint32_t& number) {
   return parsed.ec == std::errc() && parsed.ptr == text.data() + text.size();
 }
 
-// What the entry asks of whom it sends a request to. A word that we do not know is of a ringside that knows
-// more: the ownership of the key is checked, as ever.
+// Reads the check that the entry node requests of the receiver. An unknown word comes from a newer ringside.
+// The default then applies: the key's ownership is checked.
 void take_check(std::string_view value, Passport& passport) {
   const auto word = next_word(value);
   if (word == "none") passport.check = config::ForwardCheck::none;
   if (word == "view" && take_hex(value, passport.ring)) passport.check = config::ForwardCheck::view;
 }
 
-// What the entry's route says, of requests that came by one, and what its caller wants.
+// Reads a field that carries a setting of the entry node's route, or an option of the caller.
 void take_from_entry(std::string_view name, std::string_view value, Passport& passport) {
   if (http::equals_ignore_case(name, "ringside-patience")) {
     if (const auto patience = parse_duration(value))
@@ -139,7 +139,7 @@ void take_from_entry(std::string_view name, std::string_view value, Passport& pa
   }
 }
 
-// Fields of a caller that are not in every request.
+// Reads one of the caller's optional override fields.
 void take_override(std::string_view name, std::string_view value, Overrides& overrides) {
   if (http::equals_ignore_case(name, "ringside-route")) {
     take_word("Ringside-Route", value, places, overrides.place, overrides.fault);
@@ -268,7 +268,7 @@ void remove_fields(http::RequestHead& head, http::Name name) {
 void take_passport(http::RequestHead& head, bool from_peer, Passport& passport, bool keep_forwarding,
                    Overrides* overrides) {
   passport.clear();
-  if (from_peer) passport.hops = 1;  // at least: a peer has sent it on
+  if (from_peer) passport.hops = 1;  // the minimum, because a peer has forwarded it
   std::string_view version;
   passport.repeatable = http::is_idempotent(head.method);
   std::optional<Millis> grpc_timeout;
@@ -289,7 +289,7 @@ void take_passport(http::RequestHead& head, bool from_peer, Passport& passport, 
         return true;
       case http::Name::ringside_retry: passport.retries = parse_retries(value); return true;
       case http::Name::grpc_timeout: grpc_timeout = parse_grpc_timeout(value); return false;
-      case http::Name::idempotency_key:  // an empty one tells the app nothing to know a repeat by
+      case http::Name::idempotency_key:  // an empty key does not let the app recognise a repeat
         passport.repeatable = passport.repeatable || !value.empty();
         return false;
       case http::Name::x_request_id:
@@ -314,7 +314,7 @@ void take_passport(http::RequestHead& head, bool from_peer, Passport& passport, 
         if (overrides != nullptr) overrides->alarm = value;
         return true;
       case http::Name::ringside:
-        // Not from clients of listen.ingress: tickets are no secrets.
+        // Not accepted from clients of listen.ingress, because tickets are not secret.
         if ((from_peer || overrides != nullptr) && http::equals_ignore_case(name, "ringside-call-chain"))
           passport.callers = value;
         if (from_peer) take_from_entry(name, value, passport);
@@ -325,7 +325,7 @@ void take_passport(http::RequestHead& head, bool from_peer, Passport& passport, 
                (!keep_forwarding && !from_peer && http::is_forwarding(known));
     }
   });
-  // The entry's own words in Via go without saying while they are all there is.
+  // The entry node omits Via if it would hold only that node's entry, so it is reconstructed here.
   if (passport.hops == 1 && passport.via.empty() && !version.empty())
     append_via(passport.via, version, passport.from);
   if (grpc_timeout && passport.timeout == Millis::zero())
@@ -335,7 +335,7 @@ void take_passport(http::RequestHead& head, bool from_peer, Passport& passport, 
 void fit_head(http::RequestHead& head, std::size_t own) {
   // uWSGI (4 KiB) counts its own variables, too, and each field as if its name were longer.
   constexpr std::size_t margin = 320, most_of_ours = 1024;
-  constexpr std::size_t fields_max = 100 - 3;  // beside Host, the framing and Connection
+  constexpr std::size_t fields_max = 100 - 3;  // leaves room for Host, the framing and Connection
   constexpr std::array<std::string_view, 7> dispensable = {
       "Ringside-Hops",     "Ringside-From",    "Ringside-Version", "Ringside-Owner",
       "Ringside-Deadline", "X-Forwarded-Host", "X-Request-Id"};

@@ -15,7 +15,7 @@ std::string_view scheme(bool secured) {
   return secured ? "https" : "http";
 }
 
-// All fields of this name become one, in their order, as RFC 9110 5.3 has it. True: there was one.
+// Moves all fields of this name into one value, in order (RFC 9110 5.3). Returns true if there was any.
 bool gather(http::RequestHead& head, std::string_view name, std::string& into) {
   into.clear();
   for (const auto& field : head.fields)
@@ -25,7 +25,7 @@ bool gather(http::RequestHead& head, std::string_view name, std::string& into) {
          }) > 0;
 }
 
-// RFC 7239 4: an IPv6 address stands in brackets and quotes; who has no address is unknown.
+// RFC 7239 4: an IPv6 address is bracketed and quoted. A client without an address is "unknown".
 void add_element(std::string& elements, const std::string& address, bool secured) {
   elements += elements.empty() ? "for=" : ", for=";
   if (address == "unix") {

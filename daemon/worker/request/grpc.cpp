@@ -9,7 +9,7 @@
 namespace ringside::worker {
 namespace {
 
-// UNAVAILABLE is what clients repeat on their own: only for what surely reached no app.
+// Clients retry UNAVAILABLE automatically, so it is used only for requests that certainly reached no app.
 GrpcStatus status_of(api::Code code) {
   switch (code) {
     case api::Code::bad_request:
@@ -64,8 +64,8 @@ GrpcStatus status_of(api::Code code) {
 
 }  // namespace
 
-// gRPC percent-encodes what is not printable ASCII, and '%'. A field of HTTP/2 must not begin or end with a space
-// (RFC 9113 8.2.1), and clients end the connection if it does.
+// gRPC percent-encodes '%' and all bytes that are not printable ASCII. An HTTP/2 field must not begin or end
+// with a space (RFC 9113 8.2.1), and clients end the connection if it does.
 std::string encode_grpc_message(std::string_view text) {
   static constexpr char hex[] = "0123456789ABCDEF";
   std::string out;
@@ -87,7 +87,7 @@ std::string encode_grpc_message(std::string_view text) {
 bool is_grpc_type(std::string_view content_type) noexcept {
   constexpr std::string_view type = "application/grpc";
   if (!http::equals_ignore_case(content_type.substr(0, type.size()), type)) return false;
-  // "+proto" and parameters may follow; grpc-web is something else.
+  // "+proto" and parameters may follow. grpc-web is a different protocol.
   const auto rest = content_type.substr(type.size());
   return rest.empty() || rest.front() == '+' || rest.front() == ';';
 }
@@ -130,7 +130,7 @@ std::optional<Millis> parse_grpc_timeout(std::string_view text) noexcept {
     case 'm': return at_least_1ms(Millis(number));
     case 'u': return at_least_1ms(std::chrono::duration_cast<Millis>(std::chrono::microseconds(number)));
     case 'n': return at_least_1ms(std::chrono::duration_cast<Millis>(std::chrono::nanoseconds(number)));
-    default: return std::nullopt;  // a byte from outside, not an enum
+    default: return std::nullopt;  // the unit is external input, not an enum
   }
 }
 

@@ -1,5 +1,5 @@
-// What gRPC asks of a proxy beyond HTTP/2: errors as a status in the head of an empty reply (trailers-only),
-// and the caller's time limit. Pure. See proto/spec/forwarding.md, section "gRPC".
+// What gRPC requires of a proxy beyond HTTP/2: errors as a status in the head of an empty response
+// (trailers-only), and the caller's timeout. Pure. See proto/spec/forwarding.md, section "gRPC".
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@
 
 namespace ringside::worker {
 
-// The status codes of gRPC that ringside gives, by their official names and numbers.
+// The gRPC status codes that ringside returns, with their official names and numbers.
 enum class GrpcStatus : std::uint8_t {
   ok = 0,
   unknown = 2,
@@ -31,12 +31,12 @@ enum class GrpcStatus : std::uint8_t {
 
 [[nodiscard]] bool is_grpc_type(std::string_view content_type) noexcept;
 [[nodiscard]] bool is_grpc(const std::vector<http::Field>&) noexcept;  // by the content type
-// Of a complete response, from its trailers or from a head that ends it. "0" is OK; empty: it has none.
+// The status of a complete response, from its trailers or a trailers-only head. "0" is OK; empty: no status.
 [[nodiscard]] std::string_view grpc_status_of(const http::ResponseHead&, const http::Trailers&) noexcept;
 // A message has a prefix of five bytes: a flag, and its length (gRPC over HTTP2, "Length-Prefixed-Message").
 inline constexpr std::string_view empty_grpc_message{"\0\0\0\0\0", 5};
-[[nodiscard]] bool has_grpc_message(std::string_view body) noexcept;  // the first one is complete
-// /SERVICE/METHOD, where the service has a package or begins with a capital letter: /shop.Cart/Alarm, /Cart/Alarm.
+[[nodiscard]] bool has_grpc_message(std::string_view body) noexcept;  // the first message is complete
+// /SERVICE/METHOD, where the service has a package or is capitalised: /shop.Cart/Alarm, /Cart/Alarm.
 [[nodiscard]] bool is_grpc_method(std::string_view path) noexcept;
 [[nodiscard]] std::optional<Millis> parse_grpc_timeout(std::string_view) noexcept;
 [[nodiscard]] std::string encode_grpc_message(std::string_view);  // for the field grpc-message

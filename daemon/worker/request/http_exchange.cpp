@@ -95,14 +95,14 @@ void HttpExchange::start(bool end) {
   auto begin = facts();
   begin.now = started_;
   if (asked_.passport.to_holder && !request_.routing().is_ours(begin.cluster)) {
-    // What this node knows of another holder stays true.
+    // An entry that names another holder remains valid.
     if (context_.held_keys->peek(asked_.key, started_).here) context_.held_keys->forget(asked_.key);
     return answer(problem(Code::not_owner, "the key is not in use at " + context_.view->name + " any more"));
   }
   act(request_.start(begin));
 }
 
-// Nothing has been decided yet for the request as it is in `asked_`.
+// Resets all routing decisions for the request in `asked_`.
 void HttpExchange::decide_anew(bool awaits_continue) {
   const auto& config = context_.config.forward;
   forward::Policy policy;
@@ -119,14 +119,14 @@ void HttpExchange::decide_anew(bool awaits_continue) {
                  awaits_continue);
 }
 
-// A held request takes no time of the app's or ours, so it counts as a stream from the start.
+// A held request costs neither the app nor this node any time, so it counts as a stream from the start.
 bool HttpExchange::admit() {
   const bool as_stream = asked_.passport.held && context_.admission->become_stream(*this);
   return as_stream || context_.admission->enter(*this);
 }
 
-// False: its route has as many requests under way as it may have. Other workers count for themselves and may
-// be a moment ahead of what is read here, so up to one request too many for each worker can be let in.
+// Returns false if the route has reached its concurrency limit. Each worker has its own counter, and the
+// values read here may be slightly stale. So the limit can be exceeded by one request per worker.
 bool HttpExchange::take_route_slot() {
   const routes::Entry* route = asked_.route;
   if (route == nullptr || !route->rule.concurrency) return true;
@@ -237,7 +237,7 @@ void HttpExchange::count_at_app() {
   if (std::exchange(counted_stream_, stream) != stream) context_.metrics.app_streams.add(stream ? 1 : -1);
 }
 
-// A key that stays is this node's as long as it is in use here, and a drain waits for it as for a session.
+// This node holds a key that stays while the key is in use here. A drain waits for it as for a session.
 void HttpExchange::use_key(bool begins) {
   const Instant now = Clock::now();
   if (begins)
@@ -284,7 +284,7 @@ void HttpExchange::carry_out(const forward::Proceed& proceed) {
   }
 }
 
-// Requests that wait count neither as under way nor as being at the app. Context::waiting_limit bounds them.
+// Waiting requests count neither as in flight nor as being at the app. Context::waiting_limit bounds them.
 void HttpExchange::carry_out(const forward::Wait&) {
   assert(!attempt_.active());
   if (RingWaiters::contains(*this)) return;
@@ -317,7 +317,8 @@ void HttpExchange::carry_out(const forward::AllowBody&) {
   downstream_->more_body();
 }
 
-// Nobody reads the response to this node's own request, so it does not become a stream that could last for ever.
+// The response to this node's own request has no reader, so it must not become a stream that could last
+// forever.
 void HttpExchange::carry_out(const forward::BecomeStream&) {
   if (asked_.is_own() && Clock::now() >= request_.deadline()) return carry_out(forward::Abort{});
   const bool accepted = !asked_.is_own() && context_.admission->become_stream(*this);
@@ -326,8 +327,8 @@ void HttpExchange::carry_out(const forward::BecomeStream&) {
   count_at_app();
 }
 
-// An event stream may end anywhere: its client drops half an event and connects again. A gRPC call has room
-// for a status. Half of any other response must not be taken for the whole.
+// An event stream may end anywhere: its client drops a partial event and reconnects. A gRPC call can end with
+// a status. Any other response is aborted, so that the client does not take it for complete.
 void HttpExchange::carry_out(const forward::EndEarly&) {
   if (upgrade_ != nullptr) return close_upgrade(UpgradeEnd::draining);
   finish();
@@ -359,7 +360,7 @@ void HttpExchange::finish() {
   leave_open();
   body_.free_memory();
   if (handle_ == nullptr) context_.detached->ended(*this);
-  // A response that ends here may still have views into it; the next request overwrites them.
+  // A response that ends here may still have views into the head. They are valid until the next request.
   context_.upstream_heads->give_back(std::move(upstream_head_));
 }
 
@@ -374,14 +375,14 @@ void HttpExchange::ring_changed() {
   act(request_.ring_changed(facts()));
 }
 
-// It has been admitted once, and is not refused because of requests that came meanwhile.
+// The request was admitted before, so it is not refused because of requests that arrived meanwhile.
 void HttpExchange::leave_owner_queue() {
   if (!RingWaiters::contains(*this)) return;
   context_.ring_waiters.leave(*this);
   (void)admit();
 }
 
-// What a request holds in memory at most while it waits.
+// The maximum number of bytes that the request holds in memory while it waits.
 std::size_t HttpExchange::held_bytes() const {
   const http::RequestHead& head = asked_.http();
   std::size_t bytes = head.target.size() + body_.bytes();
@@ -509,7 +510,7 @@ void HttpExchange::kept_connection_lost(std::string_view why) {
 }
 
 bool HttpExchange::may_run_twice() const {
-  // Without an answer the state does not change.
+  // The state does not change without a response.
   const bool repeatable = asked_.passport.repeatable || (context_.config.state.only && asked_.state);
   if (!repeatable || request_.routing().repeats_left() <= 0) return false;
   const auto& framing = asked_.http().framing;
@@ -519,9 +520,9 @@ bool HttpExchange::may_run_twice() const {
 
 // --- attempts at other members
 
-// Where a request for the member at `owner` is sent: there, or to one that passes it on, because this node
-// alone cannot reach the owner. Empty: the owner's connections have failed again and again, and the request
-// waits for another one or has been answered.
+// Returns the address to send a request for `owner` to: the owner, or a member that relays the request
+// because only this node cannot reach the owner. Returns an empty string if connections to the owner have
+// failed repeatedly. The request then waits for another owner or has been answered.
 std::string HttpExchange::way_to(const std::string& owner) {
   const bool may_go_round = (asked_.node.empty() || !asked_.session_host.empty()) &&
                             asked_.passport.hops + 2 <= context_.config.forward.max_hops;
@@ -568,7 +569,7 @@ void HttpExchange::send_to_member(const std::string& address) {
   attempt_began();
 }
 
-// A new attempt begins with what has come of the body.
+// A new attempt first sends the part of the body that has arrived.
 void HttpExchange::attempt_began() {
   if (asked_.passport.held) join_open();
   if (without_body()) return;
@@ -596,7 +597,7 @@ void HttpExchange::refuse_call(api::Problem refusal) {
   answer(all);
 }
 
-// --- this node leaves, or its app answers nobody
+// --- this node leaves, or its app hangs
 
 void HttpExchange::cut(Cut what) {
   if (!active()) return;
@@ -605,8 +606,8 @@ void HttpExchange::cut(Cut what) {
     const std::string_view method = asked_.http().method;
     const bool sent = attempt_.sent();
     const auto outcome = request_.leaves_hung_app(facts(), method == "GET" || method == "HEAD", sent);
-    // An app that does one thing at a time may be busy with the request that it has had for longest. The next
-    // owner would have to begin it again.
+    // An app that serves one request at a time may be busy with its oldest request. The next owner would have
+    // to start that request again.
     if (!outcome || context_.app->first_exchange() == this) return;
     return failed(*outcome, "the app does not answer any more");
   }

@@ -1,10 +1,10 @@
-// One HTTP request on its way through this node: the shell around forward::Request. It reports what happens
-// on both sides, the Downstream (a client's connection or a peer's stream) and the Upstream (a connection to the
-// app, or a stream to another member), and carries out the actions that it gets back.
+// Handles one HTTP request on this node, as the shell around forward::Request. It reports the events of the
+// Downstream (a client's connection or a peer's stream) and of the Upstream (a connection to the app, or a
+// stream to another member), and carries out the actions that it gets back.
 //
-// Bodies are streams. Until an attempt is accepted, what came of the request's body is kept (RequestBody), so
-// that another attempt can have it. From then on nothing is kept: each side may send as much as the other
-// side's buffer has room for.
+// Bodies are streamed. The request body is buffered (RequestBody), so that another attempt can resend it.
+// Until an attempt is accepted, the client may only fill that buffer. After that each side may send as much
+// as the other side's buffer has room for, and a body that outgrows RequestBody is no longer retained.
 #pragma once
 
 #include <memory>
@@ -42,21 +42,21 @@ class Downstream {
   virtual void send_interim(const http::ResponseHead&) = 0;  // the app's 102 to 199
   virtual void send_reply(const http::ResponseHead&, bool end) = 0;
   virtual void send_reply_body(std::string_view) = 0;
-  virtual void send_reply_body_of(net::Pipe&);  // all that is in it
+  virtual void send_reply_body_of(net::Pipe&);  // sends the whole content of the pipe
   virtual void send_reply_end(const http::Trailers&) = 0;
-  virtual void abort_reply() = 0;  // the reply cannot be finished: the asker must not take it for whole
-  [[nodiscard]] virtual std::size_t reply_backlog() const = 0;  // bytes not yet taken by the asker
-  [[nodiscard]] virtual std::size_t reply_room() const;         // bytes that it wants now
+  virtual void abort_reply() = 0;  // the client must not take the unfinished response for complete
+  [[nodiscard]] virtual std::size_t reply_backlog() const = 0;  // bytes that the client has not read yet
+  [[nodiscard]] virtual std::size_t reply_room() const;         // bytes that it accepts now
   virtual void more_body() = 0;                                 // body_room() has grown
-  // False: too many answers of this node wait for the client, which does not read them.
+  // Returns false if the client is not reading and too many of this node's own responses are queued for it.
   [[nodiscard]] virtual bool reads_answers() const { return true; }
 
  protected:
   ~Downstream() = default;
 };
 
-// What a hop's buffer takes now beside what it holds. Nearly full counts as full: handing on crumbs would
-// cost a frame or a chunk for each.
+// Returns the free bytes of a hop's buffer that holds `backlog` bytes. A nearly full buffer counts as full,
+// because each small piece would cost a frame or a chunk.
 std::size_t room_beside(std::size_t backlog);
 
 class ExchangeHandle;
@@ -69,7 +69,7 @@ class HttpExchange final : public RingWaiter,
                            public Deletable {
  public:
   HttpExchange(Context&, ExchangeHandle&);
-  ~HttpExchange() override;  // cancels what is under way
+  ~HttpExchange() override;  // cancels a request in flight
   HttpExchange(const HttpExchange&) = delete;
   HttpExchange& operator=(const HttpExchange&) = delete;
 
@@ -78,19 +78,20 @@ class HttpExchange final : public RingWaiter,
   // needed only during the call.
   void start_from_client(const http::RequestHead&, const Route& route, const Client&, bool end);
   void start_from_peer(const http::RequestHead&, bool end);
-  // Forwarded by a ringpop-node at `from`: this node's app or nobody. `key` may be empty.
+  // For a request from the ringpop-node at `from`. Only this node's app serves it. `key` may be empty.
   void start_from_ringpop(const http::RequestHead&, std::string key, std::string from, Instant deadline,
                           bool end);
   void start_from_node(const OwnRequest&);
-  [[nodiscard]] std::size_t body_room() const;  // bytes that body() takes now
+  [[nodiscard]] std::size_t body_room() const;  // bytes that body() accepts now
   void body(std::string_view);                  // at most body_room() bytes
   void body_end(const http::Trailers&);
   void reply_drained();  // reply_backlog() has fallen
-  // For ExchangeHandle::leave(). True: it has its key's turn, and goes on with that Downstream. Otherwise it has ended.
+  // For ExchangeHandle::leave(). Returns true if the request has its key's turn and continues with `nobody`
+  // as its Downstream. Otherwise the request has ended.
   [[nodiscard]] bool outlive_client(Downstream& nobody);
-  // The client has ended its half of its connection and may be gone: the request counts for its key no
-  // longer. False: the client waited for news (a long poll, an event stream), so nobody wants the answer any
-  // more.
+  // The client has half-closed its connection and may be gone, so the request stops counting for its key.
+  // Returns false if the client was waiting for events (a long poll, an event stream); the response is then
+  // no longer needed.
   [[nodiscard]] bool client_ended();
   [[nodiscard]] bool active() const { return request_.active(); }
   [[nodiscard]] bool body_finished() const { return body_.ended(); }
@@ -98,30 +99,30 @@ class HttpExchange final : public RingWaiter,
   // --- from the Upstream. It detaches itself before it reports the end of the response or a failure.
   [[nodiscard]] Attempt& attempt() { return attempt_; }
   void accepted();                    // the request is being executed, or passed on and accepted there
-  void interim(http::ResponseHead&);  // of the app, but no 101
-  void reply(http::ResponseHead&, bool end);       // the head is changed on its way
+  void interim(http::ResponseHead&);  // an interim response of the app, except 101
+  void reply(http::ResponseHead&, bool end);       // modifies the head
   [[nodiscard]] std::size_t reply_room() const;    // bytes to pass on now
-  [[nodiscard]] std::size_t reply_window() const;  // bytes that may be on their way; at least reply_room()
+  [[nodiscard]] std::size_t reply_window() const;  // bytes that may be in flight; at least reply_room()
   void reply_body(std::string_view);
-  void reply_body_of(net::Pipe&);  // all that is in it, at most reply_room() bytes
+  void reply_body_of(net::Pipe&);  // the pipe's whole content, at most reply_room() bytes
   void reply_end(const http::Trailers&);
-  void failed(forward::Outcome, std::string_view why);  // no reply head came
-  void failed_for_good(api::Code, std::string why);     // no reply head came and another try would not help
-  void refuse_call(api::Problem);                       // by KeyCall
-  // No connection to it can be had; `nobody_listens`: it was refused, the app is not there.
+  void failed(forward::Outcome, std::string_view why);  // no response head arrived
+  void failed_for_good(api::Code, std::string why);     // likewise, and a retry would not help
+  void refuse_call(api::Problem);                       // called by KeyCall
+  // Connecting to the app has failed. `nobody_listens`: the connection was refused; the app is not running.
   void app_unreachable(const std::string& why, bool nobody_listens);
-  void refused_by_app(const std::string& why);  // it surely did not run the request
-  // The app closed a kept connection instead of answering on it, or had spoilt it before: only if
+  void refused_by_app(const std::string& why);  // the app has certainly not run the request
+  // The app closed a reused connection instead of responding, or had corrupted it before. Called only if
   // may_use_kept_connection().
   void kept_connection_lost(std::string_view why);
-  void reply_broken();  // after the head: the body ends too early
+  void reply_broken();  // the response body was truncated
   void body_drained();  // body_backlog() has fallen
 
   // --- from the Worker
   void ring_changed() override;  // while waiting
   void ring_moved();             // while it is in Context::open_ended
   void close_upgrade(UpgradeEnd);
-  void cut(Cut);             // if it is one of those
+  void cut(Cut);             // ends the request if the Cut covers it
   void its_turn() override;  // while queued
 
   // --- from the RestartQueue, while queued
@@ -135,16 +136,16 @@ class HttpExchange final : public RingWaiter,
   void answer_settled(const state::Settled&) override;
   void ring_moved_while_waiting() override;
 
-  // What an Upstream sends: the head of the current attempt. `fields` are complete but for the framing. The
-  // Upstream may change the framing and keep_alive.
+  // The head that the Upstream sends for the current attempt. `fields` are complete except for the framing.
+  // The Upstream may change the framing and keep_alive.
   [[nodiscard]] http::RequestHead& head() { return upstream_head_->get(); }
   // The current attempt can be repeated, and the app may get it twice.
   [[nodiscard]] bool may_run_twice() const;
-  // An app for Dapr is used to that: daprd keeps its connections.
+  // Apps written for Dapr expect reused connections, because daprd keeps its connections open.
   [[nodiscard]] bool may_use_kept_connection() const { return asked_.actor || may_run_twice(); }
   [[nodiscard]] const std::string& key() const { return asked_.key; }
   [[nodiscard]] Instant deadline() const { return request_.deadline(); }
-  // The app is to say whether the body may come, and neither has it nor has any of the body come.
+  // The client waits for the app's 100 Continue, which has not been sent, and none of the body has arrived.
   [[nodiscard]] bool expects_continue() const { return request_.awaits_continue(); }
   [[nodiscard]] bool to_head() const { return asked_.to_head(); }
   [[nodiscard]] bool held() const { return asked_.passport.held; }
@@ -262,7 +263,7 @@ class HttpExchange final : public RingWaiter,
   void write_server_timing(Instant now);
   void finish();
 
-  // --- answers of this node (http_exchange_errors.cpp)
+  // --- responses generated by this node (http_exchange_errors.cpp)
   void refuse(api::Code, obs::Counter& limit, std::string detail);
   void answer(const api::Problem&);
   void send_problem(Downstream&, const api::Problem&);
@@ -272,7 +273,7 @@ class HttpExchange final : public RingWaiter,
   [[nodiscard]] api::Problem problem_of(const forward::GiveUp&) const;
   [[nodiscard]] std::string receiver() const;
 
-  // --- what lasts until an event ends it: tunnels, event streams, long polls (http_exchange_tunnel.cpp)
+  // --- open-ended requests: tunnels, event streams, long polls (http_exchange_tunnel.cpp)
   void join_open();
   void leave_open();
   void begin_upgrade(std::string_view protocol);
@@ -288,52 +289,53 @@ class HttpExchange final : public RingWaiter,
   void close_to_asker();
 
   Context& context_;
-  ExchangeHandle* handle_;  // that owns it; null: DetachedRequests does
+  ExchangeHandle* handle_;  // the owner; null: owned by DetachedRequests
   Downstream* downstream_;
-  Attempt attempt_{*this};  // also while its response is passed on
+  Attempt attempt_{*this};  // stays active while the response is passed on
 
   IncomingRequest asked_;
   RequestBody body_;
   forward::Request request_;
   std::unique_ptr<UpstreamHead> upstream_head_;  // only while active
   std::unique_ptr<Upgrade> upgrade_;             // once the app has switched protocols
-  std::optional<std::size_t> open_place_;        // in Context::open_ended
+  std::optional<std::size_t> open_place_;        // index in Context::open_ended
 
-  // A response that may not leave before the store has what it has seen and changed.
+  // A response that is held back until the state that it has read and changed is in the store.
   struct WaitingReply : WholeResponse {
     bool complete = false;  // it has no body
     bool broken = false;
-    // The turn lasts until the end of the response: a repeat is to get all of it, or gRPC's status is still to come.
-    // The timer declares it a stream. None: the store has been asked.
+    // Set while the turn lasts until the end of the response, because a repeat needs the whole response or
+    // the gRPC status is still to come. When the timer fires, the response is treated as a stream. nullopt:
+    // the commit has been requested.
     std::optional<net::Timer> gathering{};
 
     [[nodiscard]] bool has_ended() const { return complete || trailers; }
   };
   std::unique_ptr<WaitingReply> waiting_reply_;
-  std::unique_ptr<net::Timer> upload_timer_;  // of a turn that has begun before the end of the body
-  std::unique_ptr<Fingerprint> fingerprint_;  // with IncomingRequest::repeat
-  // Of a call among keys, until it has a response.
+  std::unique_ptr<net::Timer> upload_timer_;  // for a turn that began before the end of the body
+  std::unique_ptr<Fingerprint> fingerprint_;  // set if IncomingRequest::repeat is set
+  // The deadlock detection state of a call among keys, kept until the call has a response.
   struct CallWait {
     net::Timer next_look;
-    std::string told{};  // what the node of the caller knows: Ringside-Waits
-    int changes = 0;     // of what it was told
+    std::string told{};  // the Ringside-Waits value last sent to the caller's node
+    int changes = 0;     // number of updates of `told`
     Duration pause = limits::deadlock_look;
-    bool is_in_deadlock = false;  // as the last look has found
+    bool is_in_deadlock = false;  // result of the last check
   };
   std::unique_ptr<CallWait> call_wait_;
-  std::unique_ptr<KeyCall> key_call_;  // the last one that took the app's place here
+  std::unique_ptr<KeyCall> key_call_;  // the last call that was served in place of the app
   bool key_call_of_actor_ = false;
-  bool at_actor_ = false;  // it is a call of an actor and has its turn
+  bool at_actor_ = false;  // the request calls an actor and has its turn
 
   std::string last_failure_;       // why the last attempt failed
   std::string delayed_to_;         // the address that a delayed attempt is for
-  std::string attempts_, timing_;  // memory for fields of a response
+  std::string attempts_, timing_;  // storage for response field values
   bool detour_ = false;            // the attempt goes to another member, which passes it on to the owner
-  bool has_route_slot_ = false;    // it counts among the requests of its route
+  bool has_route_slot_ = false;    // counted towards its route's concurrency
   bool counted_at_app_ = false, counted_stream_ = false;  // for a drain
   std::string_view repeat_note_;                          // Ringside-Repeat of the response; empty: none
-  bool state_changed_ = false;                            // under the last attempt
-  bool told_queued_ = false;  // the member that has forwarded it knows that it waits for its key
+  bool state_changed_ = false;                            // the state changed during the last attempt
+  bool told_queued_ = false;  // the forwarding member knows that the request waits for its key
   bool holds_key_ = false;    // HeldKeys::enter() was called
   bool visits_key_ = false;   // HeldKeys::begin_visit() has succeeded
   Ending ending_ = Ending::none;

@@ -1,4 +1,4 @@
-// A request for an actor of Dapr, at the node that hosts the actor: the actor's turn, and the chain of calls that it is part of.
+// Handles a request for a Dapr actor on the actor's host: the actor's turn and the request's call chain.
 #include <functional>
 #include <string>
 #include <utility>
@@ -20,9 +20,9 @@ const dapr::ActorType& HttpExchange::actor_type() const {
   return type == nullptr ? unknown : *type;
 }
 
-// Calls of one chain have the same Dapr-Reentrancy-Id. It takes the place of the tickets of Ringside-Call-Chain.
-// False: it has been refused. Only listen.dapr and this node add that field, so the request is a client's, whose route
-// lets it choose its key.
+// Calls of one chain have the same Dapr-Reentrancy-Id, which replaces the tickets of Ringside-Call-Chain.
+// Returns false if the request was refused because it lacks that field. Only listen.dapr and this node add
+// the field, so such a request is from a client whose route lets it choose its key.
 bool HttpExchange::join_chain_of_actors() {
   asked_.passport.callers.clear();
   const auto id = http::find(asked_.http().fields, http::Name::dapr_reentrancy_id);
@@ -38,7 +38,7 @@ bool HttpExchange::join_chain_of_actors() {
   return true;
 }
 
-// False: it does not go to the app now.
+// Returns false if the request does not go to the app now.
 bool HttpExchange::enter_actor(const state::Seen& seen) {
   const std::uint64_t stamp = seen.value == nullptr ? 0 : dapr::stamp_of(seen.value->bytes);
   const bool is_void = asked_.alarm && *asked_.alarm != seen.alarm;
@@ -63,7 +63,7 @@ bool HttpExchange::enter_actor(const state::Seen& seen) {
     case dapr::Actors::Entry::outdated:
     case dapr::Actors::Entry::too_early: break;
   }
-  if (context_.draining) {  // no deactivation begins any more
+  if (context_.draining) {  // no deactivation starts during a drain
     answer(problem(Code::draining, "this member leaves, and cannot activate the actor anew"));
     return false;
   }
@@ -82,7 +82,7 @@ void HttpExchange::abandon_actor() {
 
 void HttpExchange::leave_actor(std::optional<int> status) {
   if (!std::exchange(at_actor_, false)) return;
-  if (!status && !request_.routing().executed_maybe()) status = 503;  // the SDK has not got it
+  if (!status && !request_.routing().executed_maybe()) status = 503;  // the SDK never received it
   context_.actors->use(
       [&](dapr::Actors& actors) { actors.leave(asked_.key, asked_.due, status, Clock::now()); });
 }

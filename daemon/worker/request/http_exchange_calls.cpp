@@ -1,6 +1,7 @@
-// A request that was sent by an app for another key's request (Ringside-Call-Chain) may wait for that request: a deadlock.
-// So its caller's node is told what it waits for, in interim responses, and state::CallWaits finds the circle. A call
-// waits for the request that has its key, and once it runs, for all that its own calls wait for.
+// Deadlock detection. A call that an app sends while it serves another key's request (Ringside-Call-Chain)
+// may wait for that request. So interim responses tell the caller's node what the call waits for, and
+// state::CallWaits finds the cycle. A queued call waits for the request that has its key. A running call
+// waits for everything that its own calls wait for.
 #include <algorithm>
 #include <charconv>
 #include <utility>
@@ -13,7 +14,7 @@ namespace ringside::worker {
 
 using api::Code;
 
-// The call begins to wait for its key, or to run.
+// Called when the call starts to wait for its key, or starts to run.
 void HttpExchange::watch_call() {
   // The calls of a chain of actors share one ticket, so a running one has nothing to add.
   const bool adds_nothing = asked_.actor && !request_.is<forward::AwaitingKey>();
@@ -30,7 +31,7 @@ void HttpExchange::look_at_call() {
   const auto paths = waits ? service.waits_for(asked_.key) : service.waits_of(asked_.ticket);
   if (waits && gives_way(paths)) return;
   tell_caller(write_waits(paths));
-  // Behind many others that get the key in turn, the few messages that are left must last longer.
+  // The number of updates is limited, so a call that is queued behind many others sends the rest less often.
   CallWait& wait = *call_wait_;
   const bool saves = wait.changes > limits::deadlock_changes / 2;
   wait.pause = std::min<Duration>(
@@ -38,8 +39,8 @@ void HttpExchange::look_at_call() {
   wait.next_look.after(wait.is_in_deadlock ? limits::deadlock_look : wait.pause);
 }
 
-// True: it has been refused. A call that has gone on a moment ago may still be known as waiting. So a deadlock has to be
-// found twice.
+// Returns true if the call has been refused. A call that has just resumed may still be recorded as waiting,
+// so two consecutive checks must find the deadlock.
 bool HttpExchange::gives_way(const state::WaitPaths& paths) {
   const auto deadlock = state::find_deadlock(paths, asked_.passport.callers);
   if (!std::exchange(call_wait_->is_in_deadlock, deadlock.is_victim) || !deadlock.is_victim) return false;
@@ -50,14 +51,14 @@ bool HttpExchange::gives_way(const state::WaitPaths& paths) {
   return true;
 }
 
-// Of the member that the call was forwarded to.
+// Handles Ringside-Waits from the member that the call was forwarded to.
 void HttpExchange::take_waits(std::string_view text) {
   carry_out(forward::CountAsQueued{});
   if (context_.state == nullptr || asked_.passport.callers.empty()) return;
   tell_caller(std::string(text));
 }
 
-// The node of the caller is this one, unless a member has forwarded the call.
+// The caller's node is this node, unless a member has forwarded the call.
 void HttpExchange::tell_caller(std::string text) {
   if (!call_wait_)
     call_wait_.reset(new CallWait{.next_look = net::Timer(context_.timers, [this] { look_at_call(); })});
@@ -74,8 +75,8 @@ void HttpExchange::tell_caller(std::string text) {
   context_.state->service().set_waits(caller, call, parse_waits(wait.told));
 }
 
-// The requests that wait for a few slow keys would otherwise use up forward.in_flight and forward.in_flight_per_owner,
-// here and at the member that has forwarded them, and so close all other keys.
+// Requests that wait for a few slow keys would otherwise exhaust forward.in_flight and
+// forward.in_flight_per_owner, here and at the forwarding member, and so block all other keys.
 void HttpExchange::carry_out(const forward::CountAsQueued&) {
   (void)context_.admission->become_stream(*this);
   attempt_.is_queued();

@@ -1,5 +1,5 @@
-// The end of a turn: what the app's response changes is stored before the response leaves. With an Idempotency-Key the
-// response is stored, too, and a repeat gets it instead of running.
+// The end of a turn. The state change in the app's response is committed before the response is sent. With an
+// Idempotency-Key the response is stored too, and a repeat receives it instead of running.
 #include <algorithm>
 #include <utility>
 
@@ -16,14 +16,16 @@ namespace {
 
 constexpr std::string_view repeat_field = "Ringside-Repeat";
 
-// Frameworks keep the fields that a handler had set before it crashed. `trailers`: null while the response is incomplete.
+// Frameworks still send the fields that a handler set before it crashed. `trailers` is null while the
+// response is incomplete.
 bool is_failure(const http::ResponseHead& head, const http::Trailers* trailers) {
   if (head.status >= 500 || http::find(head.fields, "grpc-status").value_or("0") != "0") return true;
   return trailers != nullptr && is_grpc(head.fields) && grpc_status_of(head, *trailers) != "0";
 }
 
-// A unary call may send its head long before its message, and fail afterwards. So a head does not begin a stream by itself
-// if that would store something: its fields, or the note that a request with an Idempotency-Key has run.
+// A unary call may send its head long before its message, and fail afterwards. So a head alone does not start
+// a stream if that would store something: the head's state fields, or the record that a request with an
+// Idempotency-Key has run.
 bool awaits_first_message(const http::ResponseHead& head, std::string_view body, bool is_kept) {
   return body.empty() && is_grpc(head.fields) &&
          (is_kept || std::ranges::any_of(head.fields, is_state_field, &http::Field::known));
@@ -32,7 +34,7 @@ bool awaits_first_message(const http::ResponseHead& head, std::string_view body,
 }  // namespace
 
 void HttpExchange::settle(http::ResponseHead& head, bool end) {
-  if (handle_ == nullptr && !body_.ended()) return finish();  // nothing is stored of half a request
+  if (handle_ == nullptr && !body_.ended()) return finish();  // an incomplete request stores nothing
   leave_actor(head.status);
   if (takes_refusal_of_size(head.status)) return;
   const bool awaits_status = !end && !asked_.passport.held && is_grpc(head.fields);
@@ -48,7 +50,7 @@ void HttpExchange::settle(http::ResponseHead& head, bool end) {
   }
 }
 
-// An alarm is over when the app has taken it. Otherwise nothing changes, and it comes again.
+// An alarm ends when the app has handled it successfully. Otherwise nothing changes, and it fires again.
 HttpExchange::MaybeChange HttpExchange::change_in(const http::ResponseHead& head,
                                                   const http::Trailers& trailers, bool failed) {
   const std::string_view why_not = !asked_.state ? why_no_state()
@@ -77,7 +79,7 @@ HttpExchange::MaybeChange HttpExchange::change_in(const http::ResponseHead& head
   return std::optional(std::move(*change));
 }
 
-// Of a change that is well-formed.
+// Returns the reason to refuse a well-formed change, if there is one.
 std::optional<RefusedField> HttpExchange::objection_to(const state::Change& change) const {
   const state::ValuePtr& former = asked_.state->value;
   const bool was_withheld =
@@ -111,7 +113,8 @@ void HttpExchange::hold_back(const http::ResponseHead& head, bool end) {
 
 // --- responses that are committed as a whole
 
-// The change is stored with the whole response, or without it as soon as that turns out to be too large or a stream.
+// The change is stored with the whole response, or without it as soon as the response turns out to be too
+// large or a stream.
 void HttpExchange::gather(const http::ResponseHead& head, bool end) {
   hold_back(head, end);
   waiting_reply_->gathering.emplace(
@@ -125,12 +128,12 @@ void HttpExchange::gather(const http::ResponseHead& head, bool end) {
   time_gathering();
 }
 
-// An alarm is no stream: only its status says whether it is over.
+// The response to an alarm is never treated as a stream, because only its status says whether the alarm ends.
 void HttpExchange::time_gathering() {
   if (asked_.alarm) return;
   const Instant now = Clock::now();
   const bool is_duplex = !body_.ended() && !waiting_reply_->has_ended() && is_grpc_call();
-  Duration time = (end_of_turn(now) - now) / 2;  // the store needs some of it
+  Duration time = (end_of_turn(now) - now) / 2;  // leaves time for the commit
   if (is_duplex)
     time = std::min<Duration>(time, limits::duplex_gather_time);
   else if (!awaits_first_message(waiting_reply_->head.get(), waiting_reply_->body, bool(asked_.repeat)))
@@ -138,8 +141,9 @@ void HttpExchange::time_gathering() {
   waiting_reply_->gathering->at(now + time);
 }
 
-// HTTP/2 may end a stream in a frame of its own. The app answers before that if it has a unary call's message, or all bytes
-// of Content-Length. A repeat is recognised by the whole body.
+// HTTP/2 may end the request stream in a separate frame. The app can respond before that frame, once it has a
+// unary call's message or all Content-Length bytes. A repeat is recognised by the whole body, so this waits
+// for its end.
 void HttpExchange::gathered_all() {
   const auto& framing = asked_.http().framing;
   const bool has_all = framing.kind == http::BodyKind::length && framing.length == body_.received();
@@ -152,7 +156,7 @@ void HttpExchange::reply_body_waits() {
   auto most = static_cast<std::size_t>(context_.config.state.answer_max);
   if (is_grpc(waiting_reply_->head.get().fields)) {
     most = limits::rpc_message_bytes + empty_grpc_message.size();
-    const Instant latest = Clock::now() + limits::answer_gather_time;  // awaits_first_message() is over
+    const Instant latest = Clock::now() + limits::answer_gather_time;  // awaits_first_message() is now false
     if (net::Timer& timer = *waiting_reply_->gathering; timer.pending() && timer.due() > latest)
       timer.at(latest);
   }
@@ -175,7 +179,7 @@ void HttpExchange::end_gathering(Kept kept) {
     rest.assign(without_own_fields(trailers));
     reply.trailers = std::move(rest);
   }
-  // A response that changes the state is kept in any case: the request would change it once more if it ran again.
+  // A response that changes the state is always stored, because a second run would change the state again.
   if (asked_.repeat && !failed && (*change || is_final(head.status))) {
     if (!*change) change->emplace();
     (*change)->answer = keep_answer(kept);
@@ -183,8 +187,8 @@ void HttpExchange::end_gathering(Kept kept) {
   commit_waiting_reply(*change);
 }
 
-// A response that cannot be repeated leaves a head that says why. One that came before the end of the request's body is
-// such a one, because nobody can tell whether a repeat has the same body.
+// For a response that cannot be replayed, only a head with the reason is stored. That includes a response
+// that came before the end of the request body, because the body of a repeat could not be compared.
 state::KeptAnswerPtr HttpExchange::keep_answer(Kept kept) {
   WaitingReply& reply = *waiting_reply_;
   if (!body_.ended()) kept = Kept::stream;
@@ -210,7 +214,7 @@ state::KeptAnswerPtr HttpExchange::keep_answer(Kept kept) {
       net::wall_now() + context_.config.state.answer_ttl});
 }
 
-// --- the store's answer
+// --- the commit result
 
 void HttpExchange::commit_waiting_reply(const std::optional<state::Change>& change) {
   switch (end_turn(change)) {
@@ -230,7 +234,7 @@ void HttpExchange::answer_settled(const state::Settled& settled) {
   }
   if (fate != state::Fate::stored) return state_has_changed(fate);
   release_reply();
-  attempt_.more_reply();  // only here: elsewhere the Upstream may be in the middle of passing a piece on
+  attempt_.more_reply();  // only here: on other paths the Upstream may be delivering a piece
 }
 
 void HttpExchange::release_reply() {
@@ -243,12 +247,13 @@ void HttpExchange::release_reply() {
   if (reply->trailers) reply_end(reply->trailers->get());
 }
 
-// What the app has answered is stale. It may run again if that does no harm, and if the store surely has nothing of it.
+// The app's response is stale. The request may run again if that is harmless and the store certainly has none
+// of its changes.
 void HttpExchange::state_has_changed(state::Fate fate) {
   waiting_reply_.reset();
   state_changed_ = true;
   repeat_note_ = {};
-  // If it was stored, another attempt finds its answer.
+  // If the commit succeeded, another attempt finds the stored response.
   if (fate == state::Fate::unsure && !asked_.repeat)
     return answer(
         problem(Code::state_changed, "the store lost a reply, and the key's state has changed meanwhile"));
@@ -271,8 +276,8 @@ bool HttpExchange::drops_body() const {
          !body_.ended();
 }
 
-// The request has been answered before. Many clients read no response before they have sent all of their body, so even a
-// refusal waits for it. A stream of gRPC may do the opposite.
+// Replays the stored response. Many clients read no response until they have sent their whole body, so even a
+// refusal waits for the body. A gRPC stream may do the opposite and wait for the response first.
 void HttpExchange::replay() {
   auto response = parse_response(asked_.state->answer->response);
   const bool has_digest = response && http::find(response->head.get().fields, Fingerprint::body_field);

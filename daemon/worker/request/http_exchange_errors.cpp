@@ -1,5 +1,5 @@
-// What this node answers itself: why no app has answered, whether an app may have run the request, and what
-// to do.
+// The error responses of this node. They say why no app has responded, whether an app may have run the
+// request, and what to do.
 #include <algorithm>
 #include <utility>
 
@@ -18,8 +18,8 @@ void HttpExchange::carry_out(const forward::GiveUp& end) {
   if (end.why == Failure::no_slot)
     return refuse(Code::overloaded, context_.metrics.full_queue_wait,
                   "no slot at the app within forward.queue_wait (app.max_concurrency)");
-  // The app has had all the time that it gets. A caller that waits for less, or is slow itself, says nothing
-  // about it.
+  // A timeout counts against the app only if the app had its full time. A caller with a shorter timeout or a
+  // slow upload says nothing about the app.
   const bool full_time =
       body_.ended() && (!asked_.is_limited() || asked_.passport.timeout >= context_.config.forward.timeout);
   if (end.why == Failure::no_answer && request_.routing().local() && full_time)
@@ -118,8 +118,8 @@ std::string HttpExchange::receiver() const {
 
 api::Problem HttpExchange::problem(Code code, std::string detail) const {
   const forward::Routing& routing = request_.routing();
-  // An earlier attempt may have run: whatever stopped the later ones, `executed: no` would be wrong.
-  // The caller of an alarm is this node, which needs the cause.
+  // If an earlier attempt may have run, `executed: no` would be wrong, whatever stopped the later attempts. A
+  // stale alarm keeps its code, because its caller is this node, which needs the cause.
   const bool is_stale_alarm = asked_.alarm && code == Code::state_differs;
   if (routing.executed_maybe() && !api::row(code).executed_maybe && !is_stale_alarm) code = Code::app_error;
   return {.code = code,
@@ -130,7 +130,7 @@ api::Problem HttpExchange::problem(Code code, std::string detail) const {
           .request_id = asked_.passport.request_id};
 }
 
-// A limit is reached.
+// Refuses the request because a limit is reached.
 void HttpExchange::refuse(Code code, obs::Counter& limit, std::string detail) {
   limit.add();
   if (&limit != &context_.metrics.full_queue_wait)
@@ -139,9 +139,9 @@ void HttpExchange::refuse(Code code, obs::Counter& limit, std::string detail) {
   answer(problem(code, std::move(detail)));
 }
 
-// What to add to a failure that the key's value may have caused, by making the head too large for the app's server.
-// The value has to carry the head over a usual limit. `was_named`: the app has said that the head is too large, so an
-// eighth of it is enough.
+// Returns a note for a failure that the key's value may have caused by making the head too large for the
+// app's server. The note is empty unless the value pushes the head over a usual limit. `was_named`: the app
+// has reported that the head is too large, so a value of an eighth of the head is also enough.
 std::string HttpExchange::note_on_size(bool was_named) const {
   if (!asked_.state) return {};
   const auto [all, value] = upstream_head_->size();
@@ -153,7 +153,8 @@ std::string HttpExchange::note_on_size(bool was_named) const {
          " of them in Ringside-State, which may be more than the app's server takes";
 }
 
-// True: the request has been answered. A 400 or 413 may have any cause, so it goes to the client, and the log has the note.
+// Returns true if the request has been answered. A 400 or 413 may have any cause, so it is passed on to the
+// client and the note is only logged.
 bool HttpExchange::takes_refusal_of_size(int status) {
   if (status != 431 && status != 400 && status != 413) return false;
   const std::string note = note_on_size(status == 431);

@@ -1,4 +1,4 @@
-// The response of an attempt, on its way to the client or to the member that has forwarded the request.
+// Passes the response of an attempt on to the client, or to the member that forwarded the request.
 #include <algorithm>
 #include <functional>
 #include <utility>
@@ -16,12 +16,12 @@ namespace {
 
 using api::Code;
 
-// The member does not serve the key: the ring is to be asked again. All of these mean `executed: no`.
+// The member does not serve the key, so the owner is looked up again. All these codes mean `executed: no`.
 bool is_look_again(Code code) {
   return code == Code::not_owner || code == Code::not_joined || code == Code::draining;
 }
 
-// The member does not serve its sessions, or the keys that it held, any more. One that has too much to do keeps
+// The member no longer serves its sessions or the keys that it held. A member that is only overloaded keeps
 // them.
 bool ends_sessions(Code code) {
   return is_look_again(code) || code == Code::app_down || code == Code::unknown_node;
@@ -40,19 +40,19 @@ void HttpExchange::interim(http::ResponseHead& head) {
     if (request_.awaits_continue()) carry_out(forward::AllowBody{});
     return;
   }
-  // Only another ringside tells what a call waits for: the same field from the app means nothing.
+  // Only another ringside reports what a call waits for. The same field from the app is ignored.
   const ReplyNotes notes = take_reply(head);
   if (notes.waits && !request_.at_app()) return take_waits(*notes.waits);
   if (reply_room() > 0) downstream_->send_interim(head);
 }
 
-// Whether another ringside has refused the request, and the refusal is not for the client: then the request
-// has gone on, or has been answered.
+// Handles a refusal by another ringside that is not to be passed on to the client. Returns true in that case:
+// the request has been retried or answered.
 bool HttpExchange::takes_refusal(const ReplyNotes& notes) {
   const api::CodeRow* refusal = notes.error.empty() ? nullptr : api::find_row(notes.error);
   if (refusal == nullptr) return false;
   const Code code = refusal->code;
-  // The member on a detour does not speak for the session's host.
+  // A refusal by the relaying member of a detour says nothing about the session's host.
   if (detour_ && !asked_.session_host.empty() && notes.served_by != asked_.session_host &&
       !refusal->executed_maybe) {
     failed(forward::Outcome::not_executed, refusal->name);
@@ -98,7 +98,7 @@ std::string_view HttpExchange::why_no_state() const {
   return "the request has no key, or its route has `session`";
 }
 
-// Logs each Ringside-* field of the app that has no effect. `why_not_state`: empty if those of the key's state have one.
+// Logs each Ringside-* field of the app that has no effect. `why_not_state` is empty if state fields apply.
 void HttpExchange::warn_of_fields(const std::vector<http::Field>& fields, std::string_view why_not_state) {
   if (!is_answered_by_app()) return;
   for (const auto& field : fields) {
@@ -155,7 +155,7 @@ void HttpExchange::pass_on(http::ResponseHead& head, const ReplyNotes& notes, bo
   if (active() && !body_.ended()) downstream_->more_body();
 }
 
-// What this node tells the client of the way that the request has taken.
+// Adds the fields that tell the client how the request was routed.
 void HttpExchange::add_fields(http::ResponseHead& head, const ReplyNotes& notes, Instant now,
                               LinkStore& links, routes::Store& session_values) {
   const bool at_app = request_.at_app();
@@ -165,8 +165,8 @@ void HttpExchange::add_fields(http::ResponseHead& head, const ReplyNotes& notes,
     served_by = notes.served_by.empty() ? std::string_view(routing.owner()) : notes.served_by;
     if (!notes.hops.empty()) hops = notes.hops;
   }
-  // Another ringside expects that we have served the request, at the hop that it counted, and is told only if
-  // that is not so.
+  // A forwarding ringside assumes that this node served the request, at the hop count that it sent. It gets
+  // these fields only if that is not the case.
   if (!asked_.from_member || !at_app) {
     head.fields.push_back({"Ringside-Served-By", served_by, http::Name::ringside_served_by});
     head.fields.push_back({"Ringside-Hops", hops, http::Name::ringside_hops});
@@ -177,13 +177,13 @@ void HttpExchange::add_fields(http::ResponseHead& head, const ReplyNotes& notes,
     head.fields.push_back({"Ringside-Error", notes.error});
     head.fields.push_back({"Ringside-Executed", notes.executed.empty() ? "maybe" : notes.executed});
   }
-  // Links to the app itself, such as redirects, lead back to it by the way that the client has come.
+  // Rewrites links to the app itself, such as redirects, to use the route that the client came by.
   if (at_app) hide_app_address(head, context_.view->app_settings.address, links);
   if (!asked_.path_prefix.empty()) {
     const std::string_view authority = asked_.http().authority;
     add_path_prefix(head, asked_.path_prefix, authority.empty() ? context_.view->name : authority, links);
   }
-  // Next time the request goes there at once.
+  // Remembers the holder, so that the next request goes there directly.
   if (asked_.stays() && !at_app && !notes.served_by.empty() && notes.served_by != routing.owner())
     context_.held_keys->learn(asked_.key, notes.served_by, now);
   if (asked_.passport.session && at_app) count_session(context_, asked_, head, routing.key_hash());
@@ -198,7 +198,7 @@ void HttpExchange::add_fields(http::ResponseHead& head, const ReplyNotes& notes,
   }
 }
 
-// To the caller of a request whose key has chosen the member, whoever answers it.
+// Adds the fields for the caller of a request that was routed by key, whichever node generated the response.
 void HttpExchange::add_routing_fields(http::ResponseHead& head) {
   if (asked_.from_member || !asked_.follows_ring()) return;
   const forward::Routing& routing = request_.routing();
@@ -209,7 +209,7 @@ void HttpExchange::add_routing_fields(http::ResponseHead& head) {
   head.fields.push_back({"Ringside-Version", context_.view->ring_version, http::Name::ringside});
 }
 
-// Server-Timing (W3C): the time of the app as its own node saw it, and that of each node with it.
+// Server-Timing (W3C): the app's time as measured by its node, and each node's time including the app's.
 void HttpExchange::write_server_timing(Instant now) {
   const auto add = [this, now](Instant since) {
     const auto took = std::chrono::duration_cast<std::chrono::microseconds>(now - since).count();
@@ -278,7 +278,7 @@ void HttpExchange::reply_end(const http::Trailers& trailers) {
   downstream_->send_reply_end(trailers);
 }
 
-// A gRPC call whose change comes too late must not succeed: its client would take the change for stored.
+// A gRPC call whose change comes too late must fail, or its client would assume that the change was stored.
 void HttpExchange::end_with_late_fields(const http::Trailers& trailers) {
   warn_of_fields(trailers,
                  asked_.state ? "it is a trailer, and the key's turn had ended before" : why_no_state());
@@ -293,7 +293,7 @@ void HttpExchange::end_with_late_fields(const http::Trailers& trailers) {
 }
 
 void HttpExchange::reply_broken() {
-  if (gathers()) {  // nothing is stored of half an answer
+  if (gathers()) {  // an incomplete response stores nothing
     waiting_reply_.reset();
     request_.response_settled();
     return failed(forward::Outcome::maybe_executed, "the app's answer broke off");

@@ -1,6 +1,6 @@
-// The turn of the request's key, at the node whose app serves it. The request waits for a small body, for its turn and
-// for the value. The turn ends with the app's response (http_exchange_commit.cpp), with the app's connection, or with
-// forward.timeout. It does not end with the client.
+// The turn of the request's key, on the node whose app serves it. The request waits for its body if that is
+// small, for its turn and for the value. The turn ends with the app's response (http_exchange_commit.cpp),
+// with the app's connection, or with forward.timeout. It does not end when the client leaves.
 #include <algorithm>
 #include <utility>
 
@@ -18,7 +18,7 @@ namespace ringside::worker {
 
 using api::Code;
 
-// True: it has been refused.
+// Returns true if the request has been refused.
 bool HttpExchange::key_is_too_long() {
   if (upstream_head_->key().size() <= limits::state_key_bytes) return false;
   answer(problem(Code::bad_key, "keys with state have at most " + std::to_string(limits::state_key_bytes) +
@@ -39,11 +39,11 @@ void HttpExchange::call_state() {
   }
   key_call_->start(asked_, without_body());
   if (attempt_.active()) attempt_began();
-  // More of the body may come than is kept for another attempt.
+  // The body may exceed the buffer that is kept for another attempt.
   if (attempt_.active() && !body_.ended()) accepted();
 }
 
-// False: it waits, or has been answered.
+// Returns false if the request waits or has been answered.
 bool HttpExchange::enter_key() {
   if (context_.state == nullptr || asked_.key.empty() || asked_.passport.keyless || uses_state()) return true;
   if (context_.state->service().has_store() && key_is_too_long()) return false;
@@ -72,7 +72,7 @@ bool HttpExchange::enter_key() {
                                 seen)) {
     case state::Begun::runs: watch_call(); return take_state(std::move(seen));
     case state::Begun::waits:
-      // The request in the turn may need the slot of an earlier attempt.
+      // Releases the slot of an earlier attempt, because the request that has the turn may need it.
       context_.admission->leave_app(*this);
       request_.key_taken(Clock::now());
       set_timer();
@@ -88,8 +88,9 @@ bool HttpExchange::enter_key() {
   return false;
 }
 
-// Whether the turn can begin although the body is incomplete. A large body is not awaited beyond the buffer, and the app
-// may refuse it before it comes (Expect). A stream of gRPC may wait for the response after its first message, or before it.
+// Whether the turn can begin although the body is incomplete. A large body is awaited only until the buffer
+// is full, and the app may refuse it before it is sent (Expect). A gRPC stream may wait for the response
+// after its first message, or before it.
 bool HttpExchange::body_is_ready(Instant now) const {
   const http::RequestHead& head = asked_.http();
   if (asked_.passport.held || body_.room() == 0) return true;
@@ -113,7 +114,7 @@ void HttpExchange::await_body() {
   downstream_->send_continue();
 }
 
-// By the timer, because the Downstream is in the middle of passing a piece on, and must not be asked for the next one.
+// Continues from the timer, because the Downstream is delivering a piece and must not be asked for the next.
 void HttpExchange::awaited_body_grew() {
   const Instant now = Clock::now();
   if (!body_is_ready(now)) return;
@@ -121,7 +122,7 @@ void HttpExchange::awaited_body_grew() {
   if (!timer_.pending() || at < timer_.due()) timer_.at(at);
 }
 
-// False: it has been answered, because it was for an alarm that is not due any more, or has run before.
+// Returns false if the request does not go to the app, as for an alarm that is no longer due or a repeat.
 bool HttpExchange::take_state(state::Seen&& seen) {
   if (!context_.state->service().has_store()) return true;
   if (asked_.actor) return enter_actor(seen);
@@ -131,20 +132,20 @@ bool HttpExchange::take_state(state::Seen&& seen) {
     return false;
   }
   if (!asked_.alarm || *asked_.alarm == asked_.state->alarm) return true;
-  // If the store still has the alarm, the row in memory is stale, and the alarm's next attempt has to read it.
+  // If the store still has the alarm, the cached row is stale, and the alarm's next attempt must reread it.
   context_.state->service().doubt({asked_.key});
   answer(problem(Code::state_differs, "the key's alarm has been cancelled, or set to another time"));
   return false;
 }
 
-// The time for a response counts from the last piece of the body, and a caller may name a long one. So without this a
-// client could hold its key for as long as it likes.
+// Limits the upload time in a turn. The response timeout counts from the last piece of the body, and a caller
+// may set a long one. Without this limit a client could hold its key indefinitely.
 void HttpExchange::watch_upload() {
   upload_timer_ = std::make_unique<net::Timer>(context_.timers, [this] { check_upload(); });
   upload_timer_->after(std::max(asked_.response_time(context_), context_.config.forward.timeout));
 }
 
-// A long upload that delays nobody goes on.
+// A long upload continues as long as no other request waits for the key.
 void HttpExchange::check_upload() {
   if (body_.ended() || !runs_in_turn()) return;
   if (!context_.state->service().has_waiting(asked_.key))
@@ -162,8 +163,9 @@ bool HttpExchange::runs_in_turn() const {
   return gathers() || (request_.is<forward::Attempting>() && attempt_.sent());
 }
 
-// If the client left now. The app has forward.timeout, or the longer limit of its route, however long the request has
-// waited and whatever the caller has said. Of further time that the request has, it gets at most as much again.
+// Returns when the turn would end if the client left now. The app gets forward.timeout, or its route's longer
+// timeout, regardless of the request's waiting time and the caller's timeout. If the request has more time
+// left, the app gets at most that same duration from now.
 Instant HttpExchange::end_of_turn(Instant now) const {
   const Millis usual = context_.config.forward.timeout, own = asked_.response_time(context_);
   const Millis length = own < limits::timeout_max ? std::max(own, usual) : usual;
@@ -184,7 +186,7 @@ bool HttpExchange::outlive_client(Downstream& nobody) {
   return true;
 }
 
-// True: the client has been answered with a timeout, and the turn goes on if it can.
+// Returns true if the client was sent a timeout error. The turn continues if it can.
 bool HttpExchange::only_client_is_out_of_time(Instant now) {
   if (handle_ == nullptr || now < request_.deadline() || !runs_in_turn()) return false;
   if (end_of_turn(now) <= now + limits::wait_margin) return false;

@@ -1,10 +1,10 @@
-// What lasts until an event ends it. Event streams and long polls end when their key moves. So do tunnels,
-// which begin with the app's 101: bytes go both ways until both ends have said that they are done, with the
-// same back-pressure as bodies. There is no idle time for a tunnel; once one side has ended its half,
-// forward.idle_timeout holds for the other.
+// Open-ended requests. Event streams, long polls and tunnels end when their key moves. A tunnel begins with
+// the app's 101. Bytes then flow both ways, with the same back-pressure as bodies, until both sides have
+// closed. A tunnel has no idle timeout until one side half-closes; forward.idle_timeout then applies to the
+// other side.
 //
-// Closed by us (its key has moved, this node leaves): the frame under way goes through in each direction, a
-// Close frame behind it, then the end. The two ends have limits::upgrade_close_time to hang up.
+// This node closes a tunnel when the key moves or the node leaves. In each direction it completes the current
+// frame, sends a Close frame and ends the stream. Both sides have limits::upgrade_close_time to disconnect.
 #include <utility>
 
 #include "daemon/base/limits.hpp"
@@ -53,7 +53,7 @@ void HttpExchange::leave_upgraded() {
 
 void HttpExchange::upgraded_body(std::string_view data) {
   auto& way = upgrade_->to_app;
-  if (way.ended) return;  // closed by us: nobody wants it any more
+  if (way.ended) return;  // closed by this node: the data is dropped
   if (upgrade_->closing) {
     attempt_.send_body(data.substr(0, way.frames.next(data)));
     return close_to_app();
@@ -107,11 +107,11 @@ void HttpExchange::half_ended() {
   act(request_.tunnel_half_closed(Clock::now(), downstream_->reply_backlog()));
 }
 
-// --- closed by us
+// --- closed by this node
 
-// The client comes back, and finds the new owner.
+// Ends the request if its key has moved. The client reconnects and reaches the new owner.
 void HttpExchange::ring_moved() {
-  // It is for that app, whoever owns what; a key that was made up has no owner.
+  // A request for a specific app does not depend on the ring, and a generated key has no owner.
   if (!open_place_ || !asked_.follows_ring() || asked_.passport.keyless) return;
   const bool has_lost_key = holds_key_ && !context_.held_keys->peek(asked_.key, Clock::now()).here;
   if (asked_.stays() && !has_lost_key) return;
@@ -122,14 +122,15 @@ void HttpExchange::ring_moved() {
   if (!owner && context_.view->drain.state == api::DrainState::none) return;
   if (upgrade_ != nullptr) return close_upgrade(owner ? UpgradeEnd::moved : UpgradeEnd::draining);
   if (request_.has_response()) return act(request_.cut());
-  if (!request_.is<forward::Attempting>()) return;  // it waits, and goes to the new owner
+  if (!request_.is<forward::Attempting>()) return;  // a waiting request goes to the new owner
   attempt_.cancel();
   if (!owner) {  // not `draining`, which says that no app has got the request
     auto ended = problem(api::Code::key_moved, context_.view->name + " is the last member, and it leaves");
     ended.remedy = "Send it again when a member has returned.";
     return answer(ended);
   }
-  // A browser gives an event stream up for ever if it gets an error. Nothing of this one has come, so it can begin anew.
+  // A browser never reconnects an event stream after an error response. This stream has sent nothing yet, so
+  // it can start again.
   if (asked_.is_event_stream() && body_.replayable()) return act(request_.begin_anew(facts()));
   answer(problem(api::Code::key_moved,
                  "the key has moved to " + (has_lost_key ? "another member" : ring.server(*owner).name)));
@@ -149,7 +150,7 @@ void HttpExchange::close_upgrade(UpgradeEnd why) {
   close_to_app();
 }
 
-// Behind the frame under way; behind a Close of their own there is nothing left to say.
+// Sends the Close frame after the current frame. It is omitted if the sender has already sent its own Close.
 void HttpExchange::close_to_app() {
   const auto& way = upgrade_->to_app;
   if (way.ended || !(way.frames.open() || way.frames.closed())) return;

@@ -54,7 +54,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   head.assign(from);
   http::RequestHead& request = head.get();
   const bool replaces = client.forwarded == config::ForwardedFields::replace;
-  // A client of listen.ingress may not choose the app that serves a path, and the request overrides could.
+  // Overrides are not read on listen.ingress, because they would let a client choose the app for a path.
   take_passport(request, false, passport, !replaces, client.listener == Listener::api ? &overrides : nullptr);
   passport.check = overrides.check.value_or(context.config.forward.check);
   if (wanted.authorization_is_ours) remove_fields(request, http::Name::authorization);
@@ -73,12 +73,12 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
     passport.patience = route->rule.timeout;
     passport.stays = route->rule.stay && wanted.kind == Route::Kind::key;
     const bool less = passport.patience && passport.timeout > response_time(context);
-    if (less) passport.timeout = {};  // the route's time is shorter than the caller's
+    if (less) passport.timeout = {};  // the route's timeout is shorter than the caller's
   }
   if (wanted.of_state) take_state_call();
   passport.held = is_held();
   if (passport.held) passport.patience = Millis::zero();
-  if (wanted.kind == Route::Kind::any) {  // a key that no other request has leads to some member of the ring
+  if (wanted.kind == Route::Kind::any) {  // a unique random key selects an arbitrary member of the ring
     make_request_id(context.rng, key);
     passport.keyless = true;
   }
@@ -94,7 +94,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   request.target = target_;
 }
 
-// Another change may come between a change and its repetition, so only reads are repeated.
+// Only reads are retried, because another write may come between a write and its retry.
 void IncomingRequest::take_state_call() {
   passport.of_state = true;
   passport.state_ttl = overrides.state_ttl;
@@ -220,7 +220,7 @@ bool IncomingRequest::keeps_state(const Context& context) const {
          context.state->service().has_store();
 }
 
-// prefer_local means an app that is there, and stays.
+// prefer_local applies only while this node's app is up and the node is not draining.
 forward::Place IncomingRequest::place(const api::View& view) const {
   const auto wished = overrides.place.value_or(forward::Place::owner);
   if (wished != forward::Place::prefer_local) return wished;
@@ -229,9 +229,9 @@ forward::Place IncomingRequest::place(const api::View& view) const {
   return there ? wished : forward::Place::owner;
 }
 
-// --- members that it names
+// --- members that the request names
 
-// The address is that of now: a member that comes back at another one while the request waits is not found.
+// Resolves the address once. A member that returns at another address while the request waits is not found.
 void IncomingRequest::find_node(const api::View& view, const std::string& name) {
   const api::MemberView* member = api::find_member(view, name);
   here_only = name == view.name || (member != nullptr && member->self);
@@ -268,7 +268,8 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
   return std::nullopt;
 }
 
-// Every member on the way asks this, because the entry may have other settings than the owner, or no app at all.
+// Every member on the path checks this, because the entry node may have other settings than the owner, or no
+// app.
 const routes::Callback* IncomingRequest::forbidden_callback(const api::View& view) const {
   if (is_own_ || passport.of_state || !other_app.empty()) return nullptr;
   const routes::Callback* callback = routes::find_callback(view.callbacks, http());
@@ -278,7 +279,7 @@ const routes::Callback* IncomingRequest::forbidden_callback(const api::View& vie
   return calls_actor ? nullptr : callback;
 }
 
-// Why the app of the named member cannot serve it, as far as this node knows.
+// Returns why the named member's app cannot serve the request, as far as this node knows.
 std::optional<api::Problem> IncomingRequest::node_trouble(const api::View& view) const {
   using api::Code;
   if (view.phase == api::Phase::joining) return problem_of(Code::not_joined, view.phase_reason);
@@ -297,7 +298,7 @@ std::optional<api::Problem> IncomingRequest::node_trouble(const api::View& view)
   if (member->silent)
     return problem_of(Code::peer_unreachable, "the member " + node + " does not answer any more");
   switch (member->app) {
-    case api::MemberApp::up: return std::nullopt;  // damped: out of the ring, and there
+    case api::MemberApp::up: return std::nullopt;  // damped: out of the ring, but available
     case api::MemberApp::down: return problem_of(Code::app_down, "the app of " + node + " is down");
     case api::MemberApp::none: return problem_of(Code::app_down, "the member " + node + " has no app");
     case api::MemberApp::unknown: break;

@@ -1,6 +1,6 @@
-// What is asked for: the head of a request without the fields of its connection, the key or the member that
-// it names, and what its route and its caller want done with it. Reused from one request of a connection to
-// the next: once its memory has grown, a request allocates nothing here.
+// A parsed request: its head without hop-by-hop fields, the key or member that it names, and the options of
+// its route and its caller. Consecutive requests of a connection reuse the object, so it stops allocating
+// once its buffers have grown.
 #pragma once
 
 #include <optional>
@@ -19,41 +19,41 @@
 namespace ringside::worker {
 
 struct IncomingRequest {
-  // Each takes another request. The views of the head are needed only during the call.
+  // Each of these loads a new request. The head's views are needed only during the call.
   void from_client(Context&, const http::RequestHead&, const Route&, const Client&);
   void from_peer(const http::RequestHead&);
-  // Forwarded by a ringpop-node at `sender`, whose client's fields it has. `key_text` may be empty.
+  // Forwarded by the ringpop-node at `sender`, with its client's fields. `key_text` may be empty.
   void from_ringpop(Context&, const http::RequestHead&, std::string key_text, std::string sender,
                     Instant deadline);
   void from_node(Context&, const OwnRequest&);
 
-  // Until the response head has to come, counted from the last piece of the body.
+  // The timeout for the response head, counted from the last piece of the body.
   [[nodiscard]] Millis response_time(const Context&) const;
-  // The caller has said how long it waits. Then the time counts from the start.
+  // Whether the caller has set a timeout. That timeout counts from the start of the request.
   [[nodiscard]] bool is_limited() const { return passport.timeout > Millis::zero(); }
-  // How often the request is repeated if it may have run. What a peer says is left of the route's or the
-  // configuration's number and of the caller's.
+  // How often the request is retried if it may have run. A peer sends the remaining number, which already
+  // reflects the limit of the route or configuration and that of the caller.
   [[nodiscard]] int retries(const Context&) const;
-  // It is held, or a read without a time limit. Repeated, it could lose some news.
+  // Whether the request is held, or is a read without a timeout. A retry of it could lose events.
   [[nodiscard]] bool waits_for_news(const Context&) const;
-  [[nodiscard]] bool is_event_stream() const;  // the client asks for one
-  // It is for the owner of its key, whoever that is.
+  [[nodiscard]] bool is_event_stream() const;  // the client requests an event stream
+  // Whether the request is for the current owner of its key rather than for a specific member.
   [[nodiscard]] bool follows_ring() const { return !here_only && node.empty(); }
-  // An app that sends a request on to its own key gets it back, and again. Via shows that if the app passes
-  // it on, as proxies do. An app that asks for other keys in turn may come by here a few times too.
+  // Detects a loop: an app that forwards a request to its own key receives it endlessly. Via shows that if
+  // the app passes it on, as proxies do. A chain of calls to other keys may also pass this node a few times.
   [[nodiscard]] bool runs_in_circle(std::string_view own_name) const;
   [[nodiscard]] forward::Subject subject(const Context&, Instant deadline) const;
-  // Its key stays at its holder. A session is for its host, and for the holder of its id when that has gone.
+  // Whether the key stays at its holder. A session goes to its host or, if that is gone, to its id's holder.
   [[nodiscard]] bool stays() const { return passport.stays && follows_ring(); }
-  // It goes to the holder of its key, if there is one, though it does not stay itself (held_keys.hpp).
+  // Whether the request goes to its key's holder, if any, without being part of the stay (held_keys.hpp).
   [[nodiscard]] bool visits(const Context&) const;
-  // For a key that stays, and for a visit: who holds it (forward::Cluster). Views into the context's view.
+  // Sets the holder in forward::Cluster, for a key that stays or a visit. It points into the context's view.
   void find_holder(const Context&, Instant now, forward::Cluster&) const;
-  // It has a key, and the state of keys is kept (state.store).
+  // Whether the request has a key and the state of keys is stored (state.store).
   [[nodiscard]] bool keeps_state(const Context&) const;
   // For a key with state that this node owns: whether a former owner may not know yet that it has moved.
   void find_former_owner(const Context&, forward::Cluster&) const;
-  // Why the request cannot be served, as far as this node knows before it looks at the ring.
+  // Returns why the request cannot be served, as far as this node knows before the ring lookup.
   [[nodiscard]] std::optional<api::Problem> objection(const api::View&) const;
 
   [[nodiscard]] const http::RequestHead& http() const { return head.get(); }
@@ -61,36 +61,36 @@ struct IncomingRequest {
   [[nodiscard]] bool to_head() const { return http().method == "HEAD"; }
 
   // --- sessions (routes/session.hpp)
-  // Its session is at this node's app.
+  // Whether the request's session is at this node's app.
   [[nodiscard]] bool is_of_session_here() const {
     return passport.session && (!session_host.empty() || !passport.node.empty());
   }
-  // From a peer that cannot reach the member of its session: the request goes on to that member.
+  // Relays the request to the session's host, for a peer that cannot reach that host itself.
   void follow_detour(const api::View&);
-  // The member of the session does not serve it any more: from now on the session's id is the key.
+  // Called when the host no longer serves the session. From then on the session's id is the key.
   void leave_session_host();
-  // This node has just started and did not know the other members when the request came: it has to look for the
-  // session's host again. True: there is one.
+  // Repeats the lookup of the session's host, if this node had just started and did not know the other
+  // members when the request arrived. Returns true if a host was found.
   [[nodiscard]] bool find_session_host_again(const api::View&);
 
   OwnedHead head;
   Passport passport;
   Overrides overrides;                   // of a client of the API
-  std::string key;                       // empty: it is for a member, not for a key
+  std::string key;                       // empty: the request is for a member, not for a key
   bool from_member = false;              // another ringside has sent it
-  bool here_only = false;                // for this node's app, whoever owns the key
-  std::string node, node_address;        // for the app of that other member; empty: no such
-  std::string other_app;                 // for the ringside of that app (dapr.apps); empty: no such
-  const routes::Entry* route = nullptr;  // that it came by; null: none, or it came from another member
-  std::string path_prefix;               // of the path that the client asked for and the app does not see
-  std::optional<state::Seen> state;  // of its key, once it runs at this node's app; none: no state is kept
-  std::uint64_t ticket = 0;          // state::Access, once it runs at this node's app; 0: there are no turns
-  state::RepeatId repeat;            // likewise; zero: its answer is not kept
-  std::optional<WallTime> alarm;     // the request is the alarm that is due then
-  bool actor = false;                // its key is an actor of Dapr, once it runs at this node's app
-  std::uint64_t due = 0;             // OwnRequest
-  std::string session_host, session_id;  // at the entry: the member of its session; empty: a new one
-  // At the entry: the sessions of all routes, and the ids that the client has sent for them (views into `head`).
+  bool here_only = false;                // for this node's app, regardless of the key's owner
+  std::string node, node_address;        // the other member whose app it is for; empty: none
+  std::string other_app;                 // the app (dapr.apps) whose ringside it is for; empty: none
+  const routes::Entry* route = nullptr;  // the matched route; null: none, or sent by another member
+  std::string path_prefix;               // prefix of the client's path that the app does not see
+  std::optional<state::Seen> state;      // the key's state, once it runs at this node's app; nullopt: none
+  std::uint64_t ticket = 0;       // state::Access, once it runs at this node's app; 0: there are no turns
+  state::RepeatId repeat;         // likewise; zero: its response is not stored
+  std::optional<WallTime> alarm;  // if the request is an alarm: its due time
+  bool actor = false;             // its key is an actor of Dapr, once it runs at this node's app
+  std::uint64_t due = 0;          // see OwnRequest::due
+  std::string session_host, session_id;  // at the entry node: the session's host; empty: a new session
+  // At the entry node: the sessions of all routes, and the client's ids for them (views into `head`).
   std::span<const routes::Session> sessions;
   std::vector<routes::MarkedId> sent_ids;
 
@@ -100,15 +100,15 @@ struct IncomingRequest {
   void find_node(const api::View&, const std::string& name);
   void find_session(Context&, const Client&);
   void hide_marks(const routes::Table&);
-  // Of the first of these ids whose member serves the session.
+  // Selects the host of the first of these ids whose member still serves the session.
   [[nodiscard]] bool find_session_host(const api::View&, std::span<const routes::MarkedId>);
-  // The callback of the app that it would reach without the right to; nullptr: none.
+  // Returns the app's callback that the request would reach without permission; nullptr: none.
   [[nodiscard]] const routes::Callback* forbidden_callback(const api::View&) const;
   [[nodiscard]] bool is_held() const;
   [[nodiscard]] forward::Place place(const api::View&) const;
   [[nodiscard]] std::optional<api::Problem> node_trouble(const api::View&) const;
 
-  bool is_own_ = false;  // this node has made it (from_node)
+  bool is_own_ = false;  // created by this node (from_node)
   // Memory for values in `head`.
   ForwardedStore forwarded_;
   routes::Store session_values_;
@@ -117,10 +117,10 @@ struct IncomingRequest {
   std::string target_, traceparent_;
 };
 
-// What the fields of a session's id say in the head of an app's response.
+// Updates the count of sessions from the session id fields in the head of an app's response.
 void count_session(const Context&, const IncomingRequest&, const http::ResponseHead&, std::uint32_t key_hash);
-// Marks the ids that the client gets with the member whose app has answered. For the response to a request that came by
-// any route, with or without a session.
+// Marks the session ids in a response with the member whose app has responded. Applies to requests of any
+// route, with or without a session.
 void mark_session(Context&, IncomingRequest&, http::ResponseHead&, std::string_view host, routes::Store&);
 
 }  // namespace ringside::worker

@@ -28,12 +28,12 @@ state::RepeatId digest_of(std::string_view text) {
 template <std::size_t size>
 using Names = std::array<std::string_view, size>;
 
-// Vendors invent names for these all the time, so they are known by a part of the name.
+// Vendors keep inventing names for per-attempt fields, so these are matched as substrings.
 constexpr Names<21> parts_of_a_try = {
     "attempt",        "b3-",     "baggage",  "client-ip",  "correlation", "datadog", "deadline",
     "executioncount", "instana", "newrelic", "request-id", "requestid",   "retrie",  "retry",
     "span-id",        "spanid",  "sw8",      "telemetry",  "timeout",     "trace",   "viewer-address"};
-// These win over the former: x-retry-token is compared.
+// These take precedence over the per-attempt names: x-retry-token is compared.
 constexpr Names<24> parts_of_credentials = {
     "account", "auth",   "cert",    "claim", "cookie",  "credential", "customer", "group",
     "ident",   "jwt",    "key",     "login", "mail",    "owner",      "pass",     "principal",
@@ -168,7 +168,7 @@ std::optional<WholeResponse> parse_response(std::string_view bytes) {
   if (complete == nullptr) return std::nullopt;
   std::optional<WholeResponse> response({.head = OwnedReply(*complete->head)});
   const http::Framing framing = complete->head->framing;
-  // gRPC takes a status in the head only if that ends the response.
+  // gRPC accepts a status in the head only if the head ends the response.
   if (framing.kind == http::BodyKind::none || framing == http::Framing{http::BodyKind::length, 0})
     return response;
   http1::BodyReader body(framing, {.trailer_fields = bytes.size(), .trailer = bytes.size()});

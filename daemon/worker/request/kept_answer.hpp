@@ -1,5 +1,5 @@
-// Answers that are kept for repeats of their requests (Idempotency-Key): which requests have one, and the response as
-// bytes in the store. Pure.
+// Responses that are stored for repeats of their requests (Idempotency-Key): which requests have one, and how
+// a response is serialised for the store. Pure.
 #pragma once
 
 #include <optional>
@@ -13,16 +13,17 @@
 
 namespace ringside::worker {
 
-// Names the request if its answer is kept: it has an Idempotency-Key, and its method is none that only reads. Otherwise
-// zero.
+// Returns the id of a request whose response is stored: one with an Idempotency-Key and a method that is not
+// read-only. Returns zero for any other request.
 [[nodiscard]] state::RepeatId repeat_id(const http::RequestHead&, std::string_view key);
 
-// Whether a field differs between the tries of one request, and says nothing about who sends it: tracing, request ids,
-// counters of retries, timeouts, and the way that it has taken. Any other field may hold credentials.
+// Whether a field differs between the attempts of one request and does not identify the sender: tracing,
+// request ids, retry counters, timeouts and the path taken. Any other field may hold credentials.
 [[nodiscard]] bool changes_with_each_try(std::string_view field_name) noexcept;
 
-// What a repeat has to share with the first request, beside its RepeatId. The app cannot check a repeat, so the stored
-// response has both digests, in hex. They include the id: the store does not show which requests have one sender.
+// Digests of what a repeat must share with the first request, besides its RepeatId. The app cannot check a
+// repeat, so the stored response contains both digests, in hex. The digests include the id, so the store does
+// not reveal which requests have the same sender.
 class Fingerprint {
  public:
   static constexpr std::string_view credentials_field = "Ringside-Credentials", body_field = "Ringside-Body";
@@ -30,21 +31,21 @@ class Fingerprint {
   Fingerprint(const http::RequestHead&, state::RepeatId);
   void add_body(std::string_view);
 
-  // Of all fields but those that change with each try, in any order and any case of their names.
+  // The digest of all fields except those that change with each attempt. Ignores order and the case of names.
   [[nodiscard]] const std::string& credentials() const { return credentials_; }
   [[nodiscard]] std::string body() const;
 
  private:
   std::string credentials_;
   security::Sha256 body_;
-  // Clients choose another boundary for each try of a multipart body (findings/openai-retry-changes-the-body.sh). So
-  // `mark_` takes the place of each delimiter (RFC 2046 5.1.1). Empty: the body has no parts.
+  // Clients choose a new multipart boundary for each attempt (findings/openai-retry-changes-the-body.sh). So
+  // `mark_` replaces each delimiter (RFC 2046 5.1.1). Empty: the body has no parts.
   std::string delimiter_, mark_;
-  std::string tail_;  // of the body so far: a delimiter may begin in it
+  std::string tail_;  // end of the body so far, where a delimiter may begin
 };
 
-// Whether a repeat is to get this answer, and not to run again: not if the answer asks for credentials (401, 403, 407) or
-// for a repeat (408, 425, 429, 5xx).
+// Whether a repeat gets this response instead of running again. False if the response asks for credentials
+// (401, 403, 407) or for a retry (408, 425, 429, 5xx).
 [[nodiscard]] bool is_final(int status) noexcept;
 
 // A response that has arrived as a whole, and owns its bytes.
@@ -54,7 +55,7 @@ struct WholeResponse {
   std::optional<http::OwnedTrailers> trailers{};  // of a response that does not end with its head
 };
 
-// As an HTTP/1.1 message (RFC 9112), and back. None: these bytes are no response.
+// Serialises to an HTTP/1.1 message (RFC 9112) and parses it back. nullopt: the bytes are not a response.
 [[nodiscard]] std::string to_bytes(http::ResponseHead head, std::string_view body, const http::Trailers&);
 [[nodiscard]] std::optional<WholeResponse> parse_response(std::string_view bytes);
 

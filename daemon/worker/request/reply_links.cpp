@@ -10,7 +10,7 @@
 namespace ringside::worker {
 namespace {
 
-// A reference (RFC 3986 4.2) that does not depend on the page it stands in.
+// A reference (RFC 3986 4.2) that does not depend on the path of the page that contains it.
 struct Link {
   std::string_view scheme;     // "http:" or "https:"; empty: the page's
   std::string_view authority;  // empty: the page's
@@ -36,7 +36,7 @@ std::optional<Link> read_link(std::string_view text) {
   return link;
 }
 
-// The ports of the schemes go without saying.
+// The default ports of http and https are implied.
 std::string_view without_default_port(std::string_view authority) {
   for (const std::string_view port : {":80", ":443"})
     if (authority.ends_with(port)) return authority.substr(0, authority.size() - port.size());
@@ -47,13 +47,13 @@ bool is_same_host(std::string_view a, std::string_view b) {
   return http::equals_ignore_case(without_default_port(a), without_default_port(b));
 }
 
-// Paths of ringside's own, which an app that knows of ringside writes itself.
+// Whether the path already has a ringside prefix. An app that knows about ringside writes such paths itself.
 bool has_prefix(std::string_view path) {
   constexpr std::array<std::string_view, 3> prefixes{"/v1/route/", "/v1/nodes/", "/v1/local/"};
   return std::ranges::any_of(prefixes, [path](auto prefix) { return path.starts_with(prefix); });
 }
 
-// `change` says what a Link is to be instead; nothing: as it is.
+// `change` returns the replacement for a Link, or nullopt to keep it.
 template <class Change>
 std::optional<std::string> changed(std::string_view text, const Change& change) {
   const auto link = read_link(text);
@@ -80,8 +80,8 @@ std::optional<std::string> changed_refresh(std::string_view value, const Change&
   return std::string(value.substr(0, at)) + *text + std::string(value.substr(at + url.size()));
 }
 
-// A cookie goes to the pages below its Path, in the paths that the client asks for (RFC 6265 5.1.4). Without
-// one, or with "/", it reaches them anyway.
+// A client sends a cookie to the paths below its Path, as the client sees them (RFC 6265 5.1.4). A cookie
+// without a Path, or with "/", needs no change.
 std::optional<std::string> changed_cookie(std::string_view value, std::string_view prefix) {
   std::string out;
   bool any = false;

@@ -1,5 +1,5 @@
-// What has come of a request's body. It is kept until an attempt is accepted, or until more has come than
-// forward.retry.buffer, so that another attempt can have all of it.
+// The part of a request body that has arrived. It is buffered so that another attempt can resend all of it.
+// The buffer is dropped when the body exceeds forward.retry.buffer, which requires an accepted attempt.
 #pragma once
 
 #include <algorithm>
@@ -15,7 +15,7 @@ namespace ringside::worker {
 
 class RequestBody {
  public:
-  // `ended`: the request has no body. `most`: bytes that are kept.
+  // `ended`: the request has no body. `most`: the buffer limit in bytes.
   void begin(bool ended, std::size_t most) {
     kept_.clear();
     trailers_.clear();
@@ -43,19 +43,19 @@ class RequestBody {
     ended_ = false;
     drop();
   }
-  // The next request may be a small one.
+  // Frees a large buffer, because the next request may be small.
   void free_memory() {
     if (kept_.capacity() > limits::replay_bytes / 4) std::string().swap(kept_);
   }
 
   [[nodiscard]] bool ended() const { return ended_; }
   [[nodiscard]] std::uint64_t received() const { return received_; }  // bytes
-  [[nodiscard]] bool replayable() const { return replayable_; }       // all that has come is still here
+  [[nodiscard]] bool replayable() const { return replayable_; }       // all received bytes are buffered
   [[nodiscard]] bool empty() const { return ended_ && kept_.empty() && trailers_.get().empty(); }
   [[nodiscard]] std::size_t room() const { return most_ - std::min(most_, kept_.size()); }
   [[nodiscard]] std::size_t bytes() const {
     return ended_ ? kept_.size() : most_;
-  }  // at most, while it waits
+  }  // upper bound of the buffer's size while the request waits
   [[nodiscard]] const std::string& kept() const { return kept_; }
   [[nodiscard]] const http::Trailers& trailers() const { return trailers_.get(); }
 

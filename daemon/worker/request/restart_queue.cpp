@@ -5,7 +5,7 @@
 namespace ringside::worker {
 namespace {
 
-constexpr std::size_t first_out = 16;  // at once, before any of them was answered
+constexpr std::size_t first_out = 16;  // requests released before the first response
 
 }  // namespace
 
@@ -32,7 +32,7 @@ void RestartQueue::hold() {
 
 bool RestartQueue::enter(AppWaiter& waiter, std::size_t bytes) {
   const bool again =
-      waiter.restart_place.where_ == RestartPlace::Where::released;  // it was early; nobody passes it
+      waiter.restart_place.where_ == RestartPlace::Where::released;  // released too early; keeps its position
   if (again && releasing_) {
     --out_;
     next_.at(Clock::now());
@@ -73,10 +73,10 @@ void RestartQueue::release() {
     waiter.app_is_back();
   }
   if (!releasing_ || !waiting_.empty()) return;
-  releasing_ = holding_ = false;  // whoever comes now need not wait
+  releasing_ = holding_ = false;  // new requests need not wait
 }
 
-// Each that is inside now; telling one may make others leave.
+// Calls `tell` for each current waiter. One call may make other waiters leave.
 template <class Tell>
 void RestartQueue::for_each_waiting(Tell tell) {
   std::vector<std::uint64_t> tickets;
@@ -90,7 +90,7 @@ void RestartQueue::for_each_waiting(Tell tell) {
 
 void RestartQueue::on_view(bool ring_moved) {
   const api::AppView& app = context_.view->app;
-  if (ring_moved)  // first, so that nobody is let out to an app that is not theirs any more
+  if (ring_moved)  // first, so that no request is released to the app after its key has moved
     for_each_waiting([](AppWaiter& waiter) { waiter.ring_moved_on(); });
   switch (app.state) {
     case AppState::up:

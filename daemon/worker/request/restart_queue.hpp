@@ -1,8 +1,8 @@
-// Requests that wait while this node's app restarts (app.grace), in the order of their arrival. When nobody listens at
-// the app, the queue begins to hold: from then on every request waits in it, and the control thread is asked to look at
-// the app. A new view brings the result. If the app is back, requests are released one after the other, few at first
-// and more with every answer, so that a fresh app is not overrun; requests that arrive meanwhile wait behind them. If
-// the app is given up, each request is told to go elsewhere.
+// Requests that wait while this node's app restarts (app.grace), in arrival order. The queue starts holding
+// when the app refuses a connection. From then on every request waits in it, and the control thread is asked
+// to probe the app. The result arrives in a new view. If the app is back, requests are released in order, a
+// few at first and more with every response, so that the restarted app is not overloaded. New requests wait
+// behind them. If the app is declared down, each request is told to go elsewhere.
 //
 // Bounded by Context::waiting_limit. Worker thread.
 #pragma once
@@ -28,9 +28,9 @@ class RestartPlace {
 // A request that can wait for the app. None of the calls may destroy another waiter.
 class AppWaiter {
  public:
-  virtual void app_is_back() = 0;    // try it now
-  virtual void app_is_gone() = 0;    // given up: it is not coming back soon
-  virtual void ring_moved_on() = 0;  // look whether the key is still ours
+  virtual void app_is_back() = 0;    // try the app now
+  virtual void app_is_gone() = 0;    // the app is not expected back soon
+  virtual void ring_moved_on() = 0;  // check whether this node still owns the key
   RestartPlace restart_place;
 
  protected:
@@ -42,15 +42,15 @@ class RestartQueue {
   explicit RestartQueue(Context& context);
 
   [[nodiscard]] bool holding() const { return holding_; }
-  // Whether this one must not try the app now.
+  // Whether this waiter must wait instead of trying the app now.
   [[nodiscard]] bool must_wait(const AppWaiter& waiter) const {
     return holding_ && waiter.restart_place.where_ != RestartPlace::Where::released;
   }
-  // The app cannot be reached. Whether waiting helps; if not, the app is down.
+  // Called when the app is unreachable. Returns whether waiting can help; if not, the app is down.
   [[nodiscard]] bool may_wait(const AppWaiter&, bool nobody_listens);
-  // False: the queue is full. `bytes`: what the waiter holds.
+  // Returns false if the queue is full. `bytes`: the memory that the waiter holds.
   [[nodiscard]] bool enter(AppWaiter&, std::size_t bytes);
-  // It does not wait any more, or its try is over; harmless for those that never waited.
+  // Called when the waiter stops waiting or its attempt has ended. A no-op if it never waited.
   void leave(AppWaiter& waiter) {
     if (waiter.restart_place.where_ != RestartPlace::Where::outside) give_up_place(waiter);
   }
@@ -69,9 +69,9 @@ class RestartQueue {
   std::uint64_t last_ticket_ = 0;
   bool holding_ = false;
   bool releasing_ = false;
-  std::uint64_t answers_seen_ = 0;  // of control, when the queue began to hold
+  std::uint64_t answers_seen_ = 0;  // AppView::answers when the queue began to hold
   std::size_t out_ = 0, out_max_ = 0;
-  net::Timer next_;  // releases in an iteration of its own: a connection may be free by then
+  net::Timer next_;  // releases in a separate loop iteration, when a connection may be free
 };
 
 }  // namespace ringside::worker

@@ -1,6 +1,6 @@
-// Requests and calls that wait for an owner: theirs does not answer, or there is none yet. They are woken
-// when the ring changes; each has a time limit of its own. Bounded together with the requests that wait for
-// this node's app (RestartQueue), by limits::waiting and waiting_bytes, per worker. Worker thread.
+// Requests and calls that wait for an owner, because theirs does not respond or there is none yet. They are
+// woken when the ring changes, and each has its own timeout. limits::waiting and waiting_bytes bound them per
+// worker, together with the requests that wait for this node's app (RestartQueue). Worker thread.
 #pragma once
 
 #include <cassert>
@@ -31,7 +31,7 @@ class WaitingLimit {
   std::size_t requests_ = 0, bytes_ = 0;
 };
 
-// Where a waiter stands among the others.
+// A waiter's position in RingWaiters.
 class RingPlace {
  private:
   friend class RingWaiters;
@@ -42,7 +42,7 @@ class RingPlace {
 
 class RingWaiter {
  public:
-  // The ring, or whether this node has joined, is not what it was. None of these calls may destroy a waiter.
+  // The ring or this node's join state has changed. The call must not destroy any waiter.
   virtual void ring_changed() = 0;
 
   RingPlace ring_place;
@@ -55,7 +55,7 @@ class RingWaiters {
  public:
   RingWaiters(WaitingLimit& limit, obs::WorkerMetrics& metrics) : limit_(limit), metrics_(metrics) {}
 
-  // `bytes`: what the waiter holds at most. False: too many wait already.
+  // `bytes`: the most memory that the waiter holds. Returns false if too many are waiting already.
   [[nodiscard]] bool enter(RingWaiter& waiter, std::size_t bytes) {
     assert(!contains(waiter));
     if (!limit_.take(bytes)) {
@@ -68,7 +68,7 @@ class RingWaiters {
     metrics_.owner_waiting.add(1);
     return true;
   }
-  // Harmless for one that does not wait.
+  // A no-op if the waiter is not waiting.
   void leave(RingWaiter& waiter) {
     if (!contains(waiter)) return;
     RingPlace& place = waiter.ring_place;
@@ -80,7 +80,7 @@ class RingWaiters {
     limit_.give_back(place.bytes_);
     metrics_.owner_waiting.add(-1);
   }
-  // One that is woken may end, and others with it.
+  // Iterates over a copy, because a woken waiter may end, and others with it.
   void wake() {
     const auto woken = waiters_;
     for (RingWaiter* waiter : woken)

@@ -23,20 +23,20 @@ void refuse(Route& out, api::Code code, std::string detail) {
   out.problem = {.code = code, .detail = std::move(detail)};
 }
 
-// out.key is there and decoded.
+// Requires out.key to be set and decoded.
 void check_key(Route& out) {
   out.kind = Route::Kind::key;
   if (auto fault = routes::key_fault(out.key); !fault.empty())
     refuse(out, api::Code::bad_key, std::move(fault));
 }
 
-// `rest` is what is behind the key, the name or "/v1/local": "" and "?q" mean the app's root.
+// `rest` is the part after the key, the name or "/v1/local". "" and "?q" mean the app's root.
 void set_app_target(std::string_view target, std::string_view rest, Route& out) {
   out.target.assign(rest.starts_with('/') ? "" : "/").append(rest);
   out.prefix = target.substr(0, target.size() - rest.size());
 }
 
-// Of "/{segment}/{path}?q", and takes it away.
+// Removes the first segment from "/{segment}/{path}?q" and returns it.
 std::string_view take_segment(std::string_view& rest) {
   rest.remove_prefix(1);
   const auto segment = rest.substr(0, rest.find_first_of("/?"));
@@ -52,7 +52,7 @@ void by_path(std::string_view target, Route& out) {
   auto rest = target.substr(route_prefix.size());
   if (names_nothing(rest))
     return refuse(out, api::Code::missing_key, "the path names no key: /v1/route/{key}/{path}");
-  if (!rest.starts_with('/')) return;  // /v1/routes is no business of ours
+  if (!rest.starts_with('/')) return;  // e.g. /v1/routes, which is left to the API
   const auto segment = take_segment(rest);
   if (!http::percent_decode(segment, out.key))
     return refuse(out, api::Code::bad_key,
@@ -105,12 +105,12 @@ void start_over(Route& out) {
   out.authorization_is_ours = out.of_state = false;
 }
 
-// Of a request for the API.
+// The path of an API request, without the query.
 std::string_view page_of(const http::RequestHead& head) {
   return head.target.substr(0, head.target.find('?'));
 }
 
-// What a request for this place takes.
+// The role that a request for this destination requires.
 Role role_needed(const http::RequestHead& head, Route::Kind kind) {
   return kind == Route::Kind::api ? api::role_needed(head.method, page_of(head)) : Role::app;
 }

@@ -1,6 +1,6 @@
-// The keys that this node's app has served last, by name: a drain tells the app that it loses them
-// (drain.app_path). Two generations of at most limits::served_keys_bytes; when the newer one is full, the
-// older one is forgotten. One worker's.
+// The names of the keys that this node's app has served recently. A drain tells the app that it loses them
+// (drain.app_path). There are two generations of at most limits::served_keys_bytes each. When the newer one
+// is full, the older one is dropped. Each worker has its own instance.
 #pragma once
 
 #include <boost/unordered/unordered_flat_set.hpp>
@@ -16,7 +16,7 @@ namespace ringside::worker {
 
 class ServedKeys {
  public:
-  // As the app sees it, in Ringside-Key. Allocates for a new one only.
+  // `key` is encoded as the app sees it in Ringside-Key. Allocates only for a new key.
   void add(std::string_view key) {
     if (newer_.contains(key)) return;
     if (bytes_ + key.size() > limits::served_keys_bytes) {
@@ -34,11 +34,11 @@ class ServedKeys {
     for (const auto& key : older_)
       if (!newer_.contains(key)) tell(key);
   }
-  [[nodiscard]] bool complete() const { return complete_; }  // none has been forgotten
+  [[nodiscard]] bool complete() const { return complete_; }  // no key has been dropped
 
  private:
   boost::unordered_flat_set<std::string, TextHash, std::equal_to<>> newer_, older_;
-  std::size_t bytes_ = 0;  // of the newer ones
+  std::size_t bytes_ = 0;  // total size of the keys in newer_
   bool complete_ = true;
 };
 

@@ -1,7 +1,7 @@
 // Requests of a session (routes/session.hpp) go to the member where the session began, as long as that member
-// serves them. Then the session's id is the key, so that all later requests find the same new member.
+// serves them. After that the session's id is the key, so all later requests reach the same new member.
 //
-// Requests for a key that stays go to its holder in the same way (held_keys.hpp). Then the ring decides.
+// Requests for a key that stays go to its holder in the same way (held_keys.hpp), and follow the ring later.
 #include <algorithm>
 #include <iterator>
 
@@ -30,7 +30,7 @@ bool serves_what_it_has(const api::MemberView& member, const api::View& view) {
   return there || leaves;
 }
 
-// No other member can hold a key that was this node's in all rings since the others were last asked.
+// No other member can hold a key that this node has owned in all rings since the members last reported.
 bool knows_holder(const api::View& view, std::string_view key) {
   return std::ranges::all_of(view.holder_rings, [&](const ring::SnapshotPtr& ring) {
     const auto owner = ring == nullptr ? std::nullopt : ring->owner(key);
@@ -162,7 +162,7 @@ void mark_session(Context& context, IncomingRequest& request, http::ResponseHead
   const std::string_view mark = api::session_mark_of(*context.view, host);
   if (mark.empty()) return;
   const auto& of_route = request.route->rule.session;
-  // Other routes do not lead to a session's host. So an id that their response only repeats stays with its host.
+  // Other routes do not lead to a session's host, so an id that their response only repeats keeps its host.
   for (const routes::Session& other : request.sessions)
     if (!of_route || !routes::share_ids(other, *of_route))
       routes::add_marks(head, other, mark, store, request.sent_ids);

@@ -1,5 +1,5 @@
-// What the fields of an app's response do to the state of its key: Ringside-State, Ringside-State-TTL and
-// Ringside-Alarm (proto/spec/forwarding.md, "Header fields"). Pure.
+// Translates the fields of an app's response into a change of the key's state: Ringside-State,
+// Ringside-State-TTL and Ringside-Alarm (proto/spec/forwarding.md, "Header fields"). Pure.
 #pragma once
 
 #include <optional>
@@ -13,8 +13,9 @@
 
 namespace ringside::worker {
 
-// Whether the value is given to the app in Ringside-State: 1 to limits::state_header_bytes that a field can hold
-// (RFC 9110 5.5), and for a request of gRPC only printable ASCII. Any other is announced by Ringside-State-Length.
+// Whether the value is sent to the app in Ringside-State. It must have 1 to limits::state_header_bytes bytes
+// that are valid in a field (RFC 9110 5.5), and for a gRPC request only printable ASCII. Any other value is
+// announced by Ringside-State-Length.
 [[nodiscard]] bool fits_header(std::string_view value, const http::RequestHead&) noexcept;
 
 [[nodiscard]] constexpr bool is_state_field(http::Name name) noexcept {
@@ -31,14 +32,14 @@ struct StateFields {
   [[nodiscard]] bool any() const { return value || ttl || alarm; }
 };
 
-// Why a response is not accepted. Nothing of it is stored.
+// The reason why a response is refused. Nothing of such a response is stored.
 struct RefusedField {
   std::string_view name;
   std::string cause;  // continues "NAME of the app's response ..."
   std::string_view remedy{};
 };
 
-// The change that the fields ask for; `seen` is what the request began with. `default_ttl`: 0 is for ever.
+// The change that the fields request. `seen`: the state at the request's start. `default_ttl` 0: no expiry.
 [[nodiscard]] Result<state::Change, RefusedField> change_of(const StateFields&, const state::Seen& seen,
                                                             Millis default_ttl, WallTime now);
 

@@ -9,12 +9,12 @@
 
 namespace ringside::worker {
 
-// version-trace-parent-flags in lower-case hex, the two ids not all zeros. A version above 00 may go on
-// behind them.
+// The format is version-trace-parent-flags in lower-case hex, and neither id may be all zeros. A version
+// above 00 may append more fields.
 [[nodiscard]] bool is_traceparent(std::string_view) noexcept;
 
-// A request without a valid traceparent begins a trace: `text` becomes its traceparent, which it gets, and
-// what it had goes, with its tracestate. Nobody has decided to record that trace (flags 00).
+// Starts a new trace if the request has no valid traceparent. The new value is stored in `text` and replaces
+// the request's traceparent; tracestate is removed. The trace is not marked as sampled (flags 00).
 void ensure_traceparent(http::RequestHead&, Rng&, std::string& text);
 
 }  // namespace ringside::worker

@@ -1,8 +1,8 @@
-// What an HttpExchange keeps of a request whose connection has been switched to another protocol: a tunnel between the
-// asker and the app it was opened at, where it stays. Each direction ends on its own.
+// The state of an HttpExchange whose connection has switched to another protocol. The connection is a tunnel
+// between the client and the app that accepted it, and never moves. Each direction ends independently.
 //
-// A WebSocket can be closed with a clear reason: a Close frame fits between two frames, which are followed
-// for that alone. Any other protocol can only be cut.
+// A WebSocket can be closed with a reason, by inserting a Close frame between two frames. Frame boundaries
+// are tracked only for that. Any other protocol can only be aborted.
 #pragma once
 
 #include <cstddef>
@@ -16,14 +16,14 @@ enum class UpgradeEnd : std::uint8_t { moved, draining };
 
 struct Upgrade {
   struct Way {
-    websocket::FrameTracker frames;  // if it is a WebSocket
-    bool ended = false;              // we have said that nothing more comes
+    websocket::FrameTracker frames;  // only for a WebSocket
+    bool ended = false;              // this node has signalled the end of the data
   };
   Way to_app, to_asker;
   bool is_websocket = false;
-  bool app_ended = false;  // the app has said so
-  bool closing = false;    // by us
-  UpgradeEnd why{};        // with `closing`
+  bool app_ended = false;  // the app has signalled the end of its data
+  bool closing = false;    // this node is closing the tunnel
+  UpgradeEnd why{};        // valid if `closing`
 };
 
 }  // namespace ringside::worker

@@ -60,7 +60,7 @@ void UpstreamHead::compose(Towards towards, Context& context, const IncomingRequ
   }
 }
 
-// What the next ringside cannot know: what the route and the caller say of the request.
+// Adds what the next ringside cannot know: the options of the request's route and caller.
 void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& context,
                                 const forward::Request& state, int hops, bool detour) {
   const Passport& passport = request.passport;
@@ -80,7 +80,8 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
   }
   const bool to_holder = state.routing().to_holder() && !detour;  // a member on a detour is not the holder
   if (request.stays()) add("Ringside-Stay", to_holder ? "held" : "1");
-  // A field of its own: an earlier version then serves the visit as a request that stays, and does not refuse it.
+  // Ringside-Visit is a separate field, so that an older version serves the visit as a request that stays
+  // instead of refusing it.
   if (!request.stays() && to_holder) {
     add("Ringside-Stay", "held");
     add("Ringside-Visit", "1");
@@ -107,8 +108,8 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
   if (hops > 1 || !passport.via.empty()) head_.fields.push_back({"Via", via_, http::Name::via});
 }
 
-// What is left of the caller's limits. Those that it did not set, the next member knows from its own
-// configuration.
+// Adds the remainder of the caller's limits. For limits that the caller did not set, the next member uses its
+// own configuration.
 void UpstreamHead::add_limits(const IncomingRequest& request, const Context& context,
                               const forward::Request& state) {
   if (request.is_limited()) {
@@ -123,7 +124,7 @@ void UpstreamHead::add_limits(const IncomingRequest& request, const Context& con
   }
 }
 
-// A value that is too long for a field, or that a field cannot hold, is for GET /v1/state/{key}.
+// If the value is too long or not valid for a field, the app has to read it with GET /v1/state/{key}.
 void UpstreamHead::add_state(const state::Seen& seen) {
   state_version_ = state::to_string(seen.version);
   add("Ringside-State-Version", state_version_);
@@ -159,8 +160,8 @@ void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
     since_ = std::to_string(since);
     add("Ringside-Owner-Since", since_);
   }
-  // Without a limit of the caller, time counts from the last piece of the body, so there is no deadline
-  // before the body is complete. Nor is there one where a route has switched it off.
+  // Without a caller's timeout, time counts from the last piece of the body, so there is no deadline until
+  // the body is complete. There is also none if the route has disabled its timeout.
   if (request.is_limited() || (body_ended && request.response_time(context) < limits::timeout_max)) {
     deadline_ = context.deadlines.at(state.deadline());
     add("Ringside-Deadline", deadline_);
@@ -183,7 +184,7 @@ void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
   app_token_ = context.app_token;
   if (app_token_) add("Ringside-App-Token", *app_token_);
   fit_head(head_, request.http().fields.size());
-  // The app's server would end the stream at that time, and with it the turn, although the handler goes on.
+  // With grpc-timeout the app's server would end the stream, and so the turn, while the handler still runs.
   if (request.ticket != 0) remove_fields(head_, http::Name::grpc_timeout);
 }
 

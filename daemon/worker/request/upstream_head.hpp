@@ -1,5 +1,5 @@
-// The head that an attempt sends. This node's app gets what it may want to know of the request, another
-// ringside what the ringsides tell each other, and a ringpop-node what its app may want to know.
+// Builds the request head of an attempt. This node's app gets fields that describe the request, another
+// ringside gets the forwarding metadata, and a ringpop-node gets the fields that its app may need.
 #pragma once
 
 #include <cassert>
@@ -20,9 +20,9 @@ class UpstreamHead {
  public:
   enum class Towards : unsigned char { app, ringside, ringpop_node };
 
-  // For another request: its key and Via are the same for all attempts.
+  // Starts a new request. Its key and Via are the same for all attempts.
   void begin(const Context&, const IncomingRequest&);
-  // Replaces the head of the attempt before. `detour`: it goes to a member that passes it on to the owner.
+  // Replaces the previous attempt's head. `detour`: it goes to a member that relays it to the owner.
   void compose(Towards, Context&, const IncomingRequest&, const forward::Request&, bool body_ended,
                bool detour);
 
@@ -30,9 +30,9 @@ class UpstreamHead {
   [[nodiscard]] http::RequestHead& get() { return head_; }
   // For a request that is answered here without a head (worker/state/state_call.hpp).
   void count_hops(const IncomingRequest& request) { hops_ = std::to_string(request.passport.hops); }
-  [[nodiscard]] const std::string& key() const { return key_; }    // as a header field has it
-  [[nodiscard]] const std::string& hops() const { return hops_; }  // that the receiver has counted
-  // Of the last head for the app, in bytes: its size, and the part of it that is the key's value.
+  [[nodiscard]] const std::string& key() const { return key_; }    // encoded as a field value
+  [[nodiscard]] const std::string& hops() const { return hops_; }  // hop count at the receiver
+  // The size of the last head for the app, and the size of the key's value within it, in bytes.
   struct Size {
     std::size_t all = 0, value = 0;
   };
@@ -49,7 +49,7 @@ class UpstreamHead {
 
   friend class UpstreamHeads;
   http::RequestHead head_;
-  // That the head was composed with. It has views into it, and may be written after the worker has got another one.
+  // The View used by compose(). The head points into it, and may be written after the worker gets a new View.
   api::ViewPtr view_;
   // Memory for values of its fields.
   std::string key_, binary_key_, via_, hops_, timeout_, passport_, retry_, patience_, check_, session_,
@@ -58,7 +58,7 @@ class UpstreamHead {
   security::AppTokenPtr app_token_;
 };
 
-// Those that no request needs now. Idle connections hold none, and a request finds the memory of an earlier one.
+// A pool of unused heads. Idle connections hold no head, and a request reuses the memory of an earlier one.
 class UpstreamHeads {
  public:
   [[nodiscard]] std::unique_ptr<UpstreamHead> take() {

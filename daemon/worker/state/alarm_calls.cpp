@@ -17,7 +17,7 @@
 
 namespace ringside::worker {
 
-// One alarm at the app. Reused, because a request then needs no memory of its own.
+// One alarm request to the app. Calls are reused to avoid allocations per request.
 class AlarmCalls::Call final : public Downstream {
  public:
   explicit Call(AlarmCalls& all) : all_(all), exchange_(all.context_, *this) {}
@@ -73,7 +73,7 @@ class AlarmCalls::Call final : public Downstream {
   }
 
  private:
-  // Later, because the request is in the middle of ending its response.
+  // Deferred, because the exchange is still ending its response.
   void finish() {
     if (all_.ended_.empty()) boost::asio::post(all_.context_.io, [&all = all_] { all.end_calls(); });
     all_.ended_.push_back(this);
@@ -81,9 +81,9 @@ class AlarmCalls::Call final : public Downstream {
 
   AlarmCalls& all_;
   state::Alarm alarm_;
-  std::string_view body_;  // that is still to be sent
+  std::string_view body_;  // the part that is not sent yet
   OwnResult result_;
-  bool awaits_status_ = false;  // the response is one of gRPC
+  bool awaits_status_ = false;  // the response is a gRPC response
   bool asks_holder_ = false;
   ExchangeHandle exchange_;
 };
@@ -120,7 +120,7 @@ void AlarmCalls::look() {
 void AlarmCalls::ask(state::Alarm after, WallTime until) {
   service_.alarms(std::move(after), until, limits::alarm_page,
                   [this, until, &io = context_.io](store::Answer<std::vector<state::Alarm>> found) {
-                    if (!found) return;  // the service says so, and the next look comes
+                    if (!found) return;  // the service logs it; the next poll retries
                     boost::asio::post(io, [this, until, found = std::move(*found)] {
                       take(found);
                       send();
@@ -200,7 +200,7 @@ void AlarmCalls::end_calls() {
       continue;
     }
     const bool failed = call->result().end == OwnResult::End::failed;
-    if (call->result().end != OwnResult::End::is_void)  // else the app has not got it
+    if (call->result().end != OwnResult::End::is_void)  // otherwise the app did not receive it
       (failed ? context_.metrics.alarms_failed : context_.metrics.alarms_sent).add();
     if (failed && failures_.due(Clock::now()))
       obs::log(obs::Level::warn, "alarm_failed",

@@ -1,8 +1,8 @@
-// Sends the alarms of this node's keys (state/alarms.hpp) to its app. Each is a POST of app.alarm_path for its key. It waits
-// for its turn and changes the state like any other request. One worker does it for the whole node.
+// Sends the alarms of this node's keys (state/alarms.hpp) to its app, each as a POST to app.alarm_path. An
+// alarm waits for its turn and changes the state like any other request. One worker serves the whole node.
 //
-// The alarm of a key that stays is sent by its holder (held_keys.hpp). Nobody tells the owner in the ring when a stay ends.
-// So the owner asks the holder when the alarm is due, and sends the alarm itself if the holder refuses.
+// The alarm of a held key is sent by its holder (held_keys.hpp). The ring owner is not notified when a stay
+// ends. It therefore asks the holder when the alarm is due, and sends the alarm itself if the holder refuses.
 #pragma once
 
 #include <cstddef>
@@ -24,7 +24,7 @@ class ActorCallbacks;
 
 class AlarmCalls {
  public:
-  // `actors`: gets the alarms of actors, which are reminders. Null: there are none.
+  // `actors` receives the alarms of actors, which are reminders. Null: there are no actors.
   AlarmCalls(Context&, StateService&, ActorCallbacks* actors);
   ~AlarmCalls();
 
@@ -48,9 +48,9 @@ class AlarmCalls {
   StateService& service_;
   ActorCallbacks* actors_;
   state::Alarms alarms_;
-  std::vector<std::unique_ptr<Call>> calls_;  // as many as were ever under way
+  std::vector<std::unique_ptr<Call>> calls_;  // grows to the peak number in flight
   std::vector<Call*> idle_, ended_;
-  std::optional<std::pair<state::Alarm, WallTime>> more_;  // ask() again when there is room for more
+  std::optional<std::pair<state::Alarm, WallTime>> more_;  // arguments of ask() for the next page
   obs::LogPace failures_, slow_;
   net::Timer next_look_, next_alarm_;
 };

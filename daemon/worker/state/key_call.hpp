@@ -1,5 +1,5 @@
-// A request for a key that is answered at the node that owns the key, without the app: it takes the app's place, as an
-// Upstream. So it finds its way like any request.
+// A request that the key's owner answers without the app. It replaces the app as the Upstream, so it is
+// routed like any other request.
 #pragma once
 
 #include <cstddef>
@@ -29,7 +29,7 @@ class KeyCall : public Upstream {
   }
   [[nodiscard]] bool is_active() const { return exchange() != nullptr; }
   [[nodiscard]] bool is_replying() const { return replying_; }
-  // The last thing that a call does. `head` has all fields but the framing.
+  // Sends the response and ends the call. `head` has all fields except the framing.
   void reply(http::ResponseHead head, std::string body);
   void refuse(api::Problem);
 

@@ -21,7 +21,7 @@ namespace {
 using api::Code;
 using state::Version;
 
-// If-Match and If-None-Match (RFC 9110 13.1): * or a list of entity tags. Ours are versions in quotes.
+// If-Match and If-None-Match (RFC 9110 13.1): * or a list of entity tags. A tag here is a quoted version.
 bool names(std::string_view list, const state::Seen& seen) {
   if (list == "*") return seen.value != nullptr;
   const std::string etag = '"' + to_string(seen.version) + '"';
@@ -40,7 +40,7 @@ Result<api::Query, std::string> query_of(std::string_view target) {
 
 }  // namespace
 
-// Erasure is a POST because earlier versions refuse that. They would take a DELETE with a parameter for a plain one.
+// Erasure is a POST because earlier versions refuse it. They would ignore a parameter of a DELETE.
 Result<StateCall::Method, api::Problem> StateCall::method_of(const http::RequestHead& head) {
   if (head.method == "GET") return Method::get;
   if (head.method == "HEAD") return Method::head;
@@ -139,8 +139,8 @@ bool StateCall::allowed(const state::Seen& seen) const {
          (if_none_match_.empty() || !names(if_none_match_, seen));
 }
 
-// A change is checked by the store. "There is nothing to change" is not, and this member may have lost the key without
-// knowing it. So that is only said of a value that was read for this call.
+// The store validates a change, but not the decision to change nothing, and this member may have lost the key
+// without knowing it. That decision therefore requires a value that was read for this call.
 void StateCall::state_is_here(state::Seen&& seen) {
   seen_ = std::move(seen);
   differs_ = writes() && !allowed(seen_);
@@ -209,7 +209,7 @@ void StateCall::cancel() {
 
 // --- pages of keys and of alarms
 
-// They come from the store, so any member can answer.
+// Pages come from the store, so any member can serve them.
 void StateCall::list(std::string_view target) {
   const auto query = query_of(target);
   if (!query) return refuse({.code = Code::bad_request, .detail = query.error()});

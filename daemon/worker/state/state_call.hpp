@@ -1,5 +1,5 @@
-// A call of the API for the state of a key, /v1/state/{key}, at the node that owns the key. It takes no turn, because an app
-// may call it for the key that it is serving.
+// Serves /v1/state/{key} at the node that owns the key. The call takes no turn, because an app may make it
+// for the key that it is serving.
 #pragma once
 
 #include <cstddef>
@@ -51,7 +51,7 @@ class StateCall final : public KeyCall, public StateClient::User {
   std::string body_;
   state::ValuePtr value_;
   bool anew_ = false;     // the state was read for this call
-  bool differs_ = false;  // from what the call's condition names
+  bool differs_ = false;  // the state fails If-Match or If-None-Match
   bool changes_ = false;
   std::string etag_;
   state::Seen seen_;

@@ -18,7 +18,7 @@ StateClient::StateClient(Context& context, StateService& service, std::size_t wo
   });
 }
 
-// The time since when nobody else can have served the key names the values in memory that count.
+// Values in memory are validated by the tenure: the time since which no other member can have served the key.
 state::Begun StateClient::begin(User& user, std::string_view key, Wish wish, state::Seen& seen) {
   assert(!user.uses_state());
   const api::View& view = *context_.view;
@@ -62,7 +62,7 @@ api::Problem StateClient::problem_of(const state::Settled& settled) const {
           .detail = settled.cause.empty() ? service_.trouble() : settled.cause};
 }
 
-// An event may be on its way while its request ends, so it is looked for.
+// A request may end while its event is in flight, so the user is looked up first.
 void StateClient::take(std::vector<state::Event> events) {
   for (auto& event : events) {
     const AccessId id = std::visit([](const auto& each) { return each.id; }, event);

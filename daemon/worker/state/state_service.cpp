@@ -138,8 +138,8 @@ void StateService::doubt(const std::vector<std::string>& keys) {
   for (const auto& key : keys) table_.doubt(key);
 }
 
-// Gives the store's threads their work, and the events to the workers whose requests they are about. Nothing is locked by
-// then: a thread that was woken earlier would wait for the lock, and a worker may call again at once.
+// Wakes the store's threads and passes each event to the worker of its request. It unlocks first: a thread
+// that was woken earlier would block on the lock, and a worker may call again immediately.
 void StateService::deliver(Lock& lock) {
   const bool reads = table_.has_reads() || table_.has_lookups(), writes = table_.has_writes();
   std::vector<Event> events;
@@ -260,7 +260,7 @@ void StateService::write_rows() {
       writes_.wait(lock, has_work);
     else
       writes_.wait_until(lock, table_.retry_at(), has_work);
-    // What has been answered is stored before the end, unless its row is locked.
+    // Pending changes are stored before the thread ends, except those of locked rows.
     if (stopping_ && !table_.has_writes()) return;
     const auto writes = table_.take_writes(Clock::now());
     lock.unlock();
@@ -281,7 +281,7 @@ void StateService::write_rows() {
       table_.write_failed(net::now());
     }
     const bool failing = !results;
-    measure();  // also if nobody waits for these rows any more
+    measure();  // also if no request waits for these rows any more
     deliver(lock);
     if (!alarms.empty()) alarms_set_(std::move(alarms));
     lock.lock();
@@ -289,7 +289,7 @@ void StateService::write_rows() {
   }
 }
 
-// The next look into the store could come too late for these.
+// Returns the written alarms that the next poll of the store could find too late.
 std::vector<state::Alarm> StateService::alarms_soon(std::span<const state::Write> writes,
                                                     std::span<const state::Written> results) const {
   std::vector<state::Alarm> found;
@@ -302,11 +302,11 @@ std::vector<state::Alarm> StateService::alarms_soon(std::span<const state::Write
   return found;
 }
 
-// Also answers questions for keys and alarms: both may take long, and nobody's request waits for it.
+// Also runs queries for keys and alarms: both may be slow, and no request for a key waits for this thread.
 void StateService::maintain() {
   Connection connection(settings_.store);
   Lock lock(mutex_);
-  bool failing = true;  // until the store has answered here: without requests nobody else finds out
+  bool failing = true;  // until the first success; without requests no other thread checks the store
   obs::LogPace sweep_failures;
   for (Instant due = Clock::now();;) {
     while (!stopping_ && questions_.empty() && Clock::now() < due) {
@@ -347,7 +347,7 @@ void StateService::stay_awake() {
   awake_ = now;
 }
 
-// --- what is told of it
+// --- logs and metrics
 
 void StateService::report(const state::Write& write, const state::Written& result) {
   if (result.obstacle == state::Obstacle::none)

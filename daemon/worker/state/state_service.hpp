@@ -1,6 +1,6 @@
-// The state of keys for all workers of this node: one state::Table, and the threads that wait for the store. A worker
-// calls functions that never block for longer than another one needs for a look into the table; what has to wait
-// comes back as events on the worker's own thread (StateClient).
+// The state of keys for all workers of this node: one state::Table, and the threads that wait for the store.
+// A worker's call blocks only while another thread accesses the table. Results that require waiting arrive as
+// events on the worker's own thread (StateClient).
 #pragma once
 
 #include <condition_variable>
@@ -26,23 +26,23 @@ class StateService {
  public:
   struct Settings {
     state::Table::Settings table;
-    store::Options store;  // `where` empty: there is none, and the service only gives turns
+    store::Options store;  // `where` empty: no store; the service only gives turns
   };
   StateService(Settings, obs::StateMetrics&, std::size_t workers, std::uint64_t seed);
   ~StateService() { stop(); }
   StateService(const StateService&) = delete;
   StateService& operator=(const StateService&) = delete;
 
-  // Reaches the store for the first time. A failure that will not end by itself is returned, in one sentence; others are
-  // logged, and tried again until the store answers.
-  // `told`: on any thread, with the store's id when it begins to work, and with what is wrong when it does not.
+  // Connects to the store. A permanent failure is returned as one sentence. Other failures are logged and
+  // retried until the store responds.
+  // `told` is called on any thread: with the store's id when it starts to work, or the cause when it fails.
   using Told = std::function<void(std::string id, std::string trouble)>;
   Result<void, std::string> start(Told told);
-  // Stores what has been answered, and ends the threads. After the workers' threads have ended, and before the workers.
+  // Stores pending changes and joins the threads. Call after the workers stop and before they are destroyed.
   void stop();
 
   // --- from workers
-  // `take` is called on any thread with events of that worker's accesses. Before the first of these.
+  // `take` is called on any thread with the events of that worker's accesses. Call before the first access.
   using Take = std::function<void(std::vector<state::Event>)>;
   void connect(std::size_t worker, Take take);
   [[nodiscard]] static state::AccessId id_of(std::size_t worker, std::uint64_t number) {
@@ -64,11 +64,11 @@ class StateService {
   using OnList = std::function<void(store::Answer<std::vector<store::Listed>>)>;
   void list(std::string prefix, std::string after, int most, OnList answer);
 
-  // The alarms that are due before `until`, behind `after`, as Store::alarms(). `answer` is called on another thread.
+  // Alarms due before `until` that follow `after`, as Store::alarms(). `answer` is called on another thread.
   using OnAlarms = std::function<void(store::Answer<std::vector<state::Alarm>>)>;
   void alarms(state::Alarm after, WallTime until, int most, OnAlarms answer);
-  // `told` is called on any thread with alarms that were stored here and are due within limits::alarm_ahead. Before the
-  // first request.
+  // `told` is called on any thread with alarms that this node has stored and that are due within
+  // limits::alarm_ahead. Call before the first request.
   void on_alarms(std::function<void(std::vector<state::Alarm>)> told) { alarms_set_ = std::move(told); }
 
   // --- from the control thread, after the ring has changed
@@ -77,11 +77,11 @@ class StateService {
   void doubt(const std::vector<std::string>& keys);  // state::Table::doubt
 
   [[nodiscard]] bool has_store() const { return !settings_.store.where.empty(); }
-  [[nodiscard]] std::string trouble() const;  // why the store cannot be used, after it could not be
-  [[nodiscard]] std::string trouble(std::string_view key) const;  // the same, or why this key's row cannot
+  [[nodiscard]] std::string trouble() const;  // why the store is unavailable; for use after a failure
+  [[nodiscard]] std::string trouble(std::string_view key) const;  // the same, or why the key's row is locked
 
  private:
-  // A store that is opened when it is needed, and again after it could not be.
+  // Opens the store on first use. If that fails, the next use tries again.
   class Connection {
    public:
     explicit Connection(const store::Options& options) : options_(options) {}
@@ -94,11 +94,11 @@ class StateService {
   using Lock = std::unique_lock<std::mutex>;
 
   void serve_reads();
-  [[nodiscard]] bool read_rows(Connection&, Lock&);     // false: the store does not answer
+  [[nodiscard]] bool read_rows(Connection&, Lock&);     // false: the store is unavailable
   [[nodiscard]] bool read_answers(Connection&, Lock&);  // likewise
   [[nodiscard]] bool reads_again(Connection&, Lock&);   // likewise
   template <class Ask>
-  static auto ask(Connection&, Lock&, Ask);  // unlocked
+  static auto ask(Connection&, Lock&, Ask);  // releases the lock while the store works
   void write_rows();
   void maintain();
   [[nodiscard]] std::vector<state::Alarm> alarms_soon(std::span<const state::Write>,
@@ -126,8 +126,8 @@ class StateService {
   Told told_;
   bool works_ = false;
   obs::LogPace row_failures_;
-  // The process may have been stopped, and others may serve its keys by now. Until it has heard of that, values in memory do
-  // not count.
+  // If the process was paused, other members may serve its keys by now. Values in memory are not valid until
+  // this node has had time to learn of that.
   Instant awake_ = Clock::now(), doubts_until_ = Clock::now();
   std::vector<std::thread> threads_;
 };
