@@ -88,7 +88,11 @@ void ActorCall::run() {
 
 void ActorCall::read(Edit look) {
   document_.read(
-      key_, [this, look](const state::Seen& seen) { return (this->*look)(seen); },
+      key_,
+      [this, look](const state::Seen& seen) {
+        fault_.reset();
+        return (this->*look)(seen);
+      },
       [this](ActorDocument::End end) { settled(end); });
 }
 

@@ -62,6 +62,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   begin();
   body_.clear();
   value_.reset();
+  seen_ = {};
   key_ = request.key;
   callers_ = request.passport.callers;
   const http::RequestHead& head = request.http();
