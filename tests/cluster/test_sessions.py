@@ -5,6 +5,7 @@ import http.server
 import re
 import signal
 import socket
+import socketserver
 import threading
 import unittest
 
@@ -198,6 +199,25 @@ class Sessions(ClusterTest):
         wait_until(lambda: not any(member["in_ring"] for member in self.hosts[1].members() if member["name"] == "b"), 60,
                    "b has left the ring", [self.hosts[1].daemon])
         self.assertIn(browser.visit(b)[1].split()[0], ("a", "c"))
+
+    def test_users_find_a_new_host_through_a_ringside_that_has_returned_without_its_app(self):
+        """Behind a unix socket an app's restarts are not seen, so the marks of its sessions stay valid."""
+        b, path = self.hosts[1], self.folder / "b.sock"
+        server = socketserver.ThreadingUnixStreamServer(str(path), self.apps["b"].handler)
+        server.daemon_threads = True
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        b.kill()
+        b.app_address, b.app_command = f"unix:{path}", ["not started"]
+        b.start_daemon()
+        self.cluster.wait_ready(b)
+        self.cluster.wait_agreed()
+        browser = next(browser for browser, home in self.begin() if home == "b")
+        b.kill()
+        server.shutdown()
+        server.server_close()
+        b.start_daemon()
+        wait_until(lambda: "app_not_up_yet" in b.daemon.log() and "serving" in b.daemon.log(), PATIENCE, "b is back", [b.daemon])
+        self.assertEqual(browser.visit(b)[0], 200)
 
     def test_a_request_that_cannot_reach_the_host_of_its_session_takes_a_detour(self):
         a, b, _ = self.hosts

@@ -54,7 +54,7 @@ bool HttpExchange::takes_refusal(const ReplyNotes& notes) {
   const Code code = refusal->code;
   // A refusal by the relaying member of a detour says nothing about the session's host.
   if (detour_ && !asked_.session_host.empty() && notes.served_by != asked_.session_host &&
-      !refusal->executed_maybe) {
+      (ends_sessions(code) || code == Code::peer_unreachable || code == Code::circuit_open)) {
     failed(forward::Outcome::not_executed, refusal->name);
     return true;
   }

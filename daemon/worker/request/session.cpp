@@ -20,10 +20,15 @@ const api::SessionMark* find_session_mark(const api::View& view, std::string_vie
   return found != view.session_marks.end() && found->mark == mark ? &*found : nullptr;
 }
 
+// An app that has not been probed yet may still have its sessions, because ringside may have restarted alone.
+bool is_missing(const api::AppView& app) {
+  return app.required &&
+         (app.state == api::AppState::down || (app.state == api::AppState::starting && !app.reason.empty()));
+}
+
 // A member that leaves serves its sessions and the keys that it holds until it has drained.
 bool serves_what_it_has(const api::MemberView& member, const api::View& view) {
-  if (member.self)
-    return !api::has_drained(view.drain) && !(view.app.required && view.app.state == api::AppState::down);
+  if (member.self) return !api::has_drained(view.drain) && !is_missing(view.app);
   const bool there = reachable(member.status);
   const bool leaves = member.status == ringpop::Status::leave && !member.silent &&
                       (member.app == api::MemberApp::up || member.app == api::MemberApp::unknown);
