@@ -62,7 +62,8 @@ std::vector<Sample> samples() {
   const test::Said full{.full = true};
   const std::string too_much(2 << 20, ' ');
   auto leaving = test::sample_view();
-  leaving.drain = {api::DrainState::finishing, true, leaving.started, leaving.started + Millis{30'000}};
+  leaving.drain = {api::DrainState::finishing, true, false, leaving.started,
+                   leaving.started + Millis{30'000}};
   const obs::Metrics metrics;
   obs::Metrics traffic;
   traffic.workers.push_back(std::make_unique<obs::WorkerMetrics>());

@@ -23,7 +23,7 @@ namespace {
 
 api::Response progress(api::DrainState state, int status = 200, bool leaving = false, std::int64_t cut = 0) {
   auto view = test::sample_view();
-  view.drain = {state, leaving, view.started, test::sample_now() + Millis{7'500}, cut};
+  view.drain = {state, leaving, false, view.started, test::sample_now() + Millis{7'500}, cut};
   static const obs::Metrics metrics;
   return api::drain_answer({view, metrics, test::sample_now()}, status);
 }
