@@ -1,4 +1,5 @@
 """Shared by the tests of keyed state: an app that the test plays, two hosts in front of it, and calls of /v1/state."""
+import contextlib
 import http.server
 import itertools
 import socket
@@ -29,6 +30,10 @@ class App:
                 if isinstance(answered, bytes):
                     self.close_connection = True
                     self.wfile.write(answered)
+                    # Closing with unread bytes would send a reset, which ringside passes on to the client.
+                    with contextlib.suppress(OSError):
+                        self.connection.shutdown(socket.SHUT_WR)
+                        self.rfile.read()
                     return
                 headers, body, *status = answered
                 self.send_response(*status or [200])
