@@ -216,6 +216,10 @@ class Judge {
       clash({"node.weight", std::to_string(config.node.weight)}, {"ring.identity", "address"},
             "a weight is sent as a label, and ringpop-node, for which address is meant, drops labels",
             "leave the weight at 1 or use ring.identity: name");
+    if (config.ring.identity == Identity::address && !config.listen.dapr.empty())
+      clash({"listen.dapr", config.listen.dapr.front()}, {"ring.identity", "address"},
+            "actor types are sent as a label, and ringpop-node, for which address is meant, drops labels",
+            "leave listen.dapr out or use ring.identity: name");
     if (config.ring.identity == Identity::address && config.ring.points != limits::ringpop_points)
       clash({"ring.points", std::to_string(config.ring.points)}, {"ring.identity", "address"},
             "ringpop-node, for which address is meant, has 100 points a member, and owners would differ",
