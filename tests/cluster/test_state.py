@@ -19,6 +19,7 @@ from keyed import PATIENCE, App, TwoHosts, state
 from postgres import Postgres, programs
 from processes import Process
 
+PAUSE = 1  # seconds; more than limits::state_pause
 COUNTER = ["python3", ROOT / "tests" / "apps" / "counter.py"]
 
 
@@ -498,7 +499,9 @@ class StoreAway(ClusterTest):
         before = metric(self.host, at_app)
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             under_way = pool.submit(self.host.get, route("under way"), method="POST")
-            wait_until(lambda: metric(self.host, at_app) > before, PATIENCE, "the change is under way", [self.host.daemon])
+            wait_until(lambda: under_way.done() or metric(self.host, at_app) > before, PATIENCE, "the change is under way", [self.host.daemon])
+            if metric(self.host, at_app) == before:
+                self.fail(f"the change of a key in memory has not reached the app: {under_way.result().body}")
             wait_until(lambda: self.refused("probe"), PATIENCE, "changes are refused", [self.host.daemon])
             self.assertTrue(self.refused("known"))
             known = self.host.get(route("known"))
@@ -510,6 +513,37 @@ class StoreAway(ClusterTest):
         wait_until(lambda: state(self.host, "under way").body == b"2", PATIENCE, "the change is stored", [self.host.daemon])
         wait_until(lambda: not self.refused("probe"), PATIENCE, "changes are accepted", [self.host.daemon])
         self.assertEqual([count(self.host, "known") for _ in range(2)], [2, 3])
+
+    def test_a_slow_store_is_no_pause_of_the_process_so_values_in_memory_stay_valid(self):
+        self.assertEqual(count(self.host, "known"), 1)
+        reads = metric(self.host, "ringside_state_reads_total")
+        self.server.pause()
+        wait_until(lambda: metric(self.host, "ringside_state_store_up") == 0, PATIENCE, "a poll for alarms times out", [self.host.daemon])
+        known = self.host.get(route("known"))
+        self.assertEqual((known.status, known.body), (200, b"1"))
+        self.server.resume()
+        wait_until(lambda: metric(self.host, "ringside_state_store_up") == 1, PATIENCE, "the store answers", [self.host.daemon])
+        self.assertEqual(count(self.host, "known"), 2)
+        self.assertEqual(metric(self.host, "ringside_state_reads_total"), reads)
+
+    def test_a_store_that_opens_slowly_is_no_pause_of_the_process(self):
+        self.host.daemon.kill(signal.SIGTERM)
+        self.host.daemon.wait(PATIENCE)
+        self.server.pause()
+        self.host.start_daemon()
+        time.sleep(PAUSE)
+        self.server.resume()
+        self.cluster.wait_ready(self.host)
+        self.assertEqual([count(self.host, "known") for _ in range(2)], [1, 2])
+        self.assertEqual(metric(self.host, "ringside_state_reads_total"), 1)
+
+    def test_after_a_pause_of_the_process_a_value_is_read_again(self):
+        self.assertEqual(count(self.host, "known"), 1)
+        self.host.daemon.kill(signal.SIGSTOP)
+        time.sleep(PAUSE)
+        self.host.daemon.kill(signal.SIGCONT)
+        self.assertEqual(count(self.host, "known"), 2)
+        self.assertEqual(metric(self.host, "ringside_state_reads_total"), 2)
 
     def test_a_member_that_starts_without_its_store_is_ready_once_the_store_answers(self):
         self.host.daemon.kill(signal.SIGTERM)

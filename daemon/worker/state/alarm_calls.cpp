@@ -113,19 +113,22 @@ void AlarmCalls::cut(Cut what) {
 
 void AlarmCalls::look() {
   next_look_.after(limits::alarm_look);
+  if (queries_ > 0) return;  // polls of a slow store must not pile up
   more_.reset();
   if (context_.view->app.state == api::AppState::up) ask({}, net::wall_now() + limits::alarm_ahead);
 }
 
 void AlarmCalls::ask(state::Alarm after, WallTime until) {
+  ++queries_;
   service_.alarms(std::move(after), until, limits::alarm_page,
                   [this, until, &io = context_.io](store::Answer<std::vector<state::Alarm>> found) {
-                    if (!found) return;  // the service logs it; the next poll retries
-                    boost::asio::post(io, [this, until, found = std::move(*found)] {
-                      take(found);
+                    boost::asio::post(io, [this, until, found = std::move(found)] {
+                      --queries_;
+                      if (!found) return;  // the service logs it; the next poll retries
+                      take(*found);
                       send();
-                      if (found.size() < limits::alarm_page) return;
-                      more_ = {found.back(), until};
+                      if (found->size() < limits::alarm_page) return;
+                      more_ = {found->back(), until};
                       ask_for_more();
                     });
                   });

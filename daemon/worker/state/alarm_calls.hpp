@@ -51,6 +51,7 @@ class AlarmCalls {
   std::vector<std::unique_ptr<Call>> calls_;  // grows to the peak number in flight
   std::vector<Call*> idle_, ended_;
   std::optional<std::pair<state::Alarm, WallTime>> more_;  // arguments of ask() for the next page
+  int queries_ = 0;                                        // in flight
   obs::LogPace failures_, slow_;
   net::Timer next_look_, next_alarm_;
 };

@@ -20,7 +20,7 @@ void StateService::stop() {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
   }
-  for (auto* each : {&reads_, &writes_, &end_}) each->notify_all();
+  for (auto* each : {&reads_, &writes_, &maintenance_, &end_}) each->notify_all();
   for (auto& thread : threads_) thread.join();
   threads_.clear();
 }
@@ -32,6 +32,7 @@ Result<void, std::string> StateService::start(Told told) {
   if (!opened && opened.error().is_lasting) return std::move(opened).error().text;
   {
     const Lock lock(mutex_);
+    awake_ = Clock::now();
     if (opened)
       works(**opened);
     else
@@ -40,6 +41,7 @@ Result<void, std::string> StateService::start(Told told) {
   threads_.emplace_back([this] { serve_reads(); });
   threads_.emplace_back([this] { write_rows(); });
   threads_.emplace_back([this] { maintain(); });
+  threads_.emplace_back([this] { watch_for_pauses(); });
   return {};
 }
 
@@ -104,22 +106,25 @@ void StateService::set_waits(std::uint64_t caller, std::uint64_t call, state::Wa
   call_waits_.set(caller, call, std::move(paths));
 }
 
-void StateService::list(std::string prefix, std::string after, int most, OnList answer) {
+template <class Run, class OnResult>
+void StateService::query(Run run, OnResult on_result) {
   const Lock lock(mutex_);
-  questions_.push_back([=, answer = std::move(answer)](store::Answer<store::Store*> store) {
-    if (!store) return answer(std::move(store).error());
-    answer((*store)->list(prefix, after, most, net::wall_now()));
+  queries_.push_back([run, on_result](store::Answer<store::Store*> store) {
+    decltype(run(**store)) result = store ? run(**store) : store.error();
+    const auto outcome = result ? store::Answer<void>() : result.error();
+    on_result(std::move(result));
+    return outcome;
   });
-  end_.notify_all();
+  maintenance_.notify_one();
+}
+
+void StateService::list(std::string prefix, std::string after, int most, OnList answer) {
+  query([=](store::Store& store) { return store.list(prefix, after, most, net::wall_now()); },
+        std::move(answer));
 }
 
 void StateService::alarms(state::Alarm after, WallTime until, int most, OnAlarms answer) {
-  const Lock lock(mutex_);
-  questions_.push_back([=, answer = std::move(answer)](store::Answer<store::Store*> store) {
-    if (!store) return answer(std::move(store).error());
-    answer((*store)->alarms(after, until, most));
-  });
-  end_.notify_all();
+  query([=](store::Store& store) { return store.alarms(after, until, most); }, std::move(answer));
 }
 
 std::vector<std::string> StateService::in_use(const std::function<bool(std::string_view)>& wanted) const {
@@ -303,48 +308,70 @@ std::vector<state::Alarm> StateService::alarms_soon(std::span<const state::Write
 }
 
 // Also runs queries for keys and alarms: both may be slow, and no request for a key waits for this thread.
+// After a failed query the maintenance runs at once. It shows whether the whole store has failed.
 void StateService::maintain() {
   Connection connection(settings_.store);
   Lock lock(mutex_);
   bool failing = true;  // until the first success; without requests no other thread checks the store
-  obs::LogPace sweep_failures;
+  obs::LogPace sweep_failures, query_failures;
   for (Instant due = Clock::now();;) {
-    while (!stopping_ && questions_.empty() && Clock::now() < due) {
-      end_.wait_until(lock, std::min(due, Clock::now() + limits::state_pause / 3));
-      stay_awake();
-    }
+    maintenance_.wait_until(lock, due, [this] { return stopping_ || !queries_.empty(); });
     if (stopping_) return;
-    const auto questions = std::exchange(questions_, {});
-    lock.unlock();
-    const auto store = connection.get();
-    for (const auto& each : questions) each(store);
-    const bool is_due = Clock::now() >= due;
-    auto next = !store   ? store::Answer<Millis>(store.error())
-                : is_due ? (*store)->maintain(net::wall_now())
-                         : store::Answer<Millis>(Millis());
+    const auto queried = run_query(connection, lock);
+    if (stopping_ || (queried && Clock::now() < due)) continue;
+    const store::Store* asked = nullptr;
+    auto next = ask(connection, lock, [&](store::Store& store) {
+      asked = &store;
+      return store.maintain(net::wall_now());
+    });
     if (!next && next.error().obstacle != state::Obstacle::none) {  // the store itself works
       if (sweep_failures.due(Clock::now()))
         obs::log(obs::Level::warn, "state_sweep_failed", {{"cause", next.error().text}});
       next = store::Answer<Millis>(Millis(limits::store_patience));
     }
-    lock.lock();
+    if (next && !queried && !failing && query_failures.due(Clock::now()))
+      obs::log(obs::Level::warn, "state_query_failed", {{"cause", queried.error().text}});
     if (!next)
       failed(next.error());
     else if (failing)
-      works(**store);
+      works(*asked);
     failing = !next;
-    if (is_due) due = Clock::now() + (next ? *next : Millis(limits::store_pause));
+    if (failing) fail_queries(next.error(), lock);
+    due = Clock::now() + (next ? *next : Millis(limits::store_pause));
   }
+}
+
+// Runs the oldest query, if there is one, and returns its failure.
+store::Answer<void> StateService::run_query(Connection& connection, Lock& lock) {
+  if (queries_.empty()) return {};
+  const Query query = std::move(queries_.front());
+  queries_.pop_front();
+  lock.unlock();
+  auto outcome = query(connection.get());
+  lock.lock();
+  return outcome;
+}
+
+// With a silent store each query would wait for its own timeout, and the queue would grow.
+void StateService::fail_queries(const store::Failure& failure, Lock& lock) {
+  const auto queries = std::exchange(queries_, {});
+  lock.unlock();
+  for (const Query& query : queries) static_cast<void>(query(failure));
+  lock.lock();
 }
 
 bool StateService::stops_within(Lock& lock, Duration pause) {
   return end_.wait_for(lock, pause, [this] { return stopping_; });
 }
 
-void StateService::stay_awake() {
-  const Instant now = Clock::now();
-  if (now - awake_ > limits::state_pause) doubts_until_ = now + limits::state_doubt;
-  awake_ = now;
+// This thread never waits for the store, so it is late only if the whole process was paused.
+void StateService::watch_for_pauses() {
+  Lock lock(mutex_);
+  while (!stops_within(lock, limits::state_pause / 3)) {
+    const Instant now = Clock::now();
+    if (now - awake_ > limits::state_pause) doubts_until_ = now + limits::state_doubt;
+    awake_ = now;
+  }
 }
 
 // --- logs and metrics

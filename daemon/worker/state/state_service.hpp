@@ -92,6 +92,9 @@ class StateService {
     std::unique_ptr<store::Store> store_;
   };
   using Lock = std::unique_lock<std::mutex>;
+  // A query for the thread that maintains the store. It gives its result to its caller, and also returns a
+  // failure to that thread.
+  using Query = std::function<store::Answer<void>(store::Answer<store::Store*>)>;
 
   void serve_reads();
   [[nodiscard]] bool read_rows(Connection&, Lock&);     // false: the store is unavailable
@@ -100,7 +103,12 @@ class StateService {
   template <class Ask>
   static auto ask(Connection&, Lock&, Ask);  // releases the lock while the store works
   void write_rows();
+  template <class Run, class OnResult>
+  void query(Run, OnResult);
   void maintain();
+  [[nodiscard]] store::Answer<void> run_query(Connection&, Lock&);
+  void fail_queries(const store::Failure&, Lock&);
+  void watch_for_pauses();
   [[nodiscard]] std::vector<state::Alarm> alarms_soon(std::span<const state::Write>,
                                                       std::span<const state::Written>) const;
   void report(const state::Write&, const state::Written&);
@@ -108,7 +116,6 @@ class StateService {
   void failed(const store::Failure&);
   void works(const store::Store&);
   void measure();
-  void stay_awake();
   [[nodiscard]] bool stops_within(Lock&, Duration);
 
   Settings settings_;
@@ -117,9 +124,8 @@ class StateService {
   mutable std::mutex mutex_;
   state::Table table_;
   state::CallWaits call_waits_;
-  std::condition_variable reads_, writes_, end_;
-  std::deque<std::function<void(store::Answer<store::Store*>)>>
-      questions_;  // for the thread that maintains the store
+  std::condition_variable reads_, writes_, maintenance_, end_;
+  std::deque<Query> queries_;
   std::function<void(std::vector<state::Alarm>)> alarms_set_;
   bool stopping_ = false;
   std::string trouble_;
@@ -128,7 +134,7 @@ class StateService {
   obs::LogPace row_failures_;
   // If the process was paused, other members may serve its keys by now. Values in memory are not valid until
   // this node has had time to learn of that.
-  Instant awake_ = Clock::now(), doubts_until_ = Clock::now();
+  Instant awake_{}, doubts_until_{};
   std::vector<std::thread> threads_;
 };
 
