@@ -215,8 +215,9 @@ class Sessions(ClusterTest):
         b.kill()
         server.shutdown()
         server.server_close()
+        earlier = len(b.daemon.log())
         b.start_daemon()
-        wait_until(lambda: "app_not_up_yet" in b.daemon.log() and "serving" in b.daemon.log(), PATIENCE, "b is back", [b.daemon])
+        wait_until(lambda: all(event in b.daemon.log()[earlier:] for event in ("app_not_up_yet", "serving")), PATIENCE, "b is back", [b.daemon])
         self.assertEqual(browser.visit(b)[0], 200)
 
     def test_a_request_that_cannot_reach_the_host_of_its_session_takes_a_detour(self):

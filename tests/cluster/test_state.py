@@ -540,9 +540,12 @@ class StoreAway(ClusterTest):
     def test_after_a_pause_of_the_process_a_value_is_read_again(self):
         self.assertEqual(count(self.host, "known"), 1)
         self.host.daemon.kill(signal.SIGSTOP)
-        time.sleep(PAUSE)
-        self.host.daemon.kill(signal.SIGCONT)
-        self.assertEqual(count(self.host, "known"), 2)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            time.sleep(PAUSE / 2)
+            counted = pool.submit(count, self.host, "known")  # it is the first thing that the daemon sees afterwards
+            time.sleep(PAUSE / 2)
+            self.host.daemon.kill(signal.SIGCONT)
+            self.assertEqual(counted.result(), 2)
         self.assertEqual(metric(self.host, "ringside_state_reads_total"), 2)
 
     def test_a_member_that_starts_without_its_store_is_ready_once_the_store_answers(self):

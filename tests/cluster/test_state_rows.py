@@ -111,8 +111,12 @@ class Server(Rows):
     def test_a_query_that_fails_while_the_store_works_is_logged(self):
         self.stores("k", b"good")
         self.sql("ALTER TABLE ringside_state RENAME type TO renamed")
-        self.assertIn("type", self.host.get("/v1/state?prefix=k").json()["detail"])
-        wait_until(lambda: "state_query_failed" in self.host.daemon.log(), PATIENCE, "it is logged", [self.host.daemon])
+
+        def is_logged():
+            self.assertEqual(self.host.get("/v1/state?prefix=k").status, 503)
+            return "state_query_failed" in self.host.daemon.log()
+
+        wait_until(is_logged, PATIENCE, "the failure is logged", [self.host.daemon])
 
     def test_a_value_that_is_rejected_at_the_commit_is_not_confirmed(self):
         """PostgreSQL 15 sends the statement's result first: findings/libpq-result-before-failed-commit.sh."""

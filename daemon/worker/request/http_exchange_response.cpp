@@ -52,7 +52,8 @@ bool HttpExchange::takes_refusal(const ReplyNotes& notes) {
   const api::CodeRow* refusal = notes.error.empty() ? nullptr : api::find_row(notes.error);
   if (refusal == nullptr) return false;
   const Code code = refusal->code;
-  // A refusal by the relaying member of a detour says nothing about the session's host.
+  // These refusals by the relaying member of a detour say nothing about the session's host. The client gets
+  // its other refusals, such as `overloaded`.
   if (detour_ && !asked_.session_host.empty() && notes.served_by != asked_.session_host &&
       (ends_sessions(code) || code == Code::peer_unreachable || code == Code::circuit_open)) {
     failed(forward::Outcome::not_executed, refusal->name);

@@ -308,7 +308,7 @@ std::vector<state::Alarm> StateService::alarms_soon(std::span<const state::Write
 }
 
 // Also runs queries for keys and alarms: both may be slow, and no request for a key waits for this thread.
-// After a failed query the maintenance runs at once. It shows whether the whole store has failed.
+// After a failed query the maintenance runs at once. If it fails too, the store counts as failed.
 void StateService::maintain() {
   Connection connection(settings_.store);
   Lock lock(mutex_);
@@ -336,7 +336,7 @@ void StateService::maintain() {
     else if (failing)
       works(*asked);
     failing = !next;
-    if (failing) fail_queries(next.error(), lock);
+    if (failing && !queried) fail_queries(next.error(), lock);
     due = Clock::now() + (next ? *next : Millis(limits::store_pause));
   }
 }
@@ -364,7 +364,7 @@ bool StateService::stops_within(Lock& lock, Duration pause) {
   return end_.wait_for(lock, pause, [this] { return stopping_; });
 }
 
-// This thread never waits for the store, so it is late only if the whole process was paused.
+// This thread never waits for the store, so a slow store does not look like a pause of the process.
 void StateService::watch_for_pauses() {
   Lock lock(mutex_);
   while (!stops_within(lock, limits::state_pause / 3)) {
