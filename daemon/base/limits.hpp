@@ -55,6 +55,7 @@ inline constexpr std::size_t waiting = 8192;  // requests that wait for an owner
 inline constexpr std::size_t waiting_bytes = 64 * 1024 * 1024;  // of their heads and bodies
 inline constexpr auto wait_margin = 100ms;   // a wait ends this long before the deadline, to report why
 inline constexpr auto owner_expected = 30s;  // wait for an owner after the start or the loss of all owners
+inline constexpr auto left_silence = 5s;     // of a member that has left, before its requests in flight end
 inline constexpr auto pulse_time = 500ms;    // between two checks whether a member answers on a link
 inline constexpr auto detour_time = 2s;    // without a connection to a member that the others consider alive
 inline constexpr auto greeting_time = 2s;  // for a member's first bytes on a new link
@@ -286,11 +287,12 @@ inline constexpr std::size_t state_header_bytes =
     4 * 1024;  // of a value in Ringside-State; larger ones go by PUT
 // Of a key with state, as written in Ringside-Key; a PostgreSQL index allows no more.
 inline constexpr std::size_t state_key_bytes = 2600;
-inline constexpr auto store_pause = 100ms;  // before a store that has failed is asked again
-inline constexpr auto store_patience = 1s;  // without a response, before the store is unavailable
-inline constexpr auto state_pause = 750ms;  // a longer process pause may have moved this node's keys
-inline constexpr auto state_doubt = 1s;     // time to learn of that after such a pause
-inline constexpr int state_list = 1000;     // keys on one page of GET /v1/state
+inline constexpr auto store_pause = 100ms;      // before a store that has failed is asked again
+inline constexpr auto store_patience = 1s;      // without a response, before the store is unavailable
+inline constexpr auto state_pause = 750ms;      // a longer process pause may have moved this node's keys
+inline constexpr auto state_doubt = 1s;         // time to learn of that after such a pause
+inline constexpr std::size_t state_lists = 64;  // lists of keys or alarms that wait for the store
+inline constexpr int state_list = 1000;         // keys on one page of GET /v1/state
 // What state.answer_max and state.value_max may be set to, in bytes.
 inline constexpr std::int64_t state_answer_max = 1 << 20;
 inline constexpr std::int64_t state_value_max = 64 << 20;

@@ -1,5 +1,6 @@
 """Sessions that an app creates stay at the host where they began, while other hosts join, leave and return."""
 import collections
+import concurrent.futures
 import contextlib
 import http.server
 import re
@@ -170,6 +171,42 @@ class Sessions(ClusterTest):
         for browser in of_b:
             self.assertEqual(browser.visit(self.hosts[0], "DELETE")[0], 204)
         self.assertEqual(leaving.daemon.wait(), 0)
+
+    def test_a_request_at_a_draining_host_that_vanishes_goes_to_another_host(self):
+        a, b, _ = self.hosts
+        browser = next(browser for browser, home in self.begin() if home == "b")
+        self.assertEqual(b.get("/v1/drain", method="POST").status, 202)
+        wait_until(lambda: not any(member["in_ring"] for member in a.members() if member["name"] == "b"), PATIENCE, "b has left", [a.daemon])
+        cookie = {"Cookie": f"sid={browser.cookies['sid']}"}
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            self.apps["a"].go_on.set()
+            self.apps["c"].go_on.set()
+            answer = pool.submit(fetch, a.ingress_port, "/shop/slow", headers=cookie, timeout=2 * PATIENCE)
+            self.assertTrue(self.apps["b"].busy.wait(PATIENCE))
+            b.daemon.kill(signal.SIGSTOP)
+            self.addCleanup(b.kill)
+            self.assertIn(answer.result().body.split()[0], (b"a", b"c"))
+
+    def test_sessions_leave_a_draining_host_before_its_next_app_is_up(self):
+        a, b, _ = self.hosts
+        b.kill()
+        b.flags += ["--app-grace", "0s"]
+        b.app_command = ["not started"]  # a host with an app of its own requires that app's health
+        b.start_daemon()
+        self.cluster.wait_ready(b)
+        self.cluster.wait_agreed()
+        browser = next(browser for browser, home in self.begin() if home == "b")
+        self.assertEqual(b.get("/v1/drain", method="POST").status, 202)
+        self.apps["b"].end()
+        self.apps["b"].disconnect()
+        wait_until(lambda: "app_down" in b.daemon.log(), PATIENCE, "b's app is down", [b.daemon])
+        cookies, received = dict(browser.cookies), 'ringside_requests_total{path="received"}'
+
+        def avoids_b():
+            browser.cookies, before = dict(cookies), metric(b, received)
+            return browser.visit(a)[0] == 200 and metric(b, received) == before
+
+        wait_until(avoids_b, PATIENCE, "a no longer sends the session to b", [a.daemon])
 
     def test_users_of_a_dead_host_find_one_new_host_even_with_their_old_cookie(self):
         sessions = self.begin()

@@ -129,6 +129,8 @@ void AppWatch::note(AppState before) {
     process_ = find_life();
     if (before != AppState::restarting) life_ = process_;
   }
+  // A draining member does not gossip that its app is down. Its sessions must end before the next app is up.
+  if (state == AppState::down && !has_place()) life_.clear();
   if (state != before) {
     metrics_.control.app_changes.add();
     switch (state) {

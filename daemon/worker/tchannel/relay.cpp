@@ -119,10 +119,9 @@ void Relay::on_view() {
     if (entry.first->side() == Side::owner) dialled.push_back(entry.first);
   for (TchannelSession* session : dialled) {
     const api::MemberView* member = api::member_at(*context_.view, session->target());
-    const bool dead =
-        member == nullptr || member->status == Status::faulty || member->status == Status::tombstone;
-    if (dead || member->status == Status::leave) session->retire();
-    session->member_is_dead(dead);
+    const Liveness liveness = liveness_of(member);
+    if (liveness == Liveness::dead || member->status == Status::leave) session->retire();
+    session->set_liveness(liveness);
   }
 }
 

@@ -112,10 +112,10 @@ void TchannelSession::detach(std::uint32_t id) {
   if (connection_.ending()) wants_flush();
 }
 
-void TchannelSession::member_is_dead(bool dead) {
-  if (dead && connection_.in_handshake())
+void TchannelSession::set_liveness(Liveness liveness) {
+  if (liveness == Liveness::dead && connection_.in_handshake())
     return connection_.close({Errc::connection_lost, "the members have given it up"});
-  watch_.member_is_dead(dead);
+  watch_.set_liveness(liveness);
 }
 
 void TchannelSession::begin_watch() {

@@ -57,7 +57,7 @@ class TchannelSession final : public net::TchannelEvents,
   void drop_calls() { incoming_.drop_all(); }
   [[nodiscard]] Side side() const { return side_; }
   [[nodiscard]] const std::string& target() const { return target_; }  // of a connection that was dialled
-  void member_is_dead(bool dead);                                      // according to the other members
+  void set_liveness(Liveness);
   [[nodiscard]] bool plain() const { return !connection_.secured(); }
 
   std::string& out() override { return connection_.out(); }

@@ -128,9 +128,9 @@ security::TlsSessionPtr Http2Link::new_tls() const {
 // --- checking whether the other end is alive
 
 // On a link that is not open no request has been sent, so a wrong report of the peer's death does no harm.
-void Http2Link::member_is_dead(bool dead) {
-  if (dead && !greeted_) return not_opened(Errc::timed_out);
-  watch_.member_is_dead(dead);
+void Http2Link::set_liveness(Liveness liveness) {
+  if (liveness == Liveness::dead && !greeted_) return not_opened(Errc::timed_out);
+  watch_.set_liveness(liveness);
 }
 
 void Http2Link::begin_watch() {

@@ -86,7 +86,7 @@ class Http2Link final : public net::StreamEvents,
   // other end is busy or gone.
   [[nodiscard]] bool doubtful();
   [[nodiscard]] const std::string& target() const { return target_; }
-  void member_is_dead(bool dead);  // according to the other members
+  void set_liveness(Liveness);
   void close();
 
   void on_bytes() override;

@@ -57,13 +57,12 @@ void PeerLinks::on_view() {
   for (const auto& entry : links_) links.push_back(entry.first);
   for (Http2Link* link : links) {
     const api::MemberView* member = api::member_at(*context_.view, link->target());
-    const bool dead =
-        member == nullptr || member->status == Status::faulty || member->status == Status::tombstone;
-    const bool away = dead || member->status == Status::leave;
+    const Liveness liveness = liveness_of(member);
+    const bool away = liveness == Liveness::dead || member->status == Status::leave;
     if (away && link->unused()) {
       link->close();
     } else {
-      link->member_is_dead(dead);
+      link->set_liveness(liveness);
     }
   }
 }

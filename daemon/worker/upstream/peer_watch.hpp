@@ -1,13 +1,31 @@
 // Checks whether the member at the other end of an open link is alive, while a response is awaited from it
 // (forward/pulse.hpp). The requests on a link end only when the member is silent and the other members have
-// declared it dead: either sign alone may be wrong. Used on a worker thread.
+// declared it dead: either sign alone may be wrong. A member that has left, such as a draining one, is never
+// declared dead. Its requests end after limits::left_silence. Used on a worker thread.
 #pragma once
 
+#include <cstdint>
+
+#include "daemon/api/view.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/forward/pulse.hpp"
 #include "daemon/net/timers.hpp"
 
 namespace ringside::worker {
+
+// What gossip says about the other end of a link.
+enum class Liveness : std::uint8_t {
+  alive,
+  unresponsive,  // it has left the ring, and has not answered its last ping
+  dead,          // declared dead, or not a member
+};
+
+[[nodiscard]] inline Liveness liveness_of(const api::MemberView* member) {
+  using ringpop::Status;
+  if (member == nullptr || member->status == Status::faulty || member->status == Status::tombstone)
+    return Liveness::dead;
+  return member->silent ? Liveness::unresponsive : Liveness::alive;
+}
 
 class PeerWatch {
  public:
@@ -31,11 +49,10 @@ class PeerWatch {
   }
   void end() { timer_.cancel(); }
 
-  // Sets whether the other members have declared the peer dead.
-  void member_is_dead(bool dead) {
-    dead_ = dead;
-    if (!dead_ || !link_.in_use()) return;
-    if (pulse_.silent()) return link_.give_up();
+  void set_liveness(Liveness liveness) {
+    liveness_ = liveness;
+    if (liveness_ == Liveness::alive || !link_.in_use()) return;
+    if (is_gone()) return link_.give_up();
     begin();
   }
 
@@ -47,16 +64,23 @@ class PeerWatch {
 
  private:
   void on_time() {
-    if (!(dead_ ? link_.in_use() : link_.awaits_answer())) return;
+    if (!(liveness_ == Liveness::alive ? link_.awaits_answer() : link_.in_use())) return;
     if (pulse_.on_time()) link_.ask();
-    if (dead_ && pulse_.silent()) return link_.give_up();
+    silent_for_ = pulse_.silent() ? silent_for_ + limits::pulse_time : Millis::zero();
+    if (is_gone()) return link_.give_up();
     begin();
+  }
+
+  [[nodiscard]] bool is_gone() const {
+    if (!pulse_.silent() || liveness_ == Liveness::alive) return false;
+    return liveness_ == Liveness::dead || silent_for_ >= limits::left_silence;
   }
 
   Link& link_;
   forward::Pulse pulse_;
   net::Timer timer_;
-  bool dead_ = false;
+  Liveness liveness_ = Liveness::alive;
+  Millis silent_for_{};
 };
 
 }  // namespace ringside::worker
