@@ -5,7 +5,6 @@
 // (measured with four). Checkpoints take the same lock, because in Debian's SQLite 3.40.1 a checkpoint
 // concurrent with a commit can damage the log (sqlite.org/wal.html, "The WAL-Reset Bug").
 #include <fcntl.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -18,8 +17,10 @@
 #include <utility>
 
 #include "daemon/base/hex.hpp"
+#include "daemon/base/text.hpp"
 #include "daemon/store/engines.hpp"
 #include "daemon/store/libraries.hpp"
+#include "daemon/store/lock_file.hpp"
 
 namespace ringside::store {
 namespace {
@@ -27,7 +28,8 @@ namespace {
 using state::Row;
 using state::Written;
 
-constexpr int busy_ms = 10'000;  // other programs, such as a backup, may write, too
+// How long a write waits for another ringside, or for another program such as a backup.
+constexpr Millis lock_timeout{3000};
 constexpr int log_pages = 1000;  // 4 MB, then a checkpoint follows
 
 struct CloseDb {
@@ -54,31 +56,11 @@ bool is_of_network(const std::string& folder) {
   }
 }
 
-class LockFile {
- public:
-  explicit LockFile(int fd) : fd_(fd) {}
-  ~LockFile() { ::close(fd_); }
-  LockFile(const LockFile&) = delete;
-  LockFile& operator=(const LockFile&) = delete;
-
-  class Hold {
-   public:
-    explicit Hold(int fd) : fd_(fd) {
-      while (::flock(fd_, LOCK_EX) != 0 && errno == EINTR) {
-      }
-    }
-    ~Hold() { ::flock(fd_, LOCK_UN); }
-    Hold(const Hold&) = delete;
-    Hold& operator=(const Hold&) = delete;
-
-   private:
-    int fd_;
-  };
-  [[nodiscard]] Hold take() const { return Hold(fd_); }
-
- private:
-  int fd_;
-};
+// Identifies the file that a path names. 0: there is none.
+ino_t inode_of(const std::string& path) {
+  struct stat info{};
+  return ::stat(path.c_str(), &info) == 0 ? info.st_ino : 0;
+}
 
 class File final : public Store {
  public:
@@ -100,20 +82,23 @@ class File final : public Store {
     const int fd = ::open((path_ + "-lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0660);
     if (fd < 0) return lasting(path_ + "-lock cannot be opened: " + std::strerror(errno));
     lock_.emplace(fd);
-    const auto hold = lock_->take();
+    const auto hold = lock_->take(lock_timeout);
+    if (!hold) return locked_out();
     if (auto made = make_file(); !made) return made;
     sqlite3* db = nullptr;
     const int opened = sqlite()->sqlite3_open_v2(
         path_.c_str(), &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, nullptr);
     db_.reset(db);
     if (opened != SQLITE_OK) return trouble();
-    sqlite()->sqlite3_busy_timeout(db, busy_ms);
+    sqlite()->sqlite3_busy_timeout(db, static_cast<int>(lock_timeout.count()));
     const char* const safety =
         options_.fsync == Millis::zero() ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL";
     for (const char* const each :
          {"PRAGMA journal_mode=WAL", safety, "PRAGMA wal_autocheckpoint=0", "PRAGMA cache_size=-1000"})
       if (!run(each)) return trouble();
-    return prepare_table();
+    auto prepared = prepare_table();
+    for (const std::string& each : {path_, path_ + "-wal"}) files_.emplace_back(each, inode_of(each));
+    return prepared;
   }
 
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
@@ -163,7 +148,8 @@ class File final : public Store {
   }
 
   Answer<void> add_answers(std::span<const KeptFor> all) override {
-    const auto hold = lock_->take();
+    const auto hold = lock_->take(lock_timeout);
+    if (!hold) return locked_out();
     if (!begin_writing()) return trouble();
     if (std::ranges::all_of(all,
                             [this](const KeptFor& each) { return keep(key_text(each.key), *each.answer); }) &&
@@ -175,6 +161,7 @@ class File final : public Store {
   }
 
   Answer<std::vector<Written>> write(std::span<const state::Write> writes, WallTime now) override {
+    if (auto there = check_files(); !there) return std::move(there).error();
     return write_batch(*this, writes,
                        [&](std::span<const state::Write> some) { return write_together(some, now); });
   }
@@ -226,6 +213,7 @@ class File final : public Store {
   }
 
   Answer<Millis> maintain(WallTime now) override {
+    if (auto there = check_files(); !there) return std::move(there).error();
     const bool often = options_.fsync > Millis::zero();
     if (!run("SELECT id FROM ringside_store")) return trouble();  // opens the log
     sqlite3_file* log = nullptr;
@@ -236,7 +224,8 @@ class File final : public Store {
       return Failure{path_ + " cannot be made safe from a power cut: fsync has failed"};
     struct stat info{};
     if (::stat((path_ + "-wal").c_str(), &info) == 0 && info.st_size > log_pages * 4096) {
-      const auto hold = lock_->take();
+      const auto hold = lock_->take(lock_timeout);
+      if (!hold) return locked_out();
       if (!run("PRAGMA wal_checkpoint(PASSIVE)")) return trouble();
     }
     if (now >= sweep_at_) {
@@ -261,6 +250,21 @@ class File final : public Store {
   }
 
   static Failure lasting(std::string text) { return {std::move(text), true}; }
+
+  [[nodiscard]] Failure locked_out() const {
+    return {"another process has held " + path_ + "-lock for " + print_duration(lock_timeout) +
+            "; continue or end the ringside that is stopped (lslocks names it)"};
+  }
+
+  // SQLite continues to commit into a deleted log without an error.
+  [[nodiscard]] Answer<void> check_files() const {
+    for (const auto& [path, inode] : files_)
+      if (inode_of(path) != inode)
+        return Failure{path +
+                       " was deleted or replaced while in use; stop all members that use it, restore a "
+                       "backup if there is one (ringside state copy), and start them again"};
+    return {};
+  }
 
   [[nodiscard]] Failure trouble() const {
     const int code = sqlite()->sqlite3_errcode(db_.get());
@@ -349,7 +353,8 @@ class File final : public Store {
 
   Answer<std::vector<Written>> write_together(std::span<const state::Write> writes, WallTime now) {
     std::vector<Written> results;
-    const auto hold = lock_->take();
+    const auto hold = lock_->take(lock_timeout);
+    if (!hold) return locked_out();
     if (!begin_writing()) return trouble();
     for (const auto& each : writes) {
       auto result = write_one(each, now);
@@ -472,7 +477,8 @@ class File final : public Store {
     if (remove == nullptr) return trouble();
     sqlite()->sqlite3_bind_int64(remove, 1, millis(before));
     do {
-      const auto hold = lock_->take();
+      const auto hold = lock_->take(lock_timeout);
+      if (!hold) return locked_out();
       if (sqlite()->sqlite3_step(remove) != SQLITE_DONE) return trouble_with_rows();
       sqlite()->sqlite3_reset(remove);
     } while (sqlite()->sqlite3_changes(db_.get()) > 0);
@@ -526,6 +532,7 @@ class File final : public Store {
   std::string path_;
   Options options_;
   std::optional<LockFile> lock_;
+  std::vector<std::pair<std::string, ino_t>> files_;  // the database and its log, as they were opened
   std::unique_ptr<sqlite3, CloseDb> db_;
   // Declared after db_, so that the statements are finalized before the database is closed.
   Statement begin_, commit_, read_, write_, list_, alarms_, answers_, keep_;

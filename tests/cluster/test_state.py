@@ -514,6 +514,21 @@ class StoreAway(ClusterTest):
         wait_until(lambda: not self.refused("probe"), PATIENCE, "changes are accepted", [self.host.daemon])
         self.assertEqual([count(self.host, "known") for _ in range(2)], [2, 3])
 
+    def test_requests_that_are_queued_behind_a_failing_read_are_refused(self):
+        self.assertEqual(count(self.host, "known"), 1)
+        self.server.pause()
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            answers = pool.map(lambda n: self.host.get(route(f"new{n}" if n % 2 else "known"), method="POST", timeout=PATIENCE,
+                                                       headers={"Idempotency-Key": str(n)}), range(8))
+            self.assertEqual([answer["Ringside-Error"] for answer in answers], ["store_unreachable"] * 8)
+
+    def test_only_so_many_lists_wait_for_the_store(self):
+        self.server.pause()
+        with concurrent.futures.ThreadPoolExecutor(100) as pool:
+            answers = list(pool.map(lambda _: self.host.get("/v1/state?prefix=k", timeout=PATIENCE), range(100)))
+        self.assertEqual({answer.status for answer in answers}, {503})
+        self.assertTrue(any("64 lists are waiting" in answer.json()["detail"] for answer in answers))
+
     def test_a_slow_store_is_no_pause_of_the_process_so_values_in_memory_stay_valid(self):
         self.assertEqual(count(self.host, "known"), 1)
         reads = metric(self.host, "ringside_state_reads_total")

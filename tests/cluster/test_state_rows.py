@@ -1,11 +1,13 @@
 """A row that is locked, or that the database rejects, harms its own key only (daemon/decisions/0079)."""
 import contextlib
+import fcntl
+import signal
 import sqlite3
 import subprocess
 import unittest
 
 from keyed import PATIENCE, App, state
-from support import ClusterTest, route, wait_until
+from support import ClusterTest, metric, route, wait_until
 from postgres import Postgres, programs
 
 
@@ -71,6 +73,38 @@ class Rows(ClusterTest):
 
 
 class File(Rows):
+    def wait_reported(self, cause):
+        wait_until(lambda: any("store_failed" in line and cause in line for line in self.host.daemon.log().splitlines()), PATIENCE,
+                   "the cause is logged", [self.host.daemon])
+
+    def test_a_lock_that_another_process_keeps_is_reported_and_does_not_prevent_an_exit(self):
+        self.start(f"file:{self.folder}/state.db")
+        self.stores("k", b"1")
+        with open(self.folder / "state.db-lock", encoding="ascii") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            self.assertEqual(self.post("k", b"2")["Ringside-Error"], "state_unconfirmed")
+            self.wait_reported("state.db-lock")
+            fcntl.flock(lock, fcntl.LOCK_UN)
+            wait_until(lambda: state(self.host, "k").body == b"2", PATIENCE, "the change is stored", [self.host.daemon])
+            self.stores("k", b"3")
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            self.assertEqual(self.post("k", b"4").status, 503)
+            self.host.daemon.kill(signal.SIGTERM)
+            self.assertEqual(self.host.daemon.wait(PATIENCE), 0)
+
+    def check_deletion(self, name):
+        self.start(f"file:{self.folder}/state.db")
+        self.stores("k", b"1")
+        (self.folder / name).unlink()
+        self.assertEqual(self.post("k", b"2").status, 503)
+        self.wait_reported(f"{name} was deleted")
+
+    def test_no_change_is_confirmed_after_the_file_was_deleted(self):
+        self.check_deletion("state.db")
+
+    def test_no_change_is_confirmed_after_the_log_was_deleted(self):
+        self.check_deletion("state.db-wal")
+
     def test_a_rejected_value_fails_alone(self):
         self.start(f"file:{self.folder}/state.db")
         with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=PATIENCE)) as store:
@@ -117,6 +151,20 @@ class Server(Rows):
             return "state_query_failed" in self.host.daemon.log()
 
         wait_until(is_logged, PATIENCE, "the failure is logged", [self.host.daemon])
+
+    def test_the_store_counts_as_failed_until_the_table_of_responses_is_back(self):
+        def failures():
+            return metric(self.host, "ringside_state_store_failures_total")
+
+        self.stores("k", b"1")
+        self.sql("ALTER TABLE ringside_answers RENAME answer TO renamed")
+        self.assertEqual(self.post("k", b"2", **{"Idempotency-Key": "1"})["Ringside-Error"], "store_unreachable")
+        before = failures()
+        wait_until(lambda: failures() >= before + 3, PATIENCE, "the probes fail", [self.host.daemon])
+        self.stores("k", b"2")
+        self.assertEqual(metric(self.host, "ringside_state_store_up"), 0)
+        self.sql("ALTER TABLE ringside_answers RENAME renamed TO answer")
+        wait_until(lambda: metric(self.host, "ringside_state_store_up") == 1, PATIENCE, "the store works", [self.host.daemon])
 
     def test_a_value_that_is_rejected_at_the_commit_is_not_confirmed(self):
         """PostgreSQL 15 sends the statement's result first: findings/libpq-result-before-failed-commit.sh."""

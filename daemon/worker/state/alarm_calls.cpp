@@ -120,18 +120,18 @@ void AlarmCalls::look() {
 
 void AlarmCalls::ask(state::Alarm after, WallTime until) {
   ++queries_;
-  service_.alarms(std::move(after), until, limits::alarm_page,
-                  [this, until, &io = context_.io](store::Answer<std::vector<state::Alarm>> found) {
-                    boost::asio::post(io, [this, until, found = std::move(found)] {
-                      --queries_;
-                      if (!found) return;  // the service logs it; the next poll retries
-                      take(*found);
-                      send();
-                      if (found->size() < limits::alarm_page) return;
-                      more_ = {found->back(), until};
-                      ask_for_more();
-                    });
-                  });
+  service_.poll_alarms(std::move(after), until,
+                       [this, until, &io = context_.io](store::Answer<std::vector<state::Alarm>> found) {
+                         boost::asio::post(io, [this, until, found = std::move(found)] {
+                           --queries_;
+                           if (!found) return;  // the service logs it; the next poll retries
+                           take(*found);
+                           send();
+                           if (found->size() < limits::alarm_page) return;
+                           more_ = {found->back(), until};
+                           ask_for_more();
+                         });
+                       });
 }
 
 void AlarmCalls::ask_for_more() {

@@ -1,5 +1,6 @@
 #include "daemon/worker/state/state_service.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "daemon/base/limits.hpp"
@@ -34,9 +35,9 @@ Result<void, std::string> StateService::start(Told told) {
     const Lock lock(mutex_);
     awake_ = Clock::now();
     if (opened)
-      works(**opened);
+      works(maintainer, **opened);
     else
-      failed(opened.error());
+      failed(maintainer, opened.error());
   }
   threads_.emplace_back([this] { serve_reads(); });
   threads_.emplace_back([this] { write_rows(); });
@@ -107,24 +108,42 @@ void StateService::set_waits(std::uint64_t caller, std::uint64_t call, state::Wa
 }
 
 template <class Run, class OnResult>
-void StateService::query(Run run, OnResult on_result) {
-  const Lock lock(mutex_);
-  queries_.push_back([run, on_result](store::Answer<store::Store*> store) {
+StateService::Query StateService::make_query(Run run, OnResult on_result) {
+  return [run, on_result](store::Answer<store::Store*> store) {
     decltype(run(**store)) result = store ? run(**store) : store.error();
     const auto outcome = result ? store::Answer<void>() : result.error();
     on_result(std::move(result));
     return outcome;
-  });
-  maintenance_.notify_one();
+  };
+}
+
+void StateService::add_list(Query query) {
+  Lock lock(mutex_);
+  if (queries_.size() < limits::state_lists) {
+    queries_.push_back(std::move(query));
+    return maintenance_.notify_one();
+  }
+  lock.unlock();
+  static_cast<void>(query(store::Failure{std::to_string(limits::state_lists) +
+                                         " lists are waiting for it; ask for fewer at a time"}));
 }
 
 void StateService::list(std::string prefix, std::string after, int most, OnList answer) {
-  query([=](store::Store& store) { return store.list(prefix, after, most, net::wall_now()); },
-        std::move(answer));
+  add_list(make_query([=](store::Store& store) { return store.list(prefix, after, most, net::wall_now()); },
+                      std::move(answer)));
 }
 
 void StateService::alarms(state::Alarm after, WallTime until, int most, OnAlarms answer) {
-  query([=](store::Store& store) { return store.alarms(after, until, most); }, std::move(answer));
+  add_list(
+      make_query([=](store::Store& store) { return store.alarms(after, until, most); }, std::move(answer)));
+}
+
+void StateService::poll_alarms(state::Alarm after, WallTime until, OnAlarms answer) {
+  const Lock lock(mutex_);
+  queries_.push_front(
+      make_query([=](store::Store& store) { return store.alarms(after, until, limits::alarm_page); },
+                 std::move(answer)));
+  maintenance_.notify_one();
 }
 
 std::vector<std::string> StateService::in_use(const std::function<bool(std::string_view)>& wanted) const {
@@ -167,7 +186,8 @@ void StateService::deliver(Lock& lock) {
 
 std::string StateService::trouble() const {
   const Lock lock(mutex_);
-  return trouble_.empty() ? "it has not answered for " + print_duration(limits::store_patience) : trouble_;
+  const std::string cause(first_trouble());
+  return cause.empty() ? "it has not answered for " + print_duration(limits::store_patience) : cause;
 }
 
 std::string StateService::trouble(std::string_view key) const {
@@ -205,9 +225,20 @@ void StateService::serve_reads() {
     if (stopping_) return;
     failing = failing ? !reads_again(connection, lock)
                       : !read_rows(connection, lock) || !read_answers(connection, lock);
+    if (failing) refuse_reads();
     deliver(lock);
     lock.lock();
     if (failing && stops_within(lock, limits::store_pause)) return;
+  }
+}
+
+// Requests that were queued behind a failed read would otherwise wait until the store is back.
+void StateService::refuse_reads() {
+  while (table_.has_reads() || table_.has_lookups()) {
+    static_cast<void>(table_.take_reads(Clock::now()));
+    table_.read_failed(net::now());
+    static_cast<void>(table_.take_lookups(Clock::now()));
+    table_.lookups_failed(net::now());
   }
 }
 
@@ -219,7 +250,7 @@ bool StateService::read_rows(Connection& connection, Lock& lock) {
     metrics_.reads.add(rows->size());
     table_.read(*rows, net::now());
   } else {
-    failed(rows.error());
+    failed(reader, rows.error());
     table_.read_failed(net::now());
   }
   return rows.has_value();
@@ -234,24 +265,27 @@ bool StateService::read_answers(Connection& connection, Lock& lock) {
   if (answers) {
     table_.looked_up(*answers, net::now());
   } else {
-    failed(answers.error());
+    failed(reader, answers.error());
     table_.lookups_failed(net::now());
   }
   return answers.has_value();
 }
 
+// Probes both tables, because either may have caused the failure.
 bool StateService::reads_again(Connection& connection, Lock& lock) {
   constexpr std::string_view any_key;
+  constexpr state::RepeatId any_id;
   const store::Store* asked = nullptr;
   const auto answer = ask(connection, lock, [&](store::Store& store) {
     asked = &store;
-    return store.read(std::span(&any_key, 1));
+    const auto rows = store.read(std::span(&any_key, 1));
+    return rows ? store.answers(std::span(&any_id, 1), net::wall_now()) : rows.error();
   });
   if (answer) {
     table_.reads_work();
-    works(*asked);
+    works(reader, *asked);
   } else {
-    failed(answer.error());
+    failed(reader, answer.error());
   }
   return answer.has_value();
 }
@@ -280,9 +314,9 @@ void StateService::write_rows() {
           std::chrono::duration_cast<std::chrono::microseconds>(Clock::now() - begun).count()));
       for (std::size_t i = 0; i < writes.size(); ++i) report(writes[i], (*results)[i]);
       table_.written(*results, net::now());
-      works(**store);
+      works(writer, **store);
     } else {
-      failed(results.error());
+      failed(writer, results.error());
       table_.write_failed(net::now());
     }
     const bool failing = !results;
@@ -312,7 +346,6 @@ std::vector<state::Alarm> StateService::alarms_soon(std::span<const state::Write
 void StateService::maintain() {
   Connection connection(settings_.store);
   Lock lock(mutex_);
-  bool failing = true;  // until the first success; without requests no other thread checks the store
   obs::LogPace sweep_failures, query_failures;
   for (Instant due = Clock::now();;) {
     maintenance_.wait_until(lock, due, [this] { return stopping_ || !queries_.empty(); });
@@ -329,14 +362,13 @@ void StateService::maintain() {
         obs::log(obs::Level::warn, "state_sweep_failed", {{"cause", next.error().text}});
       next = store::Answer<Millis>(Millis(limits::store_patience));
     }
-    if (next && !queried && !failing && query_failures.due(Clock::now()))
+    if (next && !queried && works_ && query_failures.due(Clock::now()))
       obs::log(obs::Level::warn, "state_query_failed", {{"cause", queried.error().text}});
-    if (!next)
-      failed(next.error());
-    else if (failing)
-      works(*asked);
-    failing = !next;
-    if (failing && !queried) fail_queries(next.error(), lock);
+    if (next)
+      works(maintainer, *asked);
+    else
+      failed(maintainer, next.error());
+    if (!next && !queried) fail_queries(next.error(), lock);
     due = Clock::now() + (next ? *next : Millis(limits::store_pause));
   }
 }
@@ -384,20 +416,27 @@ void StateService::report(const state::Write& write, const state::Written& resul
     obs::log(obs::Level::warn, "state_row_failed", {{"key", write.key}, {"cause", result.cause}});
 }
 
-void StateService::failed(const store::Failure& failure) {
+std::string_view StateService::first_trouble() const {
+  const auto found = std::ranges::find_if(troubles_, [](const std::string& each) { return !each.empty(); });
+  return found == troubles_.end() ? std::string_view() : *found;
+}
+
+void StateService::failed(Role role, const store::Failure& failure) {
   metrics_.store_failures.add();
   metrics_.store_up.set(0);
   works_ = false;
-  if (trouble_ == failure.text) return;
-  trouble_ = failure.text;
-  told_({}, trouble_);
-  obs::log(obs::Level::error, "store_failed", {{"cause", trouble_}});
+  const bool is_known = std::ranges::find(troubles_, failure.text) != troubles_.end();
+  troubles_[role] = failure.text;
+  if (is_known) return;
+  told_({}, failure.text);
+  obs::log(obs::Level::error, "store_failed", {{"cause", failure.text}});
 }
 
-void StateService::works(const store::Store& store) {
-  if (std::exchange(works_, true)) return;
+// The store works again when all threads that have failed succeed. Each of them retries by itself.
+void StateService::works(Role role, const store::Store& store) {
+  troubles_[role].clear();
+  if (!first_trouble().empty() || std::exchange(works_, true)) return;
   metrics_.store_up.set(1);
-  trouble_.clear();
   told_(store.id(), {});
   obs::log(obs::Level::info, "store_works", {{"store", store.id()}});
 }

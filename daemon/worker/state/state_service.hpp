@@ -3,6 +3,7 @@
 // events on the worker's own thread (StateClient).
 #pragma once
 
+#include <array>
 #include <condition_variable>
 #include <deque>
 #include <functional>
@@ -60,13 +61,16 @@ class StateService {
   [[nodiscard]] state::WaitPaths waits_of(std::uint64_t ticket) const;
   void set_waits(std::uint64_t caller, std::uint64_t call, state::WaitPaths);
 
-  // Keys that have a value in the store, as Store::list(). `answer` is called on another thread.
+  // Keys that have a value in the store, as Store::list(). `answer` is called on any thread. It gets a failure
+  // if limits::state_lists lists are waiting.
   using OnList = std::function<void(store::Answer<std::vector<store::Listed>>)>;
   void list(std::string prefix, std::string after, int most, OnList answer);
 
-  // Alarms due before `until` that follow `after`, as Store::alarms(). `answer` is called on another thread.
+  // Alarms due before `until` that follow `after`, as Store::alarms(). `answer` is as for list().
   using OnAlarms = std::function<void(store::Answer<std::vector<state::Alarm>>)>;
   void alarms(state::Alarm after, WallTime until, int most, OnAlarms answer);
+  // The same for the scheduler of alarms. It runs before waiting lists, so that they delay no alarm.
+  void poll_alarms(state::Alarm after, WallTime until, OnAlarms answer);
   // `told` is called on any thread with alarms that this node has stored and that are due within
   // limits::alarm_ahead. Call before the first request.
   void on_alarms(std::function<void(std::vector<state::Alarm>)> told) { alarms_set_ = std::move(told); }
@@ -96,7 +100,11 @@ class StateService {
   // failure to that thread.
   using Query = std::function<store::Answer<void>(store::Answer<store::Store*>)>;
 
+  // The threads that use the store. Each may fail alone, for example if a privilege is missing.
+  enum Role : std::uint8_t { reader, writer, maintainer, roles };
+
   void serve_reads();
+  void refuse_reads();
   [[nodiscard]] bool read_rows(Connection&, Lock&);     // false: the store is unavailable
   [[nodiscard]] bool read_answers(Connection&, Lock&);  // likewise
   [[nodiscard]] bool reads_again(Connection&, Lock&);   // likewise
@@ -104,7 +112,8 @@ class StateService {
   static auto ask(Connection&, Lock&, Ask);  // releases the lock while the store works
   void write_rows();
   template <class Run, class OnResult>
-  void query(Run, OnResult);
+  [[nodiscard]] static Query make_query(Run, OnResult);
+  void add_list(Query);
   void maintain();
   [[nodiscard]] store::Answer<void> run_query(Connection&, Lock&);
   void fail_queries(const store::Failure&, Lock&);
@@ -113,8 +122,9 @@ class StateService {
                                                       std::span<const state::Written>) const;
   void report(const state::Write&, const state::Written&);
   void deliver(Lock&);  // unlocks
-  void failed(const store::Failure&);
-  void works(const store::Store&);
+  void failed(Role, const store::Failure&);
+  void works(Role, const store::Store&);
+  [[nodiscard]] std::string_view first_trouble() const;  // empty: no thread is failing
   void measure();
   [[nodiscard]] bool stops_within(Lock&, Duration);
 
@@ -128,7 +138,7 @@ class StateService {
   std::deque<Query> queries_;
   std::function<void(std::vector<state::Alarm>)> alarms_set_;
   bool stopping_ = false;
-  std::string trouble_;
+  std::array<std::string, roles> troubles_;  // each thread's last failure; empty: it has succeeded since
   Told told_;
   bool works_ = false;
   obs::LogPace row_failures_;
