@@ -22,6 +22,10 @@ class Interrupter {
       action.sa_handler = [](int) {};
       ::sigaction(SIGURG, &action, nullptr);
     });
+    sigset_t signals;  // the process may have inherited a mask
+    ::sigemptyset(&signals);
+    ::sigaddset(&signals, SIGURG);
+    ::pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);
     sigevent event{};
     event.sigev_notify = SIGEV_THREAD_ID;
     event.sigev_signo = SIGURG;

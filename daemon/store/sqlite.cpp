@@ -252,8 +252,8 @@ class File final : public Store {
   static Failure lasting(std::string text) { return {std::move(text), true}; }
 
   [[nodiscard]] Failure locked_out() const {
-    return {"another process has held " + path_ + "-lock for " + print_duration(lock_timeout) +
-            "; continue or end the ringside that is stopped (lslocks names it)"};
+    return {path_ + "-lock could not be locked within " + print_duration(lock_timeout) +
+            "; its holder (see lslocks) is stopped, or waits for a slow disk or for another program"};
   }
 
   // SQLite continues to commit into a deleted log without an error.
@@ -261,8 +261,8 @@ class File final : public Store {
     for (const auto& [path, inode] : files_)
       if (inode_of(path) != inode)
         return Failure{path +
-                       " was deleted or replaced while in use; stop all members that use it, restore a "
-                       "backup if there is one (ringside state copy), and start them again"};
+                       " was deleted or replaced while in use, so changes may be lost; stop all members that "
+                       "use it, and start them again"};
     return {};
   }
 

@@ -93,8 +93,8 @@ class File(Rows):
             self.assertEqual(self.host.daemon.wait(PATIENCE), 0)
 
     def check_deletion(self, name):
+        """No request comes first, so that a connection that is opened late would make a new file."""
         self.start(f"file:{self.folder}/state.db")
-        self.stores("k", b"1")
         (self.folder / name).unlink()
         self.assertEqual(self.post("k", b"2").status, 503)
         self.wait_reported(f"{name} was deleted")

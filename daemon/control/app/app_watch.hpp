@@ -35,9 +35,9 @@ class AppWatch {
   [[nodiscard]] const config::AppSettings& settings() const { return settings_; }
   [[nodiscard]] bool has_place() const { return health_.has_place(); }
   // An id that changes with each app restart that took longer than app.grace. It survives a restart of
-  // ringside. Empty: the app is down, on another machine, or in another network namespace.
+  // ringside. Empty: the app has lost its place, or is on another machine or in another network namespace.
   [[nodiscard]] const std::string& life() const { return life_; }
-  // An id that changes with each listening process. Empty when unknown, like life().
+  // An id that changes with each listening process. Empty: it is on another machine or in another network namespace.
   [[nodiscard]] const std::string& process() const { return process_; }
 
  private:

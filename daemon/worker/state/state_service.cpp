@@ -29,8 +29,13 @@ void StateService::stop() {
 Result<void, std::string> StateService::start(Told told) {
   if (!has_store()) return {};
   told_ = std::move(told);
-  auto opened = store::open(settings_.store);
+  Connection reading(settings_.store), writing(settings_.store), maintaining(settings_.store);
+  auto opened = maintaining.get();
   if (!opened && opened.error().is_lasting) return std::move(opened).error().text;
+  // A connection that is opened after the file was deleted would create an empty store. A failure here occurs
+  // again at the first use, and is reported then.
+  if (opened && settings_.store.where.starts_with("file:"))
+    for (Connection* each : {&reading, &writing}) static_cast<void>(each->get());
   {
     const Lock lock(mutex_);
     awake_ = Clock::now();
@@ -39,9 +44,9 @@ Result<void, std::string> StateService::start(Told told) {
     else
       failed(maintainer, opened.error());
   }
-  threads_.emplace_back([this] { serve_reads(); });
-  threads_.emplace_back([this] { write_rows(); });
-  threads_.emplace_back([this] { maintain(); });
+  threads_.emplace_back(&StateService::serve_reads, this, std::move(reading));
+  threads_.emplace_back(&StateService::write_rows, this, std::move(writing));
+  threads_.emplace_back(&StateService::maintain, this, std::move(maintaining));
   threads_.emplace_back([this] { watch_for_pauses(); });
   return {};
 }
@@ -125,7 +130,7 @@ void StateService::add_list(Query query) {
   }
   lock.unlock();
   static_cast<void>(query(store::Failure{std::to_string(limits::state_lists) +
-                                         " lists are waiting for it; ask for fewer at a time"}));
+                                         " lists are waiting for the store; ask for fewer at a time"}));
 }
 
 void StateService::list(std::string prefix, std::string after, int most, OnList answer) {
@@ -216,8 +221,7 @@ auto StateService::ask(Connection& connection, Lock& lock, Ask ask) {
   return answer;
 }
 
-void StateService::serve_reads() {
-  Connection connection(settings_.store);
+void StateService::serve_reads(Connection connection) {
   Lock lock(mutex_);
   for (bool failing = false;;) {
     if (!failing)
@@ -290,8 +294,7 @@ bool StateService::reads_again(Connection& connection, Lock& lock) {
   return answer.has_value();
 }
 
-void StateService::write_rows() {
-  Connection connection(settings_.store);
+void StateService::write_rows(Connection connection) {
   Lock lock(mutex_);
   for (;;) {
     const auto has_work = [this] { return stopping_ || table_.has_writes(); };
@@ -343,8 +346,7 @@ std::vector<state::Alarm> StateService::alarms_soon(std::span<const state::Write
 
 // Also runs queries for keys and alarms: both may be slow, and no request for a key waits for this thread.
 // After a failed query the maintenance runs at once. If it fails too, the store counts as failed.
-void StateService::maintain() {
-  Connection connection(settings_.store);
+void StateService::maintain(Connection connection) {
   Lock lock(mutex_);
   obs::LogPace sweep_failures, query_failures;
   for (Instant due = Clock::now();;) {
@@ -373,7 +375,7 @@ void StateService::maintain() {
   }
 }
 
-// Runs the oldest query, if there is one, and returns its failure.
+// Runs the next query, if there is one, and returns its failure.
 store::Answer<void> StateService::run_query(Connection& connection, Lock& lock) {
   if (queries_.empty()) return {};
   const Query query = std::move(queries_.front());

@@ -103,18 +103,18 @@ class StateService {
   // The threads that use the store. Each may fail alone, for example if a privilege is missing.
   enum Role : std::uint8_t { reader, writer, maintainer, roles };
 
-  void serve_reads();
+  void serve_reads(Connection);
   void refuse_reads();
   [[nodiscard]] bool read_rows(Connection&, Lock&);     // false: the store is unavailable
   [[nodiscard]] bool read_answers(Connection&, Lock&);  // likewise
   [[nodiscard]] bool reads_again(Connection&, Lock&);   // likewise
   template <class Ask>
   static auto ask(Connection&, Lock&, Ask);  // releases the lock while the store works
-  void write_rows();
+  void write_rows(Connection);
   template <class Run, class OnResult>
   [[nodiscard]] static Query make_query(Run, OnResult);
   void add_list(Query);
-  void maintain();
+  void maintain(Connection);
   [[nodiscard]] store::Answer<void> run_query(Connection&, Lock&);
   void fail_queries(const store::Failure&, Lock&);
   void watch_for_pauses();

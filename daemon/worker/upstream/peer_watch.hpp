@@ -42,7 +42,10 @@ class PeerWatch {
 
   PeerWatch(net::Timers& timers, Link& link) : link_(link), timer_(timers, [this] { on_time(); }) {}
 
-  void heard() { pulse_.heard(); }
+  void heard() {
+    pulse_.heard();
+    silent_for_ = {};
+  }
   // A response is awaited from now on; the link is open.
   void begin() {
     if (!timer_.pending()) timer_.after(limits::pulse_time);
@@ -66,7 +69,7 @@ class PeerWatch {
   void on_time() {
     if (!(liveness_ == Liveness::alive ? link_.awaits_answer() : link_.in_use())) return;
     if (pulse_.on_time()) link_.ask();
-    silent_for_ = pulse_.silent() ? silent_for_ + limits::pulse_time : Millis::zero();
+    if (pulse_.silent()) silent_for_ += limits::pulse_time;
     if (is_gone()) return link_.give_up();
     begin();
   }
