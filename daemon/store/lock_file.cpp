@@ -11,8 +11,8 @@
 namespace ringside::store {
 namespace {
 
-// flock() has no timeout, and only a signal ends its wait. While an Interrupter exists, its thread gets one
-// every 100 ms. The signal is SIGURG, which is ignored by default and has no other use in ringside.
+// flock() has no timeout, and only a signal ends its wait. An Interrupter sends its thread one
+// periodically. The signal is SIGURG, which is ignored by default and has no other use in ringside.
 class Interrupter {
  public:
   Interrupter() {
@@ -31,15 +31,19 @@ class Interrupter {
     event.sigev_signo = SIGURG;
     event._sigev_un._tid = ::gettid();  // sigev_notify_thread_id, which older versions of glibc lack
     exists_ = ::timer_create(CLOCK_MONOTONIC, &event, &timer_) == 0;
-    constexpr timespec period{.tv_sec = 0, .tv_nsec = 100'000'000};
-    constexpr itimerspec times{.it_interval = period, .it_value = period};
-    if (exists_) ::timer_settime(timer_, 0, &times, nullptr);
   }
   ~Interrupter() {
     if (exists_) ::timer_delete(timer_);
   }
   Interrupter(const Interrupter&) = delete;
   Interrupter& operator=(const Interrupter&) = delete;
+
+  // `period` is less than a second. Zero: no more signals.
+  void set_period(std::chrono::nanoseconds period) const {
+    const timespec time{.tv_sec = 0, .tv_nsec = static_cast<long>(period.count())};
+    const itimerspec times{.it_interval = time, .it_value = time};
+    if (exists_) ::timer_settime(timer_, 0, &times, nullptr);
+  }
 
  private:
   timer_t timer_{};
@@ -59,10 +63,13 @@ void LockFile::Unlock::operator()(const LockFile* file) const {
 LockFile::Hold LockFile::take(Millis timeout) const {
   if (::flock(fd_, LOCK_EX | LOCK_NB) == 0) return Hold(this);
   const Instant deadline = Clock::now() + timeout;
-  const Interrupter interrupter;
-  while (::flock(fd_, LOCK_EX) != 0)
-    if (errno != EINTR || Clock::now() >= deadline) return nullptr;
-  return Hold(this);
+  thread_local const Interrupter interrupter;
+  interrupter.set_period(Millis(100));
+  bool is_taken = false;
+  do is_taken = ::flock(fd_, LOCK_EX) == 0;
+  while (!is_taken && errno == EINTR && Clock::now() < deadline);
+  interrupter.set_period({});
+  return Hold(is_taken ? this : nullptr);
 }
 
 }  // namespace ringside::store

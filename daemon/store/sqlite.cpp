@@ -30,6 +30,7 @@ using state::Written;
 
 // How long a write waits for another ringside, or for another program such as a backup.
 constexpr Millis lock_timeout{3000};
+constexpr Millis file_check_pause{100};
 constexpr int log_pages = 1000;  // 4 MB, then a checkpoint follows
 
 struct CloseDb {
@@ -161,7 +162,7 @@ class File final : public Store {
   }
 
   Answer<std::vector<Written>> write(std::span<const state::Write> writes, WallTime now) override {
-    if (auto there = check_files(); !there) return std::move(there).error();
+    if (auto there = check_files(now); !there) return std::move(there).error();
     return write_batch(*this, writes,
                        [&](std::span<const state::Write> some) { return write_together(some, now); });
   }
@@ -213,7 +214,7 @@ class File final : public Store {
   }
 
   Answer<Millis> maintain(WallTime now) override {
-    if (auto there = check_files(); !there) return std::move(there).error();
+    if (auto there = check_files(now); !there) return std::move(there).error();
     const bool often = options_.fsync > Millis::zero();
     if (!run("SELECT id FROM ringside_store")) return trouble();  // opens the log
     sqlite3_file* log = nullptr;
@@ -256,13 +257,16 @@ class File final : public Store {
             "; its holder (see lslocks) is stopped, or waits for a slow disk or for another program"};
   }
 
-  // SQLite continues to commit into a deleted log without an error.
-  [[nodiscard]] Answer<void> check_files() const {
+  // SQLite continues to commit into a deleted log without an error. A check before every batch would slow
+  // writes measurably, and a deletion loses the changes just before it anyway.
+  [[nodiscard]] Answer<void> check_files(WallTime now) {
+    if (std::chrono::abs(now - files_checked_) < file_check_pause) return {};
     for (const auto& [path, inode] : files_)
       if (inode_of(path) != inode)
         return Failure{path +
                        " was deleted or replaced while in use, so changes may be lost; stop all members that "
                        "use it, and start them again"};
+    files_checked_ = now;
     return {};
   }
 
@@ -537,7 +541,7 @@ class File final : public Store {
   // Declared after db_, so that the statements are finalized before the database is closed.
   Statement begin_, commit_, read_, write_, list_, alarms_, answers_, keep_;
   std::string id_;
-  WallTime sweep_at_{};
+  WallTime sweep_at_{}, files_checked_{};
 };
 
 }  // namespace
