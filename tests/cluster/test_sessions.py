@@ -124,6 +124,15 @@ class Sessions(ClusterTest):
                        "--forward-queue-per-key", "1", "--dev"]
         return host
 
+    def restart_without_grace(self, host):
+        """Afterwards the host leaves the ring as soon as its app is down."""
+        host.kill()
+        host.flags += ["--app-grace", "0s"]
+        host.app_command = ["not started"]  # a host with an app of its own requires that app's health
+        host.start_daemon()
+        self.cluster.wait_ready(host)
+        self.cluster.wait_agreed()
+
     def begin(self, count=30, path="/shop/cart"):
         """Browsers with a session each, and the app that has it."""
         browsers = [Browser(path) for _ in range(count)]
@@ -189,12 +198,7 @@ class Sessions(ClusterTest):
 
     def test_sessions_leave_a_draining_host_before_its_next_app_is_up(self):
         a, b, _ = self.hosts
-        b.kill()
-        b.flags += ["--app-grace", "0s"]
-        b.app_command = ["not started"]  # a host with an app of its own requires that app's health
-        b.start_daemon()
-        self.cluster.wait_ready(b)
-        self.cluster.wait_agreed()
+        self.restart_without_grace(b)
         browser = next(browser for browser, home in self.begin() if home == "b")
         self.assertEqual(b.get("/v1/drain", method="POST").status, 202)
         self.apps["b"].end()
@@ -224,12 +228,7 @@ class Sessions(ClusterTest):
 
     def test_users_whose_app_is_down_find_a_new_host_also_through_its_own_ringside(self):
         b = self.hosts[1]
-        b.kill()
-        b.flags += ["--app-grace", "0s"]
-        b.app_command = ["not started"]  # a host with an app of its own requires that app's health
-        b.start_daemon()
-        self.cluster.wait_ready(b)
-        self.cluster.wait_agreed()
+        self.restart_without_grace(b)
         browser = next(browser for browser, home in self.begin() if home == "b")
         self.apps["b"].end()
         self.apps["b"].disconnect()

@@ -1,4 +1,5 @@
-"""A row that is locked, or that the database rejects, harms its own key only (daemon/decisions/0079)."""
+"""Faults inside a store. A row that is locked, or that the database rejects, harms its own key only (daemon/decisions/0079).
+A fault of a table or of the file is reported."""
 import contextlib
 import fcntl
 import signal
@@ -104,6 +105,13 @@ class File(Rows):
 
     def test_no_change_is_confirmed_after_the_log_was_deleted(self):
         self.check_deletion("state.db-wal")
+
+    def test_a_deletion_after_a_change_is_noticed(self):
+        self.start(f"file:{self.folder}/state.db")
+        self.stores("k", b"1")
+        (self.folder / "state.db-wal").unlink()
+        wait_until(lambda: self.post("k", b"2").status == 503, PATIENCE, "changes are refused", [self.host.daemon])
+        self.wait_reported("state.db-wal was deleted")
 
     def test_a_rejected_value_fails_alone(self):
         self.start(f"file:{self.folder}/state.db")
