@@ -41,7 +41,10 @@ Step Routing::try_owner(Instant now, const Cluster& cluster) {
   if (!cluster.joined) return wait_for_owner(now, Failure::not_joined, cluster);
   const auto owner = find_owner(cluster);
   if (!owner) return cluster.stands_in ? serve_here() : wait_for_owner(now, Failure::no_owner, cluster);
-  if (attempts_ > 0 && owner->address != owner_address_) rerouted_ = true;
+  if (owner->address != owner_address_) {
+    rerouted_ = rerouted_ || attempts_ > 0;
+    ring_until_ = never;  // this owner has not had its `ring_wait` yet
+  }
   owner_ = owner->name;
   owner_address_ = owner->address;
   preferred_ = false;
@@ -162,7 +165,8 @@ Step Routing::try_again(Instant now, const Cluster& cluster) {
 
 bool Routing::is_ours(const Cluster& cluster) const {
   if (subject_.pinned || is_as_before(cluster)) return true;
-  return find_owner(cluster).value_or(Peer{}).address == self_address_;
+  const auto owner = find_owner(cluster);
+  return owner ? owner->address == self_address_ : cluster.stands_in;
 }
 
 // Whether the key now has another owner, an owner at another address, or no owner.

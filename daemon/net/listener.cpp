@@ -198,21 +198,20 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
                                                                      : AF_INET6;
     acceptor.assign(boost::asio::generic::stream_protocol(family, 0), listening.duplicate());
     acceptor.non_blocking(true);
+    // Otherwise accept() blocks after a connection that its client has aborted.
+    acceptor.set_option(Socket::enable_connection_aborted(true));
   }
 
+  // Unlike async_accept, this leaves a connection in the kernel's queue until it is handed over. Otherwise a
+  // stop would reset the connection that a queued handler holds.
   void accept() {
-    acceptor.async_accept(peer, [self = shared_from_this()](boost::system::error_code error, Socket socket) {
-      if (!self->on_accept) return;
-      if (!error) {
-        self->hand_over(std::move(socket));
-        self->accept();
-        return;
-      }
-      if (error == boost::asio::error::operation_aborted) return;
+    acceptor.async_wait(Socket::wait_read, [self = shared_from_this()](boost::system::error_code error) {
+      if (!self->on_accept || error == boost::asio::error::operation_aborted) return;
+      if (!error) error = self->take_one();
       const bool exhausted = error == boost::asio::error::no_descriptors || error.value() == ENFILE ||
                              error.value() == ENOBUFS || error.value() == ENOMEM ||
                              error.value() == ENOSPC;  // fs.epoll.max_user_watches
-      if (!exhausted) return self->accept();           // the client gave up in the queue: next one
+      if (!exhausted) return self->accept();  // also if another worker was faster, or the client gave up
       obs::log(obs::Level::warn, "accept_paused",
                {{"listener", self->address.to_string()}, {"cause", error.message()}});
       self->pause.expires_after(limits::out_of_descriptors_pause);
@@ -222,14 +221,17 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
     });
   }
 
+  boost::system::error_code take_one() {
+    boost::system::error_code error;
+    Socket socket = acceptor.accept(peer, error);
+    if (!error) hand_over(std::move(socket));
+    return error;
+  }
+
   void take_waiting() {
     if (!address.is_unix()) drop_syns(acceptor.native_handle());
-    for (;;) {
-      boost::system::error_code error;
-      Socket socket = acceptor.accept(peer, error);
-      if (error) return;
-      hand_over(std::move(socket));
-    }
+    for (;;)
+      if (const auto error = take_one(); error && error != boost::asio::error::connection_aborted) return;
   }
 
   void hand_over(Socket socket) {

@@ -34,6 +34,19 @@ class Survival(TwoHosts):
             self.assertEqual(host.get(route("cart"), method="PUT", body=body, timeout=PATIENCE).status, status)
             self.assertEqual([host.get(route(key), timeout=PATIENCE).body for key in others], [b"hello"] * 4)
 
+    def test_the_last_member_serves_keys_while_it_leaves(self):
+        host = self.start_alone(lambda *_: ({"Ringside-State": "1"}, b"served"), "--drain-notice", "1m", "--drain-timeout", "2m")
+        host.get("/v1/leave", method="POST")
+        wait_until(lambda: not any(member["in_ring"] for member in host.members()), PATIENCE, "the ring is empty", [host.daemon])
+        answer = host.get(route("cart"), method="POST", headers={"Ringside-Timeout": "10s"}, timeout=PATIENCE)
+        self.assertEqual((answer.status, answer.body), (200, b"served"))
+        host.kill()
+
+    def test_a_key_with_state_is_served_by_its_owner_although_the_caller_prefers_the_local_app(self):
+        hosts = self.start(lambda *_: ({}, b""))
+        answer = hosts[0].get(route(self.keys_of(hosts[1], 1)[0]), headers={"Ringside-Route": "prefer-local"}, timeout=PATIENCE)
+        self.assertEqual((answer["Ringside-Served-By"], answer["Ringside-Attempts"]), (hosts[1].name, "1"))
+
     def test_a_websocket_may_close_while_its_state_is_stored(self):
         switch = b"HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nRingside-State: %d\r\n\r\n\x88\x00"
         hosts = self.start(lambda _, headers, __: switch % (int(headers.get("Ringside-State", 0)) + 1))

@@ -13,6 +13,7 @@ from replies import FAILED
 # A slow machine or a full app causes these without any fault of ringside.
 LOAD_ERRORS = ("timeout", "overloaded", "store_unreachable", "state_unconfirmed")
 ASK_FOR_ANOTHER_ATTEMPT = (401, 403, 407, 408, 425, 429)
+MOST_ATTEMPTS = 1000  # a request that waits is tried four times a second; only a loop without a pause needs more
 TIMER_SLACK = 0.5  # seconds by which ringside's time limit may seem early to the app
 
 
@@ -65,6 +66,7 @@ def check_run(context, script, asked, body):
 def check_answer(context, script, answer):
     outcome = answer.error or ("tunnels" if answer.status == 101 else "served" if answer.whole else "broken off")
     context.counts.update(["requests", outcome])
+    context.check(int(answer.fields.get("ringside-attempts", 0)) < MOST_ATTEMPTS, f"a request was tried in a loop: {answer}", script)
     if answer.error:
         check_error(context, script, answer)
     elif script.route == "state-api":

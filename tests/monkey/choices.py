@@ -18,7 +18,7 @@ MEMBER = {
 }
 # Drawn every few seconds. faults.py has a function for each.
 FAULT = {
-    "fault": "drain*2 reload restart kill lock*2 store-restart cut*2 delay app-disconnect",
+    "fault": "drain*2 reload restart restart-all kill lock*2 store-restart cut*2 delay app-disconnect",
 }
 # Drawn for each connection of a client.
 CONNECTION = {

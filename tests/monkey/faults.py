@@ -59,6 +59,11 @@ class Faults:
         await member.stop()
         await member.start()
 
+    async def restart_all(self, _member, _length):
+        """The ring becomes empty while the members leave."""
+        await asyncio.gather(*(member.stop() for member in self.context.members))
+        await asyncio.gather(*(member.start() for member in self.context.members))
+
     async def kill(self, member, _length):
         await member.stop(signal.SIGKILL)
         await member.start()

@@ -243,7 +243,7 @@ class Changes(EngineTest):
         self.start(4)
         self.project.up("--force-recreate", "--scale", "app=4")
         self.load.go_on(REQUESTS)
-        self.assertEqual([problem for problem in self.end(30)["failed"] if problem[0].isdigit()], [])  # a status
+        self.assertEqual(self.end(30)["examples"], {})  # of responses with an error
 
     def test_killed_and_paused_containers_lose_their_keys_and_no_get(self):
         self.start(4)

@@ -210,7 +210,7 @@ forward::Subject IncomingRequest::subject(const Context& context, Instant deadli
           .deadline = deadline,
           .pinned = here_only || (from_member && passport.check == config::ForwardCheck::none),
           .named = {node, node_address},
-          .place = place(*context.view),
+          .place = place(context),
           .sticky = of_session,
           .stays = passport.stays || keeps_state(context)};
 }
@@ -220,13 +220,15 @@ bool IncomingRequest::keeps_state(const Context& context) const {
          context.state->service().has_store();
 }
 
-// prefer_local applies only while this node's app is up and the node is not draining.
-forward::Place IncomingRequest::place(const api::View& view) const {
+// prefer_local applies only while this node's app is up and the node is not draining. It does not apply to a
+// key with state, because the owner would not notice a change by another member.
+forward::Place IncomingRequest::place(const Context& context) const {
+  const api::View& view = *context.view;
   const auto wished = overrides.place.value_or(forward::Place::owner);
   if (wished != forward::Place::prefer_local) return wished;
   const bool there = view.app.state == api::AppState::up && view.drain.state == api::DrainState::none &&
                      view.app_settings.protocol != config::AppProtocol::tchannel;
-  return there ? wished : forward::Place::owner;
+  return there && !keeps_state(context) ? wished : forward::Place::owner;
 }
 
 // --- members that the request names

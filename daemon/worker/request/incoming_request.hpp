@@ -105,7 +105,7 @@ struct IncomingRequest {
   // Returns the app's callback that the request would reach without permission; nullptr: none.
   [[nodiscard]] const routes::Callback* forbidden_callback(const api::View&) const;
   [[nodiscard]] bool is_held() const;
-  [[nodiscard]] forward::Place place(const api::View&) const;
+  [[nodiscard]] forward::Place place(const Context&) const;
   [[nodiscard]] std::optional<api::Problem> node_trouble(const api::View&) const;
 
   bool is_own_ = false;  // created by this node (from_node)

@@ -71,7 +71,20 @@ TEST_CASE_METHOD(Fixture, "while other members may hold it, an owner waits") {
   }
 }
 
-TEST_CASE_METHOD(Fixture, "nobody serves a key that stays only because he owned it lately") {
+// Otherwise the request would be routed to the app again after each wait, until its deadline.
+TEST_CASE_METHOD(Fixture,
+                 "a request for this node's app is still for it after a wait in which nothing changed") {
+  const auto alone = ring_of({"a"}, 2), empty = ring_of({}, 3);
+  const std::string& key = GENERATE(true, false) ? ours : theirs;
+  for (const Cluster& cluster :
+       {held_by("a", "a:1"), Cluster{*alone}, Cluster{.ring = *empty, .stands_in = true}}) {
+    Routing routing({}, stays(key), "a:1");
+    REQUIRE(routing.start(start_of_time, cluster) == Step(SendToApp{1}));
+    CHECK(routing.is_ours(cluster));
+  }
+}
+
+TEST_CASE_METHOD(Fixture, "a recent owner does not serve a key that stays") {
   PastRings past;
   past.note(start_of_time, ring_of({"a"}, 1));
   Routing routing({}, stays(theirs, 2), "a:1", nullptr, nullptr, &past);

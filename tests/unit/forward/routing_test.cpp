@@ -46,6 +46,21 @@ TEST_CASE("a sticky request waits for an unreachable member as long as that memb
     CHECK(routing.on_wake(later, {*ring}) == Step(SendToApp{2}));
 }
 
+TEST_CASE("each new owner gets the full time to learn of its key") {
+  const auto before = ring_of({"b"}, 1), empty = ring_of({}, 2), after = ring_of({"c"}, 3);
+  auto patient = subject("k");
+  patient.deadline = start_of_time + 30s;
+  Routing routing({}, patient, "a:1");
+  (void)routing.start(start_of_time, {*before});
+  REQUIRE(routing.on_failure(start_of_time, Outcome::ring_differs, true, {*before}) ==
+          Step(Wait{start_of_time + 250ms}));
+  REQUIRE(std::holds_alternative<Wait>(
+      routing.on_wake(start_of_time + 1ms, {.ring = *empty, .owner_until = start_of_time + 20s})));
+  const Instant later = start_of_time + 5s;
+  REQUIRE(routing.on_wake(later, {*after}) == Step(SendToPeer{{"c", "c:1"}, 2}));
+  CHECK(routing.on_failure(later, Outcome::ring_differs, true, {*after}) == Step(Wait{later + 250ms}));
+}
+
 TEST_CASE("an empty ring has no owner") {
   const auto ring = ring_of({}, 1);
   Routing routing({}, subject("k"), "a:1");

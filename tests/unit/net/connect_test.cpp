@@ -211,6 +211,24 @@ TEST_CASE("a client that connects after the last accept is refused, and not rese
   CHECK(outcome(late) == ECONNREFUSED);
 }
 
+TEST_CASE("an acceptor that stops hands over every established connection, whenever it stops") {
+  constexpr int clients = 3;
+  for (int handlers = 0; handlers <= clients; ++handlers) {
+    CAPTURE(handlers);
+    boost::asio::io_context io;
+    const auto listening = listen_on("127.0.0.1");
+    for (int i = 0; i < clients; ++i)
+      REQUIRE(dial({{"127.0.0.1", listening.address().port, {}}}).result->has_value());
+    int taken = 0;
+    std::optional<Acceptor> acceptor(std::in_place, io, listening,
+                                     [&](Socket, const std::string&) { ++taken; });
+    for (int i = 0; i < handlers; ++i) io.poll_one();
+    acceptor->take_waiting();
+    acceptor.reset();
+    CHECK(taken == clients);
+  }
+}
+
 TEST_CASE("only sockets for the loopback get another congestion control than the host's") {
   const auto congestion_control = [](int fd) {
     std::array<char, 32> name{};
