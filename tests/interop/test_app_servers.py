@@ -20,20 +20,11 @@ class AppServers(unittest.TestCase):
     def setUpClass(cls):
         """All servers at once, since they mostly wait."""
         namespaces.need()
-        cls.outcomes = cls.ask()
-        # Some servers reset requests when they replace their processes. Which of the three ways that hits is chance, so they are
-        # asked once more.
-        unlucky = [server.name for server in suite.SERVERS if server.renews_badly and suite.worse(cls.outcomes.get(server.name, {}))]
-        if unlucky:
-            cls.outcomes |= cls.ask(*unlucky)
-
-    @staticmethod
-    def ask(*servers):
-        done = subprocess.run([sys.executable, SUITE, "--binary", BINARY, "--json", *servers], capture_output=True, text=True,
+        done = subprocess.run([sys.executable, SUITE, "--binary", BINARY, "--json"], capture_output=True, text=True,
                               check=False, stdin=subprocess.DEVNULL, preexec_fn=die_with_parent)
         if done.returncode != 0:
             raise RuntimeError(f"the suite gave up: {done.stderr}")
-        return json.loads(done.stdout)
+        cls.outcomes = json.loads(done.stdout)
 
     def check(self, server):
         if lacking := suite.missing(server):

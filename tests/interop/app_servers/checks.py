@@ -18,10 +18,15 @@ CROWD = 20
 COOKIES = 3600  # bytes; uWSGI takes a head of 4 KiB by its own count, which leaves 200 for what a proxy adds
 LARGE = random.Random(18).randbytes(1 << 20)
 METHODS = ("GET", "HEAD", "POST")
+REPEATS_LOST = "renewal, repeats lost too"  # a kind of failure that no proxy can prevent
 
 
 class Wrong(Exception):
     """The answer is not the app's."""
+
+
+class RepeatsLost(Wrong):
+    """ringside has repeated the request, and the server has broken the last connection too."""
 
 
 class UnixConnection(http.client.HTTPConnection):
@@ -60,7 +65,8 @@ class Client:
         if self.fresh:
             self.connection.close()
         if answer.status != status:
-            raise Wrong(f"status {answer.status}, {reason(answer, body)}")
+            was_repeated = answer.headers.get("Ringside-Error") == "app_error" and int(answer.headers["Ringside-Attempts"]) > 1
+            raise (RepeatsLost if was_repeated else Wrong)(f"status {answer.status}, {reason(answer, body)}")
         line, _, rest = body.partition(b"\n")
         if method == "HEAD" or status != 200:
             if body:
@@ -116,7 +122,8 @@ class Trial:
         try:
             pid = client.ask(method, path, **options)
         except (OSError, http.client.HTTPException, Wrong) as error:
-            failure = (self.check, f"{method} {path}", f"{type(error).__name__}: {error}")
+            by_server = isinstance(error, RepeatsLost) and self.check == "renewal" and self.server.renews_badly
+            failure = (REPEATS_LOST if by_server else self.check, f"{method} {path}", f"{type(error).__name__}: {error}")
         with self.lock:
             self.asked += 1
             if failure:

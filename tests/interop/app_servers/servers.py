@@ -114,12 +114,13 @@ SERVERS = [
            environment={"PYTHONPATH": "{apps}"}),
     Server("Cheroot", f"{MODULES}/cheroot",
            f"{PYTHON} -m cheroot --bind 127.0.0.1:{{port}} --timeout {IDLE} wsgi", environment={"PYTHONPATH": "{apps}"}),
+    # A worker of uWSGI 2.0.21 that gets the signal just after accept() exits, and so resets that connection.
     Server("uWSGI, http-socket", "uwsgi-core /usr/lib/uwsgi/plugins/python3_plugin.so",
            "uwsgi-core --plugin python3 --http-socket 127.0.0.1:{port} --master --processes 3 --chdir {apps} --module wsgi "
-           "--disable-logging", renew=SIGHUP, closes_idle=None),
+           "--disable-logging", renew=SIGHUP, renews_badly=True, closes_idle=None),
     Server("uWSGI, unix socket", "uwsgi-core /usr/lib/uwsgi/plugins/python3_plugin.so",
            "uwsgi-core --plugin python3 --http-socket {folder}/socket --master --processes 3 --chdir {apps} --module wsgi "
-           "--disable-logging", renew=SIGHUP, closes_idle=None),
+           "--disable-logging", renew=SIGHUP, renews_badly=True, closes_idle=None),
     Server("uWSGI, http", "uwsgi-core /usr/lib/uwsgi/plugins/python3_plugin.so",
            f"uwsgi-core --plugin http,python3 --http 127.0.0.1:{{port}} --http-keepalive={IDLE} --master --processes 3 --chdir {{apps}} "
            "--module wsgi --disable-logging", renew=SIGHUP, renews_badly=True),

@@ -22,7 +22,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent.parent
 sys.path[:0] = [str(ROOT / "scripts" / "lib"), str(HERE.parent)]
 import namespaces  # noqa: E402
-from checks import CHECKS, Trial  # noqa: E402
+from checks import CHECKS, REPEATS_LOST, Trial  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from processes import Process, Timeout, accepts, free_port, wait_until  # noqa: E402
 from servers import SERVERS  # noqa: E402
@@ -144,10 +144,10 @@ def run(servers, ways, binary, rounds):
 
 
 def worse(outcome):
-    """Whether ringside loses more requests of any kind than another way."""
+    """Whether ringside loses more requests of any kind than another way, apart from those whose loss is chance."""
     lost = {way: collections.Counter(check for check, _, _ in result["failures"]) for way, result in outcome.items()}
     ours = lost.pop("ringside", {})
-    return any(count > of_other[check] for check, count in ours.items() for of_other in lost.values())
+    return any(count > of_other[check] for check, count in ours.items() if check != REPEATS_LOST for of_other in lost.values())
 
 
 def table(outcomes):
