@@ -1014,7 +1014,7 @@ components:
       description: >-
         Which app gets the request. owner: the app of the key's owner. local-only: this node's app if this node
         owns the key, else 421 not_owner. prefer-local: this node's app while it is up, whoever owns the key;
-        the key then has no single owner.
+        the key then has no single owner. With state.store it has the effect of owner.
       schema: {type: string, enum: [owner, local-only, prefer-local], default: owner}
     check:
       name: Ringside-Check

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <utility>
 
 namespace ringside::forward {
 
@@ -29,7 +30,7 @@ Step Routing::start(Instant now, const Cluster& cluster) {
 
 Step Routing::try_owner(Instant now, const Cluster& cluster) {
   state_ = State::trying;
-  ring_version_ = cluster.ring.version();
+  const bool ring_is_new = std::exchange(ring_version_, cluster.ring.version()) != cluster.ring.version();
   substitutes_ = false;
   to_holder_ = !cluster.holder.address.empty();
   if (subject_.pinned) return to_app();
@@ -41,10 +42,9 @@ Step Routing::try_owner(Instant now, const Cluster& cluster) {
   if (!cluster.joined) return wait_for_owner(now, Failure::not_joined, cluster);
   const auto owner = find_owner(cluster);
   if (!owner) return cluster.stands_in ? serve_here() : wait_for_owner(now, Failure::no_owner, cluster);
-  if (owner->address != owner_address_) {
-    rerouted_ = rerouted_ || attempts_ > 0;
-    ring_until_ = never;  // this owner has not had its `ring_wait` yet
-  }
+  const bool owner_is_new = owner->address != owner_address_;
+  if (attempts_ > 0 && owner_is_new) rerouted_ = true;
+  if (ring_is_new || owner_is_new) ring_until_ = never;  // the owner needs time to learn of this change, too
   owner_ = owner->name;
   owner_address_ = owner->address;
   preferred_ = false;
@@ -110,7 +110,7 @@ Step Routing::refused(Instant now, bool differs, const Cluster& cluster) {
     if (!executed_maybe_) return give_up(Failure::not_owner);
   }
   if (subject_.pinned || (local_ && !policy_.asks_app_again)) return give_up(Failure::unreachable);
-  if ((differs || !follows_ring()) && ring_until_ == never) ring_until_ = now + policy_.ring_wait;
+  ring_until_ = differs || !follows_ring() ? std::min(ring_until_, now + policy_.ring_wait) : never;
   resume_at_ = now + policy_.ask_pause;
   return wait_for_answer(now, cluster);
 }
@@ -163,16 +163,20 @@ Step Routing::try_again(Instant now, const Cluster& cluster) {
   return try_owner(now, cluster);
 }
 
+// The address of the member that try_owner() would choose for the key; empty: none. If the two disagreed, a
+// request would be routed again and again without a pause.
+std::string_view Routing::serving_address(const Cluster& cluster) const {
+  if (const auto owner = find_owner(cluster)) return owner->address;
+  return cluster.stands_in ? self_address_ : std::string_view();
+}
+
 bool Routing::is_ours(const Cluster& cluster) const {
-  if (subject_.pinned || is_as_before(cluster)) return true;
-  const auto owner = find_owner(cluster);
-  return owner ? owner->address == self_address_ : cluster.stands_in;
+  return subject_.pinned || is_as_before(cluster) || serving_address(cluster) == self_address_;
 }
 
 // Whether the key now has another owner, an owner at another address, or no owner.
 bool Routing::has_moved(const Cluster& cluster) const {
-  return follows_ring() && !is_as_before(cluster) &&
-         find_owner(cluster).value_or(Peer{}).address != owner_address_;
+  return follows_ring() && !is_as_before(cluster) && serving_address(cluster) != owner_address_;
 }
 
 Step Routing::on_wake(Instant now, const Cluster& cluster) {

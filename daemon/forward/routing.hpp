@@ -258,6 +258,7 @@ class Routing {
     return GiveUp{why, executed_maybe_};
   }
   [[nodiscard]] std::optional<Peer> find_owner(const Cluster&) const;
+  [[nodiscard]] std::string_view serving_address(const Cluster&) const;
   [[nodiscard]] bool has_moved(const Cluster&) const;
   // Whether the result of the last lookup is still valid.
   [[nodiscard]] bool is_as_before(const Cluster& cluster) const {

@@ -12,7 +12,7 @@ import threading
 import time
 import unittest
 
-from support import ClusterTest, fetch, route
+from support import ClusterTest, cpu_seconds, fetch, metric, route, wait_until
 
 REQUESTS = int(os.environ.get("RINGSIDE_APP_REQUESTS", "4000"))
 CLIENTS = 50
@@ -201,6 +201,22 @@ class AppConnections(ClusterTest):
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
             for _ in range(4):
                 self.assertEqual(list(pool.map(lambda i: self.ask(host, "GET", i), range(64))), [200] * 64)
+
+
+class ConnectErrors(ClusterTest):
+    def test_an_error_that_occurs_at_once_is_not_retried_without_a_pause(self):
+        path = self.folder / "app.sock"
+        self.enterContext(socket.create_server(str(path), family=socket.AF_UNIX))
+        host = self.cluster.add("a", app_address=f"unix:{path}", flags=["--app-health-interval", "1m"])
+        self.cluster.start()
+        wait_until(lambda: metric(host, "ringside_app_up") == 1, PATIENCE, "the app is up", [host.daemon])
+        path.unlink()
+        path.symlink_to(path)
+        before = cpu_seconds(host.daemon.pid)
+        answer = host.get(route("k"), headers={"Ringside-Timeout": "3s"}, timeout=PATIENCE)
+        self.assertLess(cpu_seconds(host.daemon.pid) - before, 0.3)
+        self.assertEqual((answer.status, answer["Ringside-Executed"]), (503, "no"))
+        self.assertIn("symbolic links", answer.json()["detail"])
 
 
 if __name__ == "__main__":

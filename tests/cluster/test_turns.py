@@ -42,6 +42,21 @@ class Survival(TwoHosts):
         self.assertEqual((answer.status, answer.body), (200, b"served"))
         host.kill()
 
+    def test_requests_that_have_waited_for_an_owner_wait_for_a_full_queue_of_the_last_member(self):
+        release = threading.Event()
+        self.addCleanup(release.set)
+        last, other = self.start(lambda *_: ({}, b"") if release.wait() else None, "--forward-queue-per-key", "1",
+                                 "--drain-notice", "1m", "--drain-timeout", "2m")
+        key = self.keys_of(other, 1)[0]
+        other.kill()
+        last.get("/v1/leave", method="POST")
+        clients = [self.send_raw(last, key) for _ in range(5)]
+        wait_until(lambda: metric(last, "ringside_app_requests_open") == 2 and metric(last, "ringside_owner_waiting") == 3,
+                   PATIENCE, "two requests are admitted, and the others wait", [last.daemon])
+        release.set()
+        self.assertEqual([status_of(client) for client in clients], [200] * 5)
+        last.kill()
+
     def test_a_key_with_state_is_served_by_its_owner_although_the_caller_prefers_the_local_app(self):
         hosts = self.start(lambda *_: ({}, b""))
         answer = hosts[0].get(route(self.keys_of(hosts[1], 1)[0]), headers={"Ringside-Route": "prefer-local"}, timeout=PATIENCE)

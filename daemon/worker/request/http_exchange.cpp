@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/net/connect.hpp"
 #include "daemon/routes/decide.hpp"
 #include "daemon/worker/held_keys.hpp"
 #include "daemon/worker/load.hpp"
@@ -94,6 +95,7 @@ void HttpExchange::start(bool end) {
     return answer(problem(objection->code, std::move(objection->detail)));
   auto begin = facts();
   begin.now = started_;
+  begin.cluster.stands_in = begin.cluster.stands_in && !asked_.passport.to_holder;  // a stand-in holds no key
   if (asked_.passport.to_holder && !request_.routing().is_ours(begin.cluster)) {
     // An entry that names another holder remains valid.
     if (context_.held_keys->peek(asked_.key, started_).here) context_.held_keys->forget(asked_.key);
@@ -488,11 +490,15 @@ void HttpExchange::ask_other_app() {
   attempt_began();
 }
 
-void HttpExchange::app_unreachable(const std::string& why, bool nobody_listens) {
+void HttpExchange::app_unreachable(boost::system::error_code error) {
+  const std::string why = error.message();
   if (!asked_.other_app.empty())
     return answer(problem(Code::peer_unreachable, "the ringside of " + asked_.other_app + ": " + why));
   last_failure_ = why;
+  const bool nobody_listens = net::nobody_listens(error);
   const bool busy = context_.view->app.state == api::AppState::up && !nobody_listens;
+  // Other errors, such as a lack of descriptors, occur at once. So the next attempt needs a pause.
+  if (busy && error != make_error_code(Errc::timed_out)) return failed(Outcome::not_executed, why);
   const bool may_wait = body_.replayable() && context_.restart_queue->may_wait(*this, nobody_listens);
   act(request_.app_unreachable(facts(), busy, may_wait));
 }

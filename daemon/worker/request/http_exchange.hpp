@@ -7,6 +7,7 @@
 // as the other side's buffer has room for, and a body that outgrows RequestBody is no longer retained.
 #pragma once
 
+#include <boost/system/error_code.hpp>
 #include <memory>
 #include <optional>
 #include <string>
@@ -109,9 +110,8 @@ class HttpExchange final : public RingWaiter,
   void failed(forward::Outcome, std::string_view why);  // no response head arrived
   void failed_for_good(api::Code, std::string why);     // likewise, and a retry would not help
   void refuse_call(api::Problem);                       // called by KeyCall
-  // Connecting to the app has failed. `nobody_listens`: the connection was refused; the app is not running.
-  void app_unreachable(const std::string& why, bool nobody_listens);
-  void refused_by_app(const std::string& why);  // the app has certainly not run the request
+  void app_unreachable(boost::system::error_code);      // connecting to the app has failed
+  void refused_by_app(const std::string& why);          // the app has certainly not run the request
   // The app closed a reused connection instead of responding, or had corrupted it before. Called only if
   // may_use_kept_connection().
   void kept_connection_lost(std::string_view why);

@@ -43,10 +43,9 @@ void AppConnection::connect(const std::vector<Address>& app) {
 
 void AppConnection::on_connected(Result<net::Socket> socket) {
   if (!socket) {
-    const auto error = socket.error();
     HttpExchange& served = detach();
     close();
-    return served.app_unreachable(error.message(), net::nobody_listens(error));
+    return served.app_unreachable(socket.error());
   }
   stream_.emplace(std::move(*socket), *this, reply_buffer_max);
   stream_->read();

@@ -308,7 +308,7 @@ void Http2Link::not_opened(boost::system::error_code error) {
     HttpExchange* exchange = &stream->detach();
     switch (to_) {
       case To::peer: exchange->failed(forward::Outcome::not_executed, why); break;
-      case To::app: exchange->app_unreachable(why, net::nobody_listens(error)); break;
+      case To::app: exchange->app_unreachable(error); break;
     }
   }
 }

@@ -18,6 +18,7 @@ CROWD = 20
 COOKIES = 3600  # bytes; uWSGI takes a head of 4 KiB by its own count, which leaves 200 for what a proxy adds
 LARGE = random.Random(18).randbytes(1 << 20)
 METHODS = ("GET", "HEAD", "POST")
+RENEWALS, RENEWAL_CLIENTS = 2, 8
 REPEATS_LOST = "renewal, repeats lost too"  # a kind of failure that no proxy can prevent
 
 
@@ -190,7 +191,7 @@ def pause(trial):
 
 
 def renewal(trial):
-    """The server replaces its processes twice while 8 clients ask."""
+    """The server replaces its processes while clients ask."""
     if not trial.server.renew:
         return
     over, lately = threading.Event(), deque(maxlen=50)
@@ -202,10 +203,10 @@ def renewal(trial):
             if process := trial.ask(client, method, sent=b"while renewed" if method == "POST" else b""):
                 lately.append(process)
 
-    load = threading.Thread(target=trial.all_at_once, args=(8, work))
+    load = threading.Thread(target=trial.all_at_once, args=(RENEWAL_CLIENTS, work))
     load.start()
     try:
-        for _ in range(2):
+        for _ in range(RENEWALS):
             wait_until(lambda: len(lately) == lately.maxlen, TIMEOUT, "answers came", [trial.process])
             before = set(lately)
             trial.process.kill(trial.server.renew)

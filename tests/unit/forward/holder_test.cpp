@@ -71,9 +71,8 @@ TEST_CASE_METHOD(Fixture, "while other members may hold it, an owner waits") {
   }
 }
 
-// Otherwise the request would be routed to the app again after each wait, until its deadline.
-TEST_CASE_METHOD(Fixture,
-                 "a request for this node's app is still for it after a wait in which nothing changed") {
+// Otherwise the request would be routed to the app again and again, without a pause.
+TEST_CASE_METHOD(Fixture, "a key that this node serves does not count as moved while nothing changes") {
   const auto alone = ring_of({"a"}, 2), empty = ring_of({}, 3);
   const std::string& key = GENERATE(true, false) ? ours : theirs;
   for (const Cluster& cluster :
@@ -81,6 +80,8 @@ TEST_CASE_METHOD(Fixture,
     Routing routing({}, stays(key), "a:1");
     REQUIRE(routing.start(start_of_time, cluster) == Step(SendToApp{1}));
     CHECK(routing.is_ours(cluster));
+    CHECK(routing.on_failure(start_of_time, Outcome::not_executed, true, cluster) ==
+          Step(Wait{start_of_time + 250ms}));
   }
 }
 

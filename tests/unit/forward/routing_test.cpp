@@ -47,7 +47,8 @@ TEST_CASE("a sticky request waits for an unreachable member as long as that memb
 }
 
 TEST_CASE("each new owner gets the full time to learn of its key") {
-  const auto before = ring_of({"b"}, 1), empty = ring_of({}, 2), after = ring_of({"c"}, 3);
+  const std::string next = GENERATE("c", "b");  // another member, or the same one after a restart
+  const auto before = ring_of({"b"}, 1), empty = ring_of({}, 2), after = ring_of({next}, 3);
   auto patient = subject("k");
   patient.deadline = start_of_time + 30s;
   Routing routing({}, patient, "a:1");
@@ -57,8 +58,23 @@ TEST_CASE("each new owner gets the full time to learn of its key") {
   REQUIRE(std::holds_alternative<Wait>(
       routing.on_wake(start_of_time + 1ms, {.ring = *empty, .owner_until = start_of_time + 20s})));
   const Instant later = start_of_time + 5s;
-  REQUIRE(routing.on_wake(later, {*after}) == Step(SendToPeer{{"c", "c:1"}, 2}));
+  REQUIRE(routing.on_wake(later, {*after}) == Step(SendToPeer{{next, next + ":1"}, 2}));
   CHECK(routing.on_failure(later, Outcome::ring_differs, true, {*after}) == Step(Wait{later + 250ms}));
+}
+
+TEST_CASE("an owner that restarts unnoticed gets the full time to join") {
+  const auto ring = ring_of({"b"}, 1);
+  auto patient = subject("k");
+  patient.deadline = start_of_time + 30s;
+  Routing routing({}, patient, "a:1");
+  Instant now = start_of_time;
+  (void)routing.start(now, {*ring});
+  for (int attempt = 1; attempt <= 10; ++attempt) {
+    const Outcome outcome = attempt == 1 || attempt == 10 ? Outcome::ring_differs : Outcome::not_executed;
+    REQUIRE(routing.on_failure(now, outcome, true, {*ring}) == Step(Wait{now + 250ms}));
+    now += 250ms;
+    REQUIRE(routing.on_wake(now, {*ring}) == Step(SendToPeer{{"b", "b:1"}, attempt + 1}));
+  }
 }
 
 TEST_CASE("an empty ring has no owner") {
