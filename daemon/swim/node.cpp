@@ -344,6 +344,8 @@ void Node::leave(Now now, Outbox& out) {
 
 void Node::rejoin(Now now, Outbox& out) {
   state_->own.yielded = state_->own.left = false;
+  // If all members have drained, nobody else would tell them, and each would return to a ring of its own.
+  state_->left_members.ping_all_soon(now.steady);
   state_->update_self(now, out);
 }
 

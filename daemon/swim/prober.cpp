@@ -41,6 +41,10 @@ void LeftMembers::doubt(Instant now, std::string_view address) {
   if (at != left_.end() && !at->second.silent_since) at->second.next_ping = now;
 }
 
+void LeftMembers::ping_all_soon(Instant now) {
+  for (const auto& [address, left] : left_) doubt(now, address);
+}
+
 bool LeftMembers::failed(Instant now, std::string_view address) {
   const auto at = left_.find(address);
   if (at == left_.end()) return false;

@@ -84,6 +84,8 @@ class LeftMembers {
   void answered(Instant now, std::string_view address);
   // A connection with it has failed. It may have ended, so its next ping is not delayed.
   void doubt(Instant now, std::string_view address);
+  // The next ping of each member that has answered the last one is not delayed.
+  void ping_all_soon(Instant now);
   // Returns true if the member has been silent for so long that it can be forgotten.
   [[nodiscard]] bool failed(Instant now, std::string_view address);
   [[nodiscard]] bool silent(std::string_view address) const;  // it did not answer the last ping

@@ -135,6 +135,7 @@ struct Worker::State {
     const bool app_moved = view->app_at != context.view->app_at;
     const bool ring_moved = view->ring != context.view->ring || view->phase != context.view->phase;
     const bool holders_known = view->holder_rings != context.view->holder_rings;
+    const bool may_stand_in = view->drain.leaving && view->ring->servers().empty();
     const bool lost_owners = view->ring->servers().empty() && !context.view->ring->servers().empty();
     if (lost_owners) context.owner_until = Clock::now() + limits::owner_expected;
     context.view = std::move(view);
@@ -147,7 +148,7 @@ struct Worker::State {
     relay.on_view();
     proxy.on_view();
     load.forget_absent(*context.view);
-    if (ring_moved || holders_known) context.ring_waiters.wake();
+    if (ring_moved || holders_known || may_stand_in) context.ring_waiters.wake();
     if (ring_moved && state_client) state_client->ring_changed();
     // Until the other members know that this one is leaving, they would route reconnecting clients back here.
     if (ring_moved && context.view->drain.state == api::DrainState::announcing)

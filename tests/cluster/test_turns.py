@@ -34,29 +34,6 @@ class Survival(TwoHosts):
             self.assertEqual(host.get(route("cart"), method="PUT", body=body, timeout=PATIENCE).status, status)
             self.assertEqual([host.get(route(key), timeout=PATIENCE).body for key in others], [b"hello"] * 4)
 
-    def test_the_last_member_serves_keys_while_it_leaves(self):
-        host = self.start_alone(lambda *_: ({"Ringside-State": "1"}, b"served"), "--drain-notice", "1m", "--drain-timeout", "2m")
-        host.get("/v1/leave", method="POST")
-        wait_until(lambda: not any(member["in_ring"] for member in host.members()), PATIENCE, "the ring is empty", [host.daemon])
-        answer = host.get(route("cart"), method="POST", headers={"Ringside-Timeout": "10s"}, timeout=PATIENCE)
-        self.assertEqual((answer.status, answer.body), (200, b"served"))
-        host.kill()
-
-    def test_requests_that_have_waited_for_an_owner_wait_for_a_full_queue_of_the_last_member(self):
-        release = threading.Event()
-        self.addCleanup(release.set)
-        last, other = self.start(lambda *_: ({}, b"") if release.wait() else None, "--forward-queue-per-key", "1",
-                                 "--drain-notice", "1m", "--drain-timeout", "2m")
-        key = self.keys_of(other, 1)[0]
-        other.kill()
-        last.get("/v1/leave", method="POST")
-        clients = [self.send_raw(last, key) for _ in range(5)]
-        wait_until(lambda: metric(last, "ringside_app_requests_open") == 2 and metric(last, "ringside_owner_waiting") == 3,
-                   PATIENCE, "two requests are admitted, and the others wait", [last.daemon])
-        release.set()
-        self.assertEqual([status_of(client) for client in clients], [200] * 5)
-        last.kill()
-
     def test_a_key_with_state_is_served_by_its_owner_although_the_caller_prefers_the_local_app(self):
         hosts = self.start(lambda *_: ({}, b""))
         answer = hosts[0].get(route(self.keys_of(hosts[1], 1)[0]), headers={"Ringside-Route": "prefer-local"}, timeout=PATIENCE)
@@ -98,6 +75,59 @@ class Survival(TwoHosts):
                 with contextlib.suppress(BrokenPipeError):  # on a slow machine the head has left, and has been answered
                     client.sendall(b"0\r\n\r\n")
                 self.assertEqual(status_of(client), 200)
+
+
+class EmptyRing(TwoHosts):
+    """All members drain or leave."""
+
+    @staticmethod
+    def drain(hosts):
+        for host in hosts:
+            host.get("/v1/drain", method="POST")
+        wait_until(lambda: not any(member["in_ring"] for host in hosts for member in host.members()), PATIENCE, "the rings are empty",
+                   [host.daemon for host in hosts])
+
+    def test_the_last_member_serves_keys_while_it_leaves(self):
+        host = self.start_alone(lambda *_: ({"Ringside-State": "1"}, b"served"), "--drain-notice", "1m", "--drain-timeout", "2m")
+        host.get("/v1/leave", method="POST")
+        wait_until(lambda: not any(member["in_ring"] for member in host.members()), PATIENCE, "the ring is empty", [host.daemon])
+        answer = host.get(route("cart"), method="POST", headers={"Ringside-Timeout": "10s"}, timeout=PATIENCE)
+        self.assertEqual((answer.status, answer.body), (200, b"served"))
+        host.kill()
+
+    def test_requests_that_have_waited_for_an_owner_wait_for_a_full_queue_of_the_last_member(self):
+        release = threading.Event()
+        self.addCleanup(release.set)
+        last, other = self.start(lambda *_: ({}, b"") if release.wait() else None, "--forward-queue-per-key", "1",
+                                 "--drain-notice", "1m", "--drain-timeout", "2m")
+        self.drain([last, other])
+        clients = [self.send_raw(last, "k") for _ in range(5)]
+        wait_until(lambda: metric(last, "ringside_owner_waiting") == 5, PATIENCE, "the requests wait", [last.daemon])
+        last.get("/v1/leave", method="POST")
+        wait_until(lambda: metric(last, "ringside_app_requests_open") == 2 and metric(last, "ringside_owner_waiting") == 3,
+                   PATIENCE, "two requests are admitted, and the others wait", [last.daemon])
+        release.set()
+        self.assertEqual([status_of(client) for client in clients], [200] * 5)
+        last.kill()
+
+    def test_a_request_that_waits_for_an_owner_is_served_when_its_member_leaves(self):
+        hosts = self.start(lambda *_: ({}, b""))
+        self.drain(hosts)
+        wait_until(lambda: hosts[0].get("/v1/drain").json()["state"] == "drained", PATIENCE, "it has drained", [hosts[0].daemon])
+        client = self.send_raw(hosts[0], "k")
+        wait_until(lambda: metric(hosts[0], "ringside_owner_waiting") == 1, PATIENCE, "the request waits", [hosts[0].daemon])
+        hosts[0].get("/v1/leave", method="POST")
+        self.assertEqual(status_of(client), 200)
+
+    def test_a_handler_can_call_its_key_while_the_only_member_drains(self):
+        def answer(method, headers, _):
+            if method == "GET":
+                return {}, b"inner"
+            self.drain([host])
+            return {}, host.get(route("k"), headers={"Ringside-Call-Chain": headers["Ringside-Call-Chain"]}, timeout=PATIENCE).body
+
+        host = self.start_alone(answer)
+        self.assertEqual(host.get(route("k"), method="POST", timeout=PATIENCE).body, b"inner")
 
 
 class Beginning(TwoHosts):

@@ -188,8 +188,10 @@ bool HttpExchange::client_ended() {
 
 forward::Facts HttpExchange::facts() const {
   forward::Facts facts{Clock::now(), cluster_of(context_), body_.replayable()};
-  // The last member has no successor, and the handlers that its drain waits for may still read and save.
-  if (asked_.passport.of_state && context_.view->drain.state != api::DrainState::none &&
+  // The last member has no successor, and the handlers that its drain waits for may still read, save and call.
+  const bool may_be_of_handler = asked_.passport.of_state || (!asked_.passport.callers.empty() &&
+                                                              context_.view->app.state == api::AppState::up);
+  if (may_be_of_handler && context_.view->drain.state != api::DrainState::none &&
       !api::has_drained(context_.view->drain))
     facts.cluster.stands_in = true;
   if (!asked_.session_host.empty()) {

@@ -270,6 +270,20 @@ TEST_CASE("leave is spread and takes us out of the ring; rejoin brings us back a
   CHECK(bench.node.incarnation() > left + 1);
 }
 
+TEST_CASE("a node that rejoins pings the members that have left without the usual pause") {
+  const std::string other = "10.0.0.2:7601";
+  Bench bench;
+  bench.join_cluster({other});
+  bench.node.leave(bench.now, bench.fresh());
+  bench.ping({say(other, Status::leave, today_ms)});
+  bench.pass(2s);
+  bench.node.rejoin(bench.now, bench.fresh());
+  const Instant rejoined = bench.now.steady;
+  const Send ping = bench.next_ping(other);
+  CHECK(bench.now.steady - rejoined < 1s);
+  CHECK(find_change(std::get<ringpop::Ping>(ping.body).changes, me)->status == Status::alive);
+}
+
 TEST_CASE("own labels always have a positive checksum, so that a peer without labels cannot outbid them") {
   for (int i = 0; i < 200; ++i) {
     Config config = quiet();
