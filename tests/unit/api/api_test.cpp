@@ -10,7 +10,7 @@ using test::call_api;
 using test::header_of;
 using test::json_of;
 
-TEST_CASE("liveness is always yes, readiness follows the phase and gives the reason") {
+TEST_CASE("liveness always succeeds; readiness follows the phase and gives the reason") {
   auto view = test::sample_view();
   for (const std::string prefix : {"", "/v1"}) {
     view.phase = api::Phase::joining;
@@ -35,7 +35,7 @@ TEST_CASE("liveness is always yes, readiness follows the phase and gives the rea
   }
 }
 
-TEST_CASE("a node that has left the ring for another one of its name is not ready, and says for whom") {
+TEST_CASE("a node that left the ring in a name conflict is not ready, and names the other member") {
   auto view = test::sample_view();
   view.name_conflict = "the live member at 10.0.0.8:7601 uses the name 'laptop-1' too";
   const auto answer = call_api(view, "GET", "/readyz");
@@ -43,11 +43,10 @@ TEST_CASE("a node that has left the ring for another one of its name is not read
   CHECK(header_of(answer, "Ringside-Error") == "name_conflict");
   CHECK(json_of(answer)["reasons"] == test::Json({view.name_conflict}));
   CHECK(call_api(view, "GET", "/livez").status == 204);
-  CHECK(call_api(view, "GET", "/outboundz").status == 204);  // it can still ask the others
+  CHECK(call_api(view, "GET", "/outboundz").status == 204);  // it can still forward to others
 }
 
-TEST_CASE(
-    "an app that is not up makes the node unready, with since when and why, unless it is not required") {
+TEST_CASE("a required app that is not up makes the node unready, with the time and the reason") {
   auto view = test::sample_view();
   view.app = {api::AppState::up, WallTime(Millis(1'700'000'000'000)), "", true, 1};
   CHECK(call_api(view, "GET", "/readyz").status == 204);
@@ -74,7 +73,7 @@ TEST_CASE(
   CHECK(json_of(both)["reasons"].size() == 2);
 }
 
-TEST_CASE("what is not here says how to reach the app") {
+TEST_CASE("an unknown path gets a 404 that explains how to reach the app") {
   const auto view = test::sample_view();
   for (const char* path :
        {"/cart", "/v1", "/v1/", "/v1/ring/", "/v1/rings", "/v1/lookups/x", "/v1/self/x", "*", "", "//"}) {
@@ -86,7 +85,7 @@ TEST_CASE("what is not here says how to reach the app") {
   }
 }
 
-TEST_CASE("a wrong method is told which ones are right") {
+TEST_CASE("a wrong method gets a 405 that lists the allowed methods") {
   const auto view = test::sample_view();
   const auto ring = call_api(view, "POST", "/v1/ring");
   CHECK(ring.status == 405);
@@ -118,7 +117,7 @@ TEST_CASE("the front page and the metrics are plain text") {
   CHECK_THAT(call_api(view, "GET", "/metrics").body, Catch::Contains("ringside_"));
 }
 
-TEST_CASE("requests of any bytes get an answer") {
+TEST_CASE("requests with random bytes always get a JSON response") {
   const auto view = test::sample_view();
   std::uint32_t state = 1;
   const auto next = [&] { return (state = state * 1664525 + 1013904223) >> 24; };

@@ -1,5 +1,5 @@
-// proto/openapi.yaml against the daemon: real answers fit the document, and what the document promises really
-// comes.
+// Checks proto/openapi.yaml against the daemon: real responses match the document, and every documented
+// response is produced.
 #include <catch2/catch.hpp>
 #include <fstream>
 #include <iterator>
@@ -36,7 +36,7 @@ struct Sample {
   std::string body = {};
   api::View view = test::sample_view();
   test::Said said = {};
-  std::optional<api::Response> by_control = {};  // of an admin command: what the control thread may answer
+  std::optional<api::Response> by_control = {};  // of an admin command: the control thread's response
 };
 
 const api::Stats& stats() {
@@ -328,7 +328,7 @@ std::string lower(std::string text) {
   return text;
 }
 
-// Served by the workers, which need sockets: here only what the document says of them is checked.
+// The workers serve these paths and need sockets, so only their documentation is checked here.
 bool is_forwarding(const std::string& path) {
   return path.find("{path}") != std::string::npos;
 }
@@ -347,7 +347,7 @@ void check_body(const test::SchemaChecker& checker, const Json& documented, cons
 
 }  // namespace
 
-TEST_CASE("every answer fits the document: status, type, body and header fields") {
+TEST_CASE("every response matches the document: status, type, body and header fields") {
   const test::SchemaChecker checker(document());
   for (const Sample& sample : samples()) {
     CAPTURE(sample.method, sample.target, sample.status);
@@ -366,7 +366,7 @@ TEST_CASE("every answer fits the document: status, type, body and header fields"
   }
 }
 
-TEST_CASE("every status that the document promises for a read is produced by a sample") {
+TEST_CASE("every documented status of the API's own pages is produced by a sample") {
   std::set<std::string> produced;
   for (const Sample& sample : samples())
     produced.insert(lower(sample.method) + " " + sample.path + " " + std::to_string(sample.status));
@@ -445,7 +445,7 @@ TEST_CASE("the forwarding paths promise the statuses of the codes, and Retry-Aft
   CHECK(forwarding == 4);
 }
 
-TEST_CASE("the schema checker finds what does not fit") {
+TEST_CASE("the schema checker accepts valid values and reports invalid ones") {
   const Json doc =
       Json::parse(R"({"s": {"A": {"type": "object", "required": ["x"], "additionalProperties": false,
     "properties": {"x": {"type": "integer", "minimum": 1}, "y": {"type": "string", "nullable": true, "pattern": "^a"},

@@ -1,4 +1,4 @@
-// Events out of two views, the log that keeps them, and what a subscriber gets to see of it.
+// Events derived from two views, the event log, and what a subscriber receives from it.
 #include "daemon/api/events.hpp"
 
 #include <catch2/catch.hpp>
@@ -109,7 +109,7 @@ TEST_CASE("a member whose app is down has not left") {
   CHECK(data["before"] == "alive");
 }
 
-TEST_CASE("another ring is told with what this node gained and lost, and why") {
+TEST_CASE("a ring change event lists the ranges that this node gained and lost, and the cause") {
   const auto before = view_of({member("a", ringpop::Status::alive), member("b", ringpop::Status::alive)}, 4);
   auto after = view_of({member("a", ringpop::Status::alive), member("b", ringpop::Status::faulty)}, 5);
   after.address = "a:1";
@@ -127,7 +127,7 @@ TEST_CASE("another ring is told with what this node gained and lost, and why") {
         Json::parse(R"({"name":"b","address":"b:1","change":"removed","status":"faulty","app":"unknown"})"));
 }
 
-TEST_CASE("a server that has another name is told as one that went and one that came") {
+TEST_CASE("a renamed server is reported as one removal and one addition") {
   const auto before = view_of({member("a", ringpop::Status::alive), member("z", ringpop::Status::alive)}, 1);
   auto after = before;
   after.ring = ring::build({{"y", "a:1"}, {"z", "z:1"}, {"b", "c:1"}}, 10, 2);
@@ -140,7 +140,7 @@ TEST_CASE("a server that has another name is told as one that went and one that 
   CHECK(causes == "a removed, y added, b added, ");
 }
 
-TEST_CASE("a member that is damped is told of once, and once when it is back") {
+TEST_CASE("a damped member causes one member-damped event; later changes are member-update events") {
   const auto before = view_of({member("x", ringpop::Status::alive)});
   auto after = before;
   after.members[0].status = ringpop::Status::leave;
@@ -156,7 +156,7 @@ TEST_CASE("a member that is damped is told of once, and once when it is back") {
   CHECK(types_of(api::what_happened(after, before, test::sample_now())) == "member-update");
 }
 
-TEST_CASE("a partition is told of when most of the others are given up at once, and when it is over") {
+TEST_CASE("a partition is reported when most other members are faulty, and again when it has healed") {
   using enum ringpop::Status;
   auto whole = view_of({member("a", alive), member("b", alive), member("c", alive), member("d", alive)});
   whole.members[0].self = true;
@@ -174,7 +174,7 @@ TEST_CASE("a partition is told of when most of the others are given up at once, 
   CHECK(types_of(api::what_happened(two, cut, test::sample_now())) == "member-suspect");
   CHECK(types_of(api::what_happened(cut, whole, test::sample_now())) ==
         "member-update member-join member-join partition-healed");
-  // Of a pair nobody can say which half is cut off.
+  // In a cluster of two it is not known which member is cut off.
   auto pair = view_of({member("a", alive), member("b", alive)});
   pair.members[0].self = true;
   auto alone = pair;
@@ -182,7 +182,7 @@ TEST_CASE("a partition is told of when most of the others are given up at once, 
   CHECK(types_of(api::what_happened(pair, alone, test::sample_now())) == "member-faulty");
 }
 
-TEST_CASE("another weight is one cause, and neither a farewell nor an arrival") {
+TEST_CASE("a changed weight is reported with the cause weight, not as a removal or an addition") {
   const auto before = view_of({member("a", ringpop::Status::alive)}, 1);
   auto after = before;
   after.ring = ring::build({{"a", "a:1", 2}}, 10, 2);
@@ -191,7 +191,7 @@ TEST_CASE("another weight is one cause, and neither a farewell nor an arrival") 
   CHECK(Json::parse(news[0].data)["cause"][0]["change"] == "weight");
 }
 
-TEST_CASE("the app's ups and downs and the node's farewell are events") {
+TEST_CASE("the app going down or up and the start of a drain are events") {
   const auto before = test::sample_view();
   auto after = before;
   after.app.state = api::AppState::restarting;
@@ -207,10 +207,10 @@ TEST_CASE("the app's ups and downs and the node's farewell are events") {
   CHECK(types_of(api::what_happened(after, after, test::sample_now())).empty());
 }
 
-TEST_CASE("two views look the same until something changes that a read shows") {
+TEST_CASE("two views are equal until a field changes that the API shows") {
   const auto view = test::sample_view();
   auto other = view;
-  other.app.answers = 7;  // for the workers among themselves
+  other.app.answers = 7;  // used only by the workers
   CHECK(api::looks_the_same(view, other));
   other.members[1].kind = PeerKind::ringpop_go;
   CHECK_FALSE(api::looks_the_same(view, other));
@@ -253,7 +253,7 @@ TEST_CASE("the data of every event fits its schema in the document, and so does 
   fits("State", api::state_json(test::joining_view(), "too_old", test::sample_now()));
 }
 
-TEST_CASE("a filter is written in names and beginnings of names") {
+TEST_CASE("an event filter accepts type names and prefixes") {
   const auto filter = EventFilter::parse("ring-*,app-up");
   REQUIRE(filter.has_value());
   CHECK(filter->takes(EventType::ring_changed));
@@ -269,7 +269,7 @@ TEST_CASE("a filter is written in names and beginnings of names") {
   CHECK(EventFilter::parse("member-joined").error().find("member-join,") != std::string::npos);
 }
 
-TEST_CASE("the log keeps so many events and so many bytes, and knows what it has forgotten") {
+TEST_CASE("the event log is limited in events and bytes, and detects a position that it no longer has") {
   auto log = std::make_shared<const api::EventLog>();
   CHECK(log->after(0)->empty());
   CHECK_FALSE(log->after(1));
@@ -287,10 +287,10 @@ TEST_CASE("the log keeps so many events and so many bytes, and knows what it has
   CHECK(short_log->kept().size() == limits::events_kept);
   const auto full = short_log->with({{EventType::app_up, large}, {EventType::app_up, large}});
   CHECK(full->kept().size() == 3);
-  CHECK(log->kept().size() == limits::events_kept);  // a log never changes
+  CHECK(log->kept().size() == limits::events_kept);  // a log is immutable
 }
 
-TEST_CASE("who names no event is told the state and then what comes") {
+TEST_CASE("a subscriber without an event id receives the state and then new events") {
   auto view = test::sample_view();
   api::Subscription subscription({}, view, "");
   const auto first = read_stream(all_of(subscription, view));
@@ -304,7 +304,7 @@ TEST_CASE("who names no event is told the state and then what comes") {
   CHECK(all_of(subscription, view) == "id: 00c0ffee-4\nevent: app-up\ndata: {\"state\":\"up\"}\n\n");
 }
 
-TEST_CASE("who comes back is told what it missed, or the state with the reason") {
+TEST_CASE("a resuming subscriber receives the missed events, or the state with the reason") {
   const auto view = test::sample_view();
   const auto first_of = [&](const char* id) {
     api::Subscription subscription({}, view, id);
@@ -320,7 +320,7 @@ TEST_CASE("who comes back is told what it missed, or the state with the reason")
     CHECK(first_of(stranger) == "unknown_id");
 }
 
-TEST_CASE("what passes no filter still counts as seen, for who comes back later") {
+TEST_CASE("filtered events still advance the event id that a subscriber resumes from") {
   auto view = test::sample_view();
   api::Subscription subscription(*EventFilter::parse("draining"), view, "00c0ffee-1");
   CHECK(subscription.next(view, test::sample_now(), 1000).text.empty());
@@ -330,7 +330,7 @@ TEST_CASE("what passes no filter still counts as seen, for who comes back later"
   CHECK(seen[0].type.empty());
 }
 
-TEST_CASE("a subscriber without room is told no more, and the state when the log has moved on without it") {
+TEST_CASE("a subscriber gets only what fits its buffer, and the state after it falls behind the log") {
   auto view = test::sample_view();
   api::Subscription subscription({}, view, "00c0ffee-0");
   const auto piece = subscription.next(view, test::sample_now(), 1);
@@ -348,7 +348,7 @@ TEST_CASE("a subscriber without room is told no more, and the state when the log
 
 namespace {
 
-// What a client makes of the events alone.
+// The state that a client derives from the events alone.
 struct Model {
   std::map<std::string, std::string> members;  // address -> status and incarnation
   std::string ring;
@@ -379,7 +379,7 @@ struct Model {
   friend bool operator==(const Model&, const Model&) = default;
 };
 
-// Some member comes, goes, or changes.
+// Adds, removes or changes a random member.
 void befall(api::View& view, Rng& rng) {
   using enum ringpop::Status;
   auto members = view.members;
@@ -410,16 +410,16 @@ TEST_CASE("a subscriber that leaves and resumes at random sees every change exac
     api::View view = view_of({member("a", ringpop::Status::alive)});
     Model model;
     std::string last_id;
-    std::vector<std::uint64_t> told;     // numbers, in the order in which they came
-    std::vector<std::uint64_t> skipped;  // the states: what came before is not told
+    std::vector<std::uint64_t> told;     // event numbers, in order of arrival
+    std::vector<std::uint64_t> skipped;  // numbers of resets: earlier events are not sent
     std::optional<api::Subscription> open;
     for (int step = 0; step < 400; ++step) {
-      // Now and then so much at once that the log forgets what was missed.
+      // Occasionally a burst is so large that the log drops the missed events.
       for (std::uint64_t n = rng.chance(1, 100) ? 1500 : rng.below(4); n > 0; --n) befall(view, rng);
       if (!open) open.emplace(EventFilter(), view, last_id);
       const std::string text = open->next(view, test::sample_now(), rng.below(2000)).text;
       auto seen = read_stream(text);
-      const bool cut = rng.chance(1, 3);  // the connection breaks, and the last events with it
+      const bool cut = rng.chance(1, 3);  // the connection breaks and loses the last events
       if (cut && !seen.empty()) seen.resize(rng.below(seen.size() + 1));
       for (const Seen& event : seen) {
         model.take(event);
@@ -444,7 +444,7 @@ TEST_CASE("a subscriber that leaves and resumes at random sees every change exac
   }
 }
 
-TEST_CASE("GET /v1/events tells its caller to go on, or ends with what is kept") {
+TEST_CASE("GET /v1/events starts a stream, or returns the stored events with follow=false") {
   const auto view = test::sample_view();
   const auto stream = test::call_api(view, "GET", "/v1/events");
   CHECK(stream.later == api::Later::stream);
@@ -464,7 +464,7 @@ TEST_CASE("GET /v1/events tells its caller to go on, or ends with what is kept")
   CHECK(test::call_api(view, "GET", "/v1/events?follow=false", {}, {.full = true}).status == 200);
 }
 
-TEST_CASE("a read with the index that it knows already waits, and any other is answered") {
+TEST_CASE("a read with the current index waits, and a read with any other index returns at once") {
   const auto view = test::sample_view();  // 17
   const auto later = [&](const std::string& target, const test::Said& said = {}) {
     return test::call_api(view, "GET", target, {}, said);

@@ -1,5 +1,5 @@
 // The keyring of a cluster: the commands of its pages, the reasons against a change, the messages between
-// members, and that no answer holds a key.
+// members, and that no response contains a key.
 #include "daemon/api/keyring.hpp"
 
 #include <catch2/catch.hpp>
@@ -63,7 +63,7 @@ TEST_CASE("each page of the keyring gives its command") {
   CHECK((remove.kind == Kind::remove && remove.id == "1a2b3c4d"));
 }
 
-TEST_CASE("a page of the keyring says what is wrong with its body, and repeats nothing of it") {
+TEST_CASE("a keyring page refuses an invalid request without repeating its body") {
   const std::string short_key(63, 'c');
   for (const auto& body :
        {std::string(), std::string("[]"), R"({"key":7})" + std::string(), R"({"key":")" + short_key + R"("})",
@@ -77,7 +77,7 @@ TEST_CASE("a page of the keyring says what is wrong with its body, and repeats n
   CHECK(ask("PUT", "/v1/keyring", "{}").status == 405);
 }
 
-TEST_CASE("the keyring is for operators alone, and the key itself comes from this machine only") {
+TEST_CASE("the keyring pages need the ops role, and only the installation takes a secret") {
   for (const auto& [method, path] :
        {std::pair{"GET", "/v1/keyring"}, std::pair{"POST", "/v1/keyring"},
         std::pair{"PUT", "/v1/keyring/primary"}, std::pair{"DELETE", "/v1/keyring/1a2b3c4d"}}) {
@@ -97,12 +97,12 @@ TEST_CASE("a key is used once every member has it") {
         Lines{"no member has the key " + two});
 }
 
-TEST_CASE("a key is removed once nobody dials with it, and everybody has what the others dial with") {
+TEST_CASE("a key can be removed once no member dials with it and all have the keys in use") {
   const auto removes = [](const std::vector<MemberKeys>& members) {
     return against(Kind::remove, one, members);
   };
   CHECK(removes({member("a", {two, one}), member("b", {two, one})}).empty());
-  CHECK(removes({member("a", {two, one}), member("b", {two})}).empty());  // half of it was done before
+  CHECK(removes({member("a", {two, one}), member("b", {two})}).empty());  // partly removed before
   CHECK(removes({member("a", {two, one}), member("b", {one, two})}) ==
         Lines{"b dials with it; use another one first"});
   CHECK(removes({member("a", {two, one}), member("b", {three, one})}).size() == 2);
@@ -110,14 +110,14 @@ TEST_CASE("a key is removed once nobody dials with it, and everybody has what th
   CHECK(removes({member("a", {two, one}), silent("b")}).size() == 1);
 }
 
-TEST_CASE("Ringpop nodes stand in the way of nothing; a list and an installation meet no objection") {
+TEST_CASE("Ringpop nodes block no keyring change, and list and install are never blocked") {
   CHECK(against(Kind::use, two, {member("a", {one, two}), ringpop_node}).empty());
   CHECK(against(Kind::remove, one, {member("a", {two, one}), ringpop_node}).empty());
   CHECK(against(Kind::list, "", {silent("b")}).empty());
   CHECK(against(Kind::install, "", {silent("b")}).empty());
 }
 
-TEST_CASE("the answer has a row for each member, and is 207 when one did not do it") {
+TEST_CASE("the keyring response has a row for each member, and is 207 if one of them failed") {
   const std::vector<MemberKeys> all{member("a", {one, two}), member("b", {two})};
   const auto good = api::keyring_answer(all);
   CHECK(good.status == 200);
@@ -130,7 +130,7 @@ TEST_CASE("the answer has a row for each member, and is 207 when one did not do 
         Json::parse(R"({"name":"r","address":"127.0.0.1:2","ok":false,"reason":"not a ringside"})"));
 }
 
-TEST_CASE("what members tell each other is read as it was written") {
+TEST_CASE("keyring messages between members survive encoding and decoding") {
   const std::vector<api::KeyringVerb> verbs{{},
                                             {.kind = Kind::install, .key = secret},
                                             {.kind = Kind::use, .id = one},
@@ -145,7 +145,7 @@ TEST_CASE("what members tell each other is read as it was written") {
   CHECK(api::read_refusal(R"({"type":"t","message":"no"})") == "no");
 }
 
-TEST_CASE("bytes of another member that make no sense are an error, never a key or an id") {
+TEST_CASE("a malformed keyring message from another member is an error") {
   for (const std::string bad :
        {"", "{", "[]", R"({"verb":"forget"})", R"({"verb":"use"})", R"({"verb":"use","id":"1A2B3C4D"})",
         R"({"verb":"install"})", R"({"verb":7})"})

@@ -89,7 +89,7 @@ TEST_CASE("keys have 1 to 4096 bytes, counted after decoding") {
   CHECK(code_of(call_api(view(), "GET", "/v1/lookup?key=%4")) == "400 bad_request");
 }
 
-TEST_CASE("n names further owners, as many as there are, and refuses what is no count") {
+TEST_CASE("n returns further owners up to the number of members, and an invalid n is refused") {
   CHECK(json_of(call_api(view(), "GET", "/v1/lookup/k?n=2"))["owners"].size() == 2);
   CHECK(json_of(call_api(view(), "GET", "/v1/lookup/k?n=4096"))["owners"].size() == 2);
   for (const char* n : {"0", "-1", "x", "", "1x", "4097", "99999999999999999999"}) {
@@ -98,7 +98,7 @@ TEST_CASE("n names further owners, as many as there are, and refuses what is no 
   }
 }
 
-TEST_CASE("before joining and without a ring nothing is promised") {
+TEST_CASE("a lookup fails with 503 before the node has joined and while the ring is empty") {
   const auto joining = call_api(test::joining_view(), "GET", "/v1/lookup/k");
   CHECK(code_of(joining) == "503 not_joined");
   CHECK(json_of(joining)["detail"] == "no seed has answered yet; check join.seeds");
@@ -129,7 +129,7 @@ TEST_CASE("explain walks the ring as lookups do") {
   }
 }
 
-TEST_CASE("explain says who is not in the ring, and the shares add up") {
+TEST_CASE("explain lists the members outside the ring, and the shares add up") {
   const Json explain = json_of(call_api(view(), "GET", "/v1/lookup/k?explain=true"))["explain"];
   REQUIRE(explain["not_in_ring"].size() == 1);
   CHECK(explain["not_in_ring"][0]["name"] == "laptop-3");

@@ -1,4 +1,4 @@
-// GET /v1/owners: what the members are asked, and what is made of their answers.
+// GET /v1/owners: the request to the members, and how their responses are combined.
 #include <catch2/catch.hpp>
 
 #include "daemon/api/answers.hpp"
@@ -25,7 +25,7 @@ Json answer_to(const std::vector<api::ToldOwner>& told) {
 
 }  // namespace
 
-TEST_CASE("a key is asked for by path or query, and control asks the others") {
+TEST_CASE("an owners request takes its key from the path or query and becomes a control command") {
   const auto view = test::sample_view();
   for (const char* target : {"/v1/owners/user%3A42", "/v1/owners?key=user:42"}) {
     const auto response = call_api(view, "GET", target);
@@ -42,7 +42,7 @@ TEST_CASE("a key is asked for by path or query, and control asks the others") {
   CHECK(call_api(test::joining_view(), "GET", "/v1/owners/k").status == 503);
 }
 
-TEST_CASE("the question is Ringpop's, and a ringside answers it with its ring as well") {
+TEST_CASE("the owner query is Ringpop's /admin/lookup, and a ringside adds its ring to the response") {
   const auto view = test::sample_view();
   const auto question = api::owners_question("k");
   REQUIRE(question);
@@ -51,11 +51,11 @@ TEST_CASE("the question is Ringpop's, and a ringside answers it with its ring as
   CHECK(told["ring"]["version"] == 4);
   CHECK(told["ring"]["checksum"] == json_of(call_api(view, "GET", "/v1/ring"))["checksum"]);
   const auto tools = api::answer_ringpop_admin("/admin/lookup", R"({"key":"k"})", view, nullptr);
-  CHECK(Json::parse(tools->body) == Json{{"dest", told["dest"]}});  // tools get what they know
+  CHECK(Json::parse(tools->body) == Json{{"dest", told["dest"]}});  // tools get Ringpop's format
   CHECK_FALSE(api::owners_question("\xFF"));
 }
 
-TEST_CASE("members that name one owner agree, whatever their rings are called") {
+TEST_CASE("members that name the same owner agree, with or without a ring version") {
   const Json all = answer_to({{"laptop-1", "127.0.0.1:7601", by_one},
                               {"laptop-2", "127.0.0.1:7603", R"({"dest":"127.0.0.1:7601"})"}});
   CHECK(all["agree"] == true);
@@ -69,7 +69,7 @@ TEST_CASE("members that name one owner agree, whatever their rings are called") 
   CHECK_FALSE(all["nodes"][1].contains("version"));  // a Ringpop node
 }
 
-TEST_CASE("two owners are no agreement, and who is silent is of neither opinion") {
+TEST_CASE("two different owners are a disagreement, and a member that does not respond is ignored") {
   const Json split = answer_to({{"a", "1:1", by_one}, {"b", "2:1", by_two}, {"c", "3:1", std::nullopt}});
   CHECK(split["agree"] == false);
   CHECK(split["nodes"][2] == Json({{"name", "c"}, {"address", "3:1"}, {"error", "no answer within 1s"}}));
@@ -77,7 +77,7 @@ TEST_CASE("two owners are no agreement, and who is silent is of neither opinion"
   CHECK(alone["agree"] == true);
 }
 
-TEST_CASE("an owner that this node does not know has its address, and bad answers are told as such") {
+TEST_CASE("an unknown owner is shown by its address, and invalid responses are shown as errors") {
   const Json all = answer_to({{"a", "1:1", R"({"dest":"9.9.9.9:9"})"},
                               {"b", "2:1", R"({"type":"ringpop.not-ready","message":"not bootstrapped"})"},
                               {"c", "3:1", "no JSON"},

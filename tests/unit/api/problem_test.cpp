@@ -19,7 +19,7 @@ constexpr int codes = static_cast<int>(Code::internal) + 1;
 
 }  // namespace
 
-TEST_CASE("every code has a name of its own, a status of an error and a remedy of one sentence") {
+TEST_CASE("every code has a unique name, an error status and a remedy of one sentence") {
   std::set<std::string_view> names;
   for (int i = 0; i < codes; ++i) {
     const auto& row = api::row(static_cast<Code>(i));
@@ -35,7 +35,7 @@ TEST_CASE("every code has a name of its own, a status of an error and a remedy o
   }
 }
 
-TEST_CASE("the header says what the body says: whether it may have run") {
+TEST_CASE("the Ringside-Executed header matches the executed field of the body") {
   for (int i = 0; i < codes; ++i) {
     const api::Response response = api::render({.code = static_cast<Code>(i)});
     const auto header =
@@ -69,7 +69,7 @@ TEST_CASE("the statuses of the codes are those of the contract") {
   }
 }
 
-TEST_CASE("a problem says all it knows and nothing it does not") {
+TEST_CASE("a problem contains all fields that are set and omits the others") {
   const Json full = Json::parse(api::to_json({.code = Code::app_error,
                                               .detail = "the app closed the connection",
                                               .key = "user:42",
@@ -91,7 +91,7 @@ TEST_CASE("a problem says all it knows and nothing it does not") {
   CHECK(bare["detail"] == bare["title"]);
 }
 
-TEST_CASE("keys of any bytes keep the JSON whole") {
+TEST_CASE("a key with any bytes gives valid JSON") {
   const std::vector<std::tuple<std::string, std::string, bool>> table{
       {"user:42", "user:42", false},
       {"gr\xC3\xBC\xC3\x9F", "gr\xC3\xBC\xC3\x9F", false},
@@ -112,7 +112,7 @@ TEST_CASE("keys of any bytes keep the JSON whole") {
   }
 }
 
-TEST_CASE("other texts than the key may hold any bytes too") {
+TEST_CASE("invalid UTF-8 in the other texts of a problem is replaced") {
   const Json json =
       Json::parse(api::to_json({.code = Code::bad_request, .detail = "not \xFF", .request_id = "\xC0"}));
   CHECK(json["detail"] == "not \xEF\xBF\xBD");
@@ -127,7 +127,7 @@ TEST_CASE("a rendered problem carries its code, and Retry-After where waiting he
   CHECK(test::header_of(api::render({.code = Code::loop}), "Retry-After").empty());
 }
 
-TEST_CASE("a status of the parser replaces the one of the code in head and body") {
+TEST_CASE("an explicit status overrides the status of the code in head and body") {
   const auto response = api::render({.code = Code::bad_request, .status = 431});
   CHECK(response.status == 431);
   CHECK(test::json_of(response)["status"] == 431);

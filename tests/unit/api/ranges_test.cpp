@@ -29,7 +29,7 @@ std::string refusal(const std::string& body, const api::View& view = test::sampl
 
 }  // namespace
 
-TEST_CASE("the ranges of all members make up the hash space; of one outside the ring there are none") {
+TEST_CASE("the ranges of all members cover the hash space, and a member outside the ring has none") {
   const auto view = test::sample_view();
   const auto own = test::json_of(test::call_api(view, "GET", "/v1/ring/ranges"));
   const auto other = test::json_of(test::call_api(view, "GET", "/v1/ring/ranges?node=laptop-2"));
@@ -41,7 +41,7 @@ TEST_CASE("the ranges of all members make up the hash space; of one outside the 
   CHECK(test::json_of(test::call_api(view, "GET", "/v1/ring/ranges?node=laptop-3"))["ranges"].empty());
 }
 
-TEST_CASE("an empty plan moves nothing, a member that goes leaves all it has to the others") {
+TEST_CASE("an empty plan moves nothing, and a removal moves all hashes of that member") {
   CHECK(plan("{}")["moved"]["hashes"] == 0);
   const auto going = plan(R"({"remove":["laptop-2"]})");
   const auto owned =
@@ -55,7 +55,7 @@ TEST_CASE("an empty plan moves nothing, a member that goes leaves all it has to 
   CHECK(all["moves"][0]["to"].is_null());
 }
 
-TEST_CASE("a newcomer takes from everybody, twice as much with twice the weight") {
+TEST_CASE("an added member takes hashes from every member, and more with a higher weight") {
   const auto one = plan(R"({"add":[{"name":"d"}]})");
   CHECK(one["moves"].size() == 2);
   const auto two = plan(R"({"add":[{"name":"d","weight":2}]})");
@@ -78,13 +78,13 @@ TEST_CASE("with names hashed a newcomer's points are name#i, with addresses thos
         expected({"10.0.0.9:1", "10.0.0.9:1"}));
 }
 
-TEST_CASE("a plan is only to be posted") {
+TEST_CASE("/v1/ring/plan accepts only POST") {
   const auto answer = test::call_api(test::sample_view(), "GET", "/v1/ring/plan");
   CHECK(answer.status == 405);
   CHECK(test::header_of(answer, "Allow") == "POST");
 }
 
-TEST_CASE("a plan that cannot be is refused with the place of the fault") {
+TEST_CASE("an invalid plan is refused with the place of the error") {
   CHECK(refusal("[]").find("not like") != std::string::npos);
   CHECK(refusal("{").find("not like") != std::string::npos);
   CHECK(refusal(R"({"added":[]})").find("'added'") != std::string::npos);
@@ -123,7 +123,7 @@ TEST_CASE("the load of the workers is added up, and shown with names and shares"
   CHECK(shown["hot_keys"][0]["share"] == 0.5);
   CHECK(shown["hot_keys"][0]["share_at_least"] == 0.4);
   CHECK(shown["hot_keys"][1]["key"] == "b");
-  CHECK(shown["hot_keys"][2]["owner"].is_null());  // "a" is not all of that key
+  CHECK(shown["hot_keys"][2]["owner"].is_null());  // "a" is only a prefix of that key
 }
 
 }  // namespace ranges_test

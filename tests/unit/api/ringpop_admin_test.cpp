@@ -57,8 +57,7 @@ TEST_CASE("the timing is Ringpop's histogram of the last periods in milliseconds
   CHECK(timing[key].get<double>() == Approx(value));
 }
 
-TEST_CASE(
-    "a member's damp score is what this node has counted, in the statistics and where it is asked for") {
+TEST_CASE("a member's damp score is this node's count, in /admin/stats and in a damp score request") {
   auto view = test::sample_view();
   REQUIRE(view.members.size() > 1);
   const std::string flapper = view.members[1].address, calm = view.members[0].address;
@@ -80,7 +79,7 @@ TEST_CASE("one period is its own minimum, median and maximum") {
   CHECK(timing["variance"] == 0.0);
 }
 
-TEST_CASE("settings are told under ringpop-node's names: those asked for, or all") {
+TEST_CASE("settings are returned under ringpop-node's names: the requested ones, or all") {
   config::Config config;
   config.gossip.heal.period = 7s;
   const RunningSettings running{config, obs::Level::warn, 100};
@@ -96,7 +95,7 @@ TEST_CASE("settings are told under ringpop-node's names: those asked for, or all
   CHECK(Json::parse(get_settings("[]", running).body) == Json::object());
 }
 
-TEST_CASE("what can change while running is taken") {
+TEST_CASE("settings that can change at run time are accepted") {
   const auto change = read_settings_change(R"({"TEST_KEY":-3,"defaultLogLevel":"debug"})");
   REQUIRE(change.has_value());
   CHECK(change->test_key == -3);
@@ -171,12 +170,12 @@ TEST_CASE("a trace order that is wrong is refused with the option's name") {
   CHECK(!read_trace_order(R"({"event":"other","expiresIn":5,"sink":{"type":"log"}})", now).has_value());
 }
 
-TEST_CASE("a trace is removed without a time") {
+TEST_CASE("removing a trace needs no expiry time") {
   CHECK(read_trace_sink(trace("", log_sink)).has_value());
   CHECK(!read_trace_sink(trace("", "{}")).has_value());
 }
 
-TEST_CASE("a report holds what ringpop-node's holds") {
+TEST_CASE("a trace report has the fields of ringpop-node's report") {
   CHECK(Json::parse(trace_report("127.0.0.1:7601", now, 42, test::sample_view())) ==
         Json{{"id", "127.0.0.1:7601"},
              {"address", "127.0.0.1:7601"},
@@ -186,7 +185,7 @@ TEST_CASE("a report holds what ringpop-node's holds") {
               {{"alive", 1}, {"suspect", 1}, {"faulty", 1}, {"leave", 0}, {"tombstone", 0}}}});
 }
 
-TEST_CASE("a reload names a file") {
+TEST_CASE("a reload request must name a file") {
   CHECK(reload_file(R"({"file":"/etc/hosts.json"})") == "/etc/hosts.json");
   for (const char* body : {"", "[]", "{}", R"({"file":3})", "null"}) CHECK(!reload_file(body));
 }

@@ -24,7 +24,7 @@ std::string fault_of(const std::string& body) {
   return ask ? "" : ask.error();
 }
 
-// A line whose body comes in pieces of this length.
+// Builds a line from a body that arrives in pieces of this length.
 std::string line(std::string_view body, std::size_t length, Form form, bool cut = false) {
   std::string out;
   api::AnswerLine line({"a", ""}, 200, "t/t", form, out);
@@ -35,7 +35,7 @@ std::string line(std::string_view body, std::size_t length, Form form, bool cut 
 
 }  // namespace
 
-TEST_CASE("a question has defaults, and is for all members with an app") {
+TEST_CASE("a scatter request has defaults, and targets all members with an app") {
   const auto ask = api::parse_scatter(R"({"path": "/online?x=1"})", view());
   REQUIRE(ask.has_value());
   CHECK(ask->path == "/online?x=1");
@@ -46,7 +46,7 @@ TEST_CASE("a question has defaults, and is for all members with an app") {
   CHECK(ask->targets == std::vector<std::string>{"laptop-1", "laptop-2"});
 }
 
-TEST_CASE("a question can name all of its fields") {
+TEST_CASE("a scatter request can set all of its fields") {
   const auto ask = api::parse_scatter(
       R"({"path": "/", "method": "POST", "headers": {"Accept": " a "}, "body": "b", "timeout": "5s",
           "min_coverage": 1, "keys": ["a%FF", "b"], "key_encoding": "percent"})",
@@ -63,7 +63,7 @@ TEST_CASE("a question can name all of its fields") {
         std::vector<std::string>{"laptop-2"});
 }
 
-TEST_CASE("what is wrong with a question is named") {
+TEST_CASE("an invalid scatter request is refused with the name of the field") {
   const std::vector<std::pair<std::string, std::string>> table{
       {"", "the body is not like"},
       {"[]", "the body is not like"},
@@ -144,7 +144,7 @@ TEST_CASE("a line does not depend on the pieces in which its body comes") {
     }
 }
 
-TEST_CASE("the type of a body decides whether it is text, and without one its first bytes") {
+TEST_CASE("the content type decides whether a body is text; without a type its first bytes decide") {
   const std::vector<std::tuple<std::string, std::string, bool>> table{
       {"text/plain; charset=utf-8", "\xFF", true},
       {"Text/HTML", "", true},
@@ -165,7 +165,7 @@ TEST_CASE("the type of a body decides whether it is text, and without one its fi
   }
 }
 
-TEST_CASE("the lines of apps that have not answered, and of the coverage") {
+TEST_CASE("failure lines and the coverage line have the expected JSON") {
   CHECK(api::failure_line({"b", ""}, "timeout", "") == "{\"member\":\"b\",\"error\":\"timeout\"}\n");
   CHECK(api::failure_line({"", "\xFF"}, "no_owner", R"({"detail": "nobody"})") ==
         "{\"key\":\"%FF\",\"key_encoding\":\"percent\",\"error\":\"no_owner\",\"detail\":\"nobody\"}\n");

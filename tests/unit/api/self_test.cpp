@@ -1,5 +1,5 @@
-// What a patch of /v1/self makes of labels and weight, and which commands the pages about this node, its app
-// and its faults give.
+// How a patch of /v1/self changes labels and weight, and the commands that the pages for this node, its app
+// and its faults produce.
 #include <catch2/catch.hpp>
 
 #include "daemon/api/answers.hpp"
@@ -35,7 +35,7 @@ const api::Words before{{{"rack", "r1"}, {"zone", "eu"}}, 2};
 
 }  // namespace
 
-TEST_CASE("a merge patch leaves what it does not name, and null takes away") {
+TEST_CASE("a merge patch keeps the fields that it does not name, and null removes a field") {
   const auto view = test::sample_view();
   const std::vector<std::pair<std::string, api::Words>> table{
       {"{}", before},
@@ -55,7 +55,7 @@ TEST_CASE("a merge patch leaves what it does not name, and null takes away") {
   }
 }
 
-TEST_CASE("what cannot be said of a node is refused with what is wrong") {
+TEST_CASE("an invalid label, weight or field in a patch is refused with the reason") {
   CHECK_THAT(refusal(R"({"labels":{"__identity":"x"}})"), Contains("keys that start with __ are ours"));
   CHECK_THAT(refusal(R"({"labels":{"a=b":"x"}})"), Contains("a key has no ="));
   CHECK_THAT(refusal(R"({"labels":{"a":5}})"), Contains("neither a text nor null"));
@@ -66,7 +66,7 @@ TEST_CASE("what cannot be said of a node is refused with what is wrong") {
     CHECK(refusal(R"({"weight":)" + std::string(weight) + "}") == "weight is a whole number from 1 to 64");
 }
 
-TEST_CASE("six labels are too many, and beside a Ringpop node only the weight 1 goes") {
+TEST_CASE("six labels are refused, and only weight 1 is allowed while a Ringpop node is a member") {
   auto view = test::sample_view();
   auto many = patch(R"({"labels":{"a":"1","b":"1","c":"1","d":"1"}})");
   CHECK(api::patched(view, before, many).error().status == 422);
@@ -81,7 +81,7 @@ TEST_CASE("six labels are too many, and beside a Ringpop node only the weight 1 
   CHECK(api::patched(view, {}, patch(R"({"weight":2})")).has_value());
 }
 
-TEST_CASE("where addresses are hashed there are neither labels nor weights") {
+TEST_CASE("labels and weights are refused when the ring hashes addresses") {
   auto view = test::sample_view();
   view.identity = "address";
   CHECK(api::patched(view, {}, patch(R"({"labels":{"zone":"eu"}})")).error().status == 409);

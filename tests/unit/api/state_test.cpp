@@ -75,9 +75,7 @@ TEST_CASE("a member is found by name or address and shows whether it owns anythi
   CHECK(test::header_of(unknown, "Ringside-Error") == "unknown_node");
 }
 
-TEST_CASE(
-    "a member out of the ring for want of an app is shown alive, one that took its leave or is silent is "
-    "not") {
+TEST_CASE("a member without a running app is shown as alive, but not one that has left or is silent") {
   auto view = test::sample_view();
   for (auto& member : view.members) member.status = ringpop::Status::leave;
   view.members[0].app = api::MemberApp::down;
@@ -110,7 +108,7 @@ TEST_CASE("of two members with one name the one in the ring is shown") {
   CHECK(json_of(call_api(view, "GET", "/v1/members/laptop-2"))["address"] == "127.0.0.1:7603");
 }
 
-TEST_CASE("a member is shown with what runs there") {
+TEST_CASE("a member is shown with its kind of implementation") {
   auto view = test::sample_view();
   view.members[1].kind = PeerKind::ringpop_node;
   view.members[2].kind = PeerKind::unknown;
@@ -120,7 +118,7 @@ TEST_CASE("a member is shown with what runs there") {
   CHECK(members[2]["kind"] == "unknown");
 }
 
-TEST_CASE("labels of any bytes keep the JSON whole") {
+TEST_CASE("a label with any bytes gives valid JSON") {
   auto view = test::sample_view();
   view.members[1].labels = {{"bin", "\xFF\"\n"}};
   CHECK(json_of(call_api(view, "GET", "/v1/members/laptop-2"))["labels"]["bin"] == "\xEF\xBF\xBD\"\n");
@@ -150,7 +148,7 @@ TEST_CASE("self shows identity, phase, checksums and times") {
   CHECK(self["uptime"] == "0s");
 }
 
-TEST_CASE("a member is shown with what is measured of it, and its version, as far as they are known") {
+TEST_CASE("a member is shown with its measurements and its version, if they are known") {
   const auto view = test::sample_view();
   const Json two = json_of(call_api(view, "GET", "/v1/members/laptop-2"));
   CHECK(two["rtt"] == "0.412ms");
@@ -162,7 +160,7 @@ TEST_CASE("a member is shown with what is measured of it, and its version, as fa
   CHECK_FALSE(three.contains("ringside_version"));
 }
 
-TEST_CASE("what is measured anew is no change to wait for; another version is") {
+TEST_CASE("a new measurement does not count as a change of the view, but a new version does") {
   const auto before = test::sample_view();
   auto after = before;
   after.measured["127.0.0.1:7603"].rtt = std::chrono::milliseconds(7);
@@ -172,7 +170,7 @@ TEST_CASE("what is measured anew is no change to wait for; another version is") 
   CHECK_FALSE(api::looks_the_same(before, after));
 }
 
-TEST_CASE("a node tells how it is, and what it is set to") {
+TEST_CASE("self shows local health, the configuration digest and the features") {
   auto view = test::sample_view();
   const Json self = json_of(call_api(view, "GET", "/v1/self"));
   CHECK(self["local_health"] == Json({{"score", 1}, {"max", 3}}));

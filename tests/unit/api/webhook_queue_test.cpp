@@ -24,7 +24,7 @@ std::string ids(api::WebhookQueue& queue, const api::View& view) {
 
 }  // namespace
 
-TEST_CASE("a webhook is told the state and then each event, the same until it has been taken") {
+TEST_CASE("a webhook gets the state and then each event, repeated until it is delivered") {
   auto view = test::sample_view();
   api::WebhookQueue queue({});
   const auto first = queue.next(view, test::sample_now());
@@ -34,7 +34,7 @@ TEST_CASE("a webhook is told the state and then each event, the same until it ha
   CHECK(Json::parse(first->body)["data"]["reason"] == "start");
   view.events = view.events->with({{EventType::app_up, R"({"state":"up"})"}});
   CHECK(queue.next(view, test::sample_now())->type == "reset");
-  CHECK(queue.next(view, test::sample_now())->id == "00c0ffee-4");  // the state is that of now
+  CHECK(queue.next(view, test::sample_now())->id == "00c0ffee-4");  // the state is the current one
   queue.done();
   CHECK_FALSE(queue.next(view, test::sample_now()));
   view.events = view.events->with({{EventType::app_up, R"({"state":"up"})"}});
@@ -46,7 +46,7 @@ TEST_CASE("a webhook is told the state and then each event, the same until it ha
   CHECK_FALSE(queue.next(view, test::sample_now()));
 }
 
-TEST_CASE("events that a webhook does not want are passed over") {
+TEST_CASE("events that do not match a webhook's filter are skipped") {
   auto view = test::sample_view();
   api::WebhookQueue queue(*EventFilter::parse("ring-*"));
   CHECK(ids(queue, view) == "reset:00c0ffee-3");
@@ -56,7 +56,7 @@ TEST_CASE("events that a webhook does not want are passed over") {
   CHECK(ids(queue, view).empty());
 }
 
-TEST_CASE("a webhook that falls behind what is kept is told the state again") {
+TEST_CASE("a webhook that falls behind the event log gets the state again") {
   auto view = test::sample_view();
   api::WebhookQueue queue({});
   CHECK(ids(queue, view) == "reset:00c0ffee-3");
@@ -71,7 +71,7 @@ TEST_CASE("a webhook that falls behind what is kept is told the state again") {
   CHECK(ids(queue, view) == "reset:00c0ffee-1028");
 }
 
-TEST_CASE("what is signed is the time, a dot and the body") {
+TEST_CASE("the signed text of a webhook is the time, a dot and the body") {
   CHECK(api::signed_text(test::sample_now(), "{}") == "1700000012.{}");
   CHECK(api::signature_field(test::sample_now(), "ab") == "t=1700000012,v1=ab");
 }

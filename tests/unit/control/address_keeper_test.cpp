@@ -1,4 +1,4 @@
-// Which of its addresses a member gives to the others, and when it takes another one.
+// Which of its addresses a member advertises, and when it changes to another one.
 #include "daemon/control/membership/address_keeper.hpp"
 
 #include <catch2/catch.hpp>
@@ -30,34 +30,34 @@ using Moves = std::vector<std::string>;
 
 }  // namespace
 
-TEST_CASE("the address that the seeds have for a member is the one that it gives") {
+TEST_CASE("a member advertises the local address that the seed list has for it") {
   Machine machine("10.1.0.5");
   machine.keeper.on_seeds({"10.2.0.4:7601", "10.2.0.5:7601"});
   CHECK(machine.moves == Moves{"10.2.0.5:7601"});
-  machine.keeper.on_connected("10.1.0.5");  // the seeds know better
+  machine.keeper.on_connected("10.1.0.5");  // the seed list takes precedence
   CHECK(machine.moves.size() == 1);
 }
 
-TEST_CASE("else it is the one where the first connection with another member is") {
+TEST_CASE("a member that is not in the seed list advertises the local address of its first connection") {
   Machine machine("10.1.0.5");
   machine.keeper.on_connected("10.9.0.1");   // not of this machine: behind address translation
-  machine.keeper.on_connected("127.0.0.1");  // not reached from elsewhere
+  machine.keeper.on_connected("127.0.0.1");  // unreachable from other machines
   machine.keeper.on_connected("");
   CHECK(machine.moves.empty());
   machine.keeper.on_connected("10.2.0.5");
   CHECK(machine.moves == Moves{"10.2.0.5:7601"});
 }
 
-TEST_CASE("an address that others cannot connect to is given up for one at which they are connected") {
+TEST_CASE("an unreachable address is replaced by one that has connections with other members") {
   Machine machine("10.1.0.5");
   machine.keeper.on_judged(false);
-  CHECK(machine.moves.empty());  // there is none
+  CHECK(machine.moves.empty());  // no other address is available
   machine.connected = {"10.2.0.5"};
   machine.keeper.on_judged(false);
   CHECK(machine.moves == Moves{"10.2.0.5:7601"});
 }
 
-TEST_CASE("an address that was configured stays") {
+TEST_CASE("a configured address is never replaced") {
   Machine machine("10.1.0.5", false);
   machine.connected = {"10.2.0.5"};
   machine.keeper.on_seeds({"10.2.0.5:7601"});
@@ -66,7 +66,7 @@ TEST_CASE("an address that was configured stays") {
   CHECK(machine.moves.empty());
 }
 
-TEST_CASE("this machine has loopback, and it is found towards its own addresses") {
+TEST_CASE("own_hosts includes loopback, and host_towards finds the local address for a peer") {
   const auto hosts = own_hosts();
   CHECK(std::ranges::find(hosts, "127.0.0.1") != hosts.end());
   CHECK(host_towards({"a-name:1", "127.0.0.1:9"}) == "127.0.0.1");

@@ -1,4 +1,4 @@
-// When an app counts as up, restarting and down, and when it is looked at.
+// When an app is considered up, restarting or down, and when it is probed.
 #include "daemon/control/app/app_health.hpp"
 
 #include <catch2/catch.hpp>
@@ -44,7 +44,7 @@ struct Watched {
   AppHealth health;
 };
 
-TEST_CASE("an app that is there is up with its first probe, and is then looked at every interval") {
+TEST_CASE("a running app is up after its first probe, and is then probed every interval") {
   Watched w;
   CHECK(w.state() == AppState::starting);
   CHECK(!w.health.has_place());
@@ -55,11 +55,11 @@ TEST_CASE("an app that is there is up with its first probe, and is then looked a
   CHECK(w.next() == 3000ms);
   CHECK(!w.take());
   w.to(3000ms);
-  CHECK(!w.probe(passed));  // no news
+  CHECK(!w.probe(passed));  // no change
   CHECK(w.next() == 5000ms);
 }
 
-TEST_CASE("an app that is not there yet is looked at often, and the reason is news once") {
+TEST_CASE("an app that has not started is probed often, and the reason is reported once") {
   Watched w;
   CHECK(w.probe(refused));
   CHECK(w.state() == AppState::starting);
@@ -75,8 +75,7 @@ TEST_CASE("an app that is not there yet is looked at often, and the reason is ne
   CHECK(w.health.app().reason.empty());
 }
 
-TEST_CASE(
-    "a refused request is looked into at once; three refusals make it restart, app.grace takes its place") {
+TEST_CASE("a refused request triggers a probe; three refusals mean restarting, and down after app.grace") {
   Watched w;
   w.probe(passed);
   w.to(1700ms);
@@ -107,7 +106,7 @@ TEST_CASE(
   CHECK(w.state() == AppState::up);
 }
 
-TEST_CASE("back within the grace, nothing moves, and those who wait hear of it") {
+TEST_CASE("an app that returns within the grace period is up again, and waiting requests are notified") {
   Watched w;
   w.probe(passed);
   const auto before = w.health.app().answers;
@@ -124,13 +123,13 @@ TEST_CASE("back within the grace, nothing moves, and those who wait hear of it")
   CHECK(w.health.app().answers > restarting);
 }
 
-TEST_CASE("when a refused request turns out to be a blink, that is told too, and only by a later probe") {
+TEST_CASE("a transient refusal is cleared only by a probe that starts after it") {
   Watched w;
   w.probe(passed);
   const auto before = w.health.app().answers;
   w.to(3000ms);
   REQUIRE(w.take());
-  w.health.on_refused(w.now());  // what is under way may have seen what was before
+  w.health.on_refused(w.now());  // the probe in flight may have seen the earlier state
   CHECK(!w.end(passed));
   CHECK(w.health.app().answers == before);
   CHECK(w.next() == 3000ms);
@@ -139,9 +138,7 @@ TEST_CASE("when a refused request turns out to be a blink, that is told too, and
   CHECK(w.next() == 5000ms);
 }
 
-TEST_CASE(
-    "bad answers are patient: it takes app.health.fail of them, an interval apart, and one good one "
-    "forgives") {
+TEST_CASE("fewer than app.health.fail bad responses keep the app up, and a good one resets the count") {
   Watched w;
   w.probe(passed);
   for (int round = 0; round < 3; ++round) {
@@ -156,7 +153,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("app.health.pass probes in a row bring it up, and a failure between them counts") {
+TEST_CASE("app.health.pass consecutive probes bring an app up, and a failure resets the count") {
   auto config = Watched::with_app();
   config.app.health.pass = 3;
   Watched w(config);
@@ -169,7 +166,7 @@ TEST_CASE("app.health.pass probes in a row bring it up, and a failure between th
   CHECK(w.state() == AppState::up);
 }
 
-TEST_CASE("without grace an app that is gone is down at once; without an app nothing is looked at") {
+TEST_CASE("without a grace period a failed app is down at once; without an app there are no probes") {
   auto config = Watched::with_app();
   config.app.grace = 0ms;
   config.app.health.fail = 1;
@@ -187,7 +184,7 @@ TEST_CASE("without grace an app that is gone is down at once; without an app not
   CHECK(without.health.next_deadline() == never);
 }
 
-TEST_CASE("with app.health.required: false the member keeps its place whatever becomes of the app") {
+TEST_CASE("with app.health.required: false the member stays in the ring when its app is down") {
   auto config = Watched::with_app();
   config.app.health.required = false;
   config.app.grace = 0ms;
@@ -201,7 +198,7 @@ TEST_CASE("with app.health.required: false the member keeps its place whatever b
   CHECK(w.health.has_place());
 }
 
-TEST_CASE("an app that moves keeps its place until the grace is over, and is up when the new one is found") {
+TEST_CASE("an app with a new address stays in the ring for the grace period, and is up after a probe") {
   Watched w;
   (void)w.probe(passed);
   w.to(2000ms);
@@ -223,7 +220,7 @@ TEST_CASE("an app that moves keeps its place until the grace is over, and is up 
   CHECK(w.state() == AppState::down);
 }
 
-TEST_CASE("an app comes to a node that had none, and goes for good") {
+TEST_CASE("an app can be added to a node without one, and removed again") {
   Watched w{config::Config{}};
   CHECK(w.state() == AppState::none);
   CHECK(w.health.next_deadline() == never);
@@ -237,9 +234,9 @@ TEST_CASE("an app comes to a node that had none, and goes for good") {
   CHECK(w.health.next_deadline() == never);
 }
 
-// --- an app that is there and says nothing
+// --- an app that accepts connections but does not respond
 
-TEST_CASE("an app that is up is asked for an answer only when it has given none for a while") {
+TEST_CASE("an app that is up gets a probe request only if it has not responded for a while") {
   Watched w;
   CHECK(w.take() == Look::answer_beside);
   CHECK(w.end(beside));
@@ -249,16 +246,16 @@ TEST_CASE("an app that is up is asked for an answer only when it has given none 
   w.to(5000ms);
   CHECK(w.take() == Look::answer);
   CHECK(!w.end(passed));
-  for (w.to(7000ms); w.time < 60s; w.to(w.time + 2000ms)) {  // its answers to requests are enough
+  for (w.to(7000ms); w.time < 60s; w.to(w.time + 2000ms)) {  // its responses to requests are enough
     ++w.signs.heard;
     CHECK(w.health.next_deadline() == w.now().steady);
     CHECK(!w.take());
   }
-  w.signs.open = 1;  // and one of these is not answered
+  w.signs.open = 1;  // one request gets no response
   CHECK(w.take() == Look::answer);
 }
 
-TEST_CASE("a health page is asked for however many requests are answered") {
+TEST_CASE("a health page is probed even while the app responds to other requests") {
   auto config = Watched::with_app();
   config.app.health.path = "/health";
   Watched w(config);
@@ -271,7 +268,7 @@ TEST_CASE("a health page is asked for however many requests are answered") {
   }
 }
 
-// Until it is down: how long that takes from the moment at which the next probe is due.
+// Returns the time from the next due probe until the app is down.
 Millis silence_until_down(Watched& w) {
   w.to(w.next());
   const Millis began = w.time;
@@ -283,20 +280,20 @@ Millis silence_until_down(Watched& w) {
   return w.time - began;
 }
 
-TEST_CASE("an app that serves several at once and has stopped is down within 10 s, whatever is open") {
+TEST_CASE("a concurrent app that hangs is down within 10 s, with any number of open requests") {
   Watched w;
   w.probe(beside);
   w.signs.open = GENERATE(0, 1, 20);
-  CHECK(silence_until_down(w) <= 10s - 2s);  // the hang may begin right behind a look
+  CHECK(silence_until_down(w) <= 10s - 2s);  // the hang may begin right after a probe
   CHECK(w.health.app().reason == "no answer within 1s");
-  // Our question still waits in its queue, or a later one does.
+  // This probe, or a later one, still waits in the app's queue.
   w.to(w.time + 30s);
   (void)w.take();
   CHECK(w.end(passed));
   CHECK(w.state() == AppState::up);
 }
 
-TEST_CASE("an app with one connection that is at a long request is up, until that request is given up") {
+TEST_CASE("a single-connection app that handles a long request is up until that request times out") {
   Watched w;
   w.probe(passed);
   w.signs.open = 3;  // two wait behind the first
@@ -305,22 +302,22 @@ TEST_CASE("an app with one connection that is at a long request is up, until tha
   for (const Millis end = w.time + 60s; w.time < end;) {
     w.to(w.next());
     CHECK(!w.on_time());
-    CHECK(!w.take());  // the one probe waits on
+    CHECK(!w.take());  // the same probe is still waiting
   }
-  SECTION("it answers") {
+  SECTION("the app responds") {
     ++w.signs.heard;
     w.signs.open = 0;
     CHECK(!w.end(passed));
     CHECK(w.state() == AppState::up);
     CHECK(w.health.tally().failed == 0);
   }
-  SECTION("it does not") {
+  SECTION("the request times out") {
     ++w.signs.timeouts;
     CHECK(silence_until_down(w) <= 10s);
   }
 }
 
-TEST_CASE("an app with one connection that has taken no request is at none: it has stopped") {
+TEST_CASE("a single-connection app that accepts none of its open requests is down within 10 s") {
   Watched w;
   w.probe(passed);
   w.signs.open = 3;
@@ -328,13 +325,13 @@ TEST_CASE("an app with one connection that has taken no request is at none: it h
   CHECK(silence_until_down(w) <= 10s - 2s);
 }
 
-TEST_CASE("an app with one connection that is silent though nobody has asked it anything has stopped") {
+TEST_CASE("an idle single-connection app that does not respond to a probe is down within 10 s") {
   Watched w;
   w.probe(passed);
   CHECK(silence_until_down(w) <= 10s - 2s);
 }
 
-TEST_CASE("a full queue is no death while the app answers others, or is at a request") {
+TEST_CASE("probes that cannot connect do not mark an app down while it responds to other requests") {
   Watched w;
   w.probe(GENERATE(passed, beside));
   w.signs.open = 1;
@@ -348,7 +345,7 @@ TEST_CASE("a full queue is no death while the app answers others, or is at a req
   CHECK(w.state() == AppState::up);
 }
 
-TEST_CASE("answers to others do not make up for a health page that is late") {
+TEST_CASE("a late health page fails the probe even while the app responds to other requests") {
   auto config = Watched::with_app();
   config.app.health.path = "/health";
   Watched w(config);
@@ -361,11 +358,11 @@ TEST_CASE("answers to others do not make up for a health page that is late") {
     CHECK(w.on_time() == (i == 2));
   }
   CHECK(w.state() == AppState::restarting);
-  CHECK(w.next() == w.time);  // the late probe is given up, and the next one due at once
+  CHECK(w.next() == w.time);  // the late probe is abandoned, and the next one is due at once
   CHECK(w.probe(passed));
 }
 
-TEST_CASE("a health page that comes late passes nothing") {
+TEST_CASE("a late response from the health page counts as a failed probe") {
   auto config = Watched::with_app();
   config.app.health.path = "/health";
   Watched w(config);
@@ -379,7 +376,7 @@ TEST_CASE("a health page that comes late passes nothing") {
   CHECK(w.health.tally().failed == 1);
 }
 
-TEST_CASE("with app.health.check: connection nothing is asked") {
+TEST_CASE("with app.health.check: connection a probe only connects") {
   auto config = Watched::with_app();
   config.app.health.check = config::AppCheck::connection;
   Watched w(config);

@@ -15,7 +15,7 @@ using net::test::from_hex;
 using net::test::RawPeer;
 using Json = nlohmann::json;
 
-// type/id, and for errors the code, for answers the application code.
+// Returns type/id, followed by the code of an error or the application code of a response.
 std::string describe(const RawPeer::Frame& frame) {
   std::string text = std::to_string(static_cast<unsigned>(frame.type)) + "/" +
                      (frame.id == tchannel::no_message_id ? "-" : std::to_string(frame.id));
@@ -69,7 +69,7 @@ struct OneNode {
   boost::asio::io_context io{1};
   TestNode node;
 
-  // The body of the answer to one call to service "ringpop".
+  // Returns the response body of one call to service "ringpop".
   std::string call(const std::string& endpoint, const std::string& body, int expected_code) {
     RawPeer peer(io, node.address);
     peer.send_init();
@@ -93,7 +93,7 @@ struct OneNode {
   }
 };
 
-TEST_CASE("every probe that live nodes were sent gets the answer we chose") {
+TEST_CASE("every probe that was sent to live Ringpop nodes gets the expected frames") {
   OneNode one;
   const Json all = probes();
   CHECK(all.size() == expectations.size());
@@ -113,7 +113,7 @@ TEST_CASE("every probe that live nodes were sent gets the answer we chose") {
   }
 }
 
-TEST_CASE("the endpoints that ringpop's tools ask for answer in its shapes") {
+TEST_CASE("the endpoints of Ringpop's tools respond in Ringpop's format") {
   OneNode one;
   CHECK(Json::parse(one.call("/health", "", 0)) == "ok");
   CHECK(Json::parse(one.call("/admin/lookup", R"({"key":"hello"})", 0)) == Json{{"dest", one.node.address}});

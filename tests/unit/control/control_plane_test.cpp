@@ -23,7 +23,7 @@ struct Cluster {
     REQUIRE(nodes.back()->view != nullptr);
     return *nodes.back();
   }
-  // Each seeded with the first one.
+  // Starts nodes that have the first node as their seed.
   void start(int count) {
     for (int i = 0; i < count; ++i)
       add(quick_config("node-" + std::to_string(i), i == 0

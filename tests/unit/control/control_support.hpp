@@ -30,7 +30,7 @@ inline config::Config quick_config(const std::string& name, std::vector<std::str
   config.gossip.ping_timeout = 300ms;
   config.gossip.ping_req_timeout = 600ms;
   config.gossip.suspect_timeout = 500ms;
-  config.app.address = "127.0.0.1:1";  // nobody is there, and nobody shall mind
+  config.app.address = "127.0.0.1:1";  // nothing listens there, so the app is not required
   config.app.health.required = false;
   return config;
 }
@@ -76,7 +76,7 @@ struct TestNode : Workers {
   void cut(bool) override {}
   void depart(std::function<void()> done) override { boost::asio::post(io, std::move(done)); }
 
-  // As a worker whose app takes no calls.
+  // Acts as a worker whose app accepts no calls.
   static void refuse_calls(const net::TunnelNews& news) {
     std::string errors;
     for (std::string_view rest = news.frames; !rest.empty();) {

@@ -1,4 +1,4 @@
-// Leaving the ring as a value: what is done when, and what does not change it.
+// The state machine of drain and leave: its steps, their timing, and the inputs that it ignores.
 #include "daemon/control/drain.hpp"
 
 #include <catch2/catch.hpp>
@@ -20,13 +20,13 @@ Instant instant(Duration since) {
 }
 constexpr auto grace = limits::drain_close_time;
 
-// Without an app that is to be told, the ring is left at once.
+// Without an app to notify, the node leaves the ring at once.
 void leaves_ring(Drain& drain, Duration since = 0s) {
   CHECK(drain.look(instant(since), {}) == Step::announce);
   CHECK(drain.view().state == DrainState::announcing);
 }
 
-TEST_CASE("a drain serves on for the notice, waits for the app's requests and then stays") {
+TEST_CASE("a drain serves during the notice period, waits for the app's requests and then stays drained") {
   Drain drain({.notice = 1s});
   CHECK(!drain.active());
   CHECK(drain.look(instant(0s), {.told = true}) == Step::none);
@@ -45,7 +45,7 @@ TEST_CASE("a drain serves on for the notice, waits for the app's requests and th
   CHECK(!drain.active());
 }
 
-TEST_CASE("who has not told everybody waits for it, but not for long") {
+TEST_CASE("a drain waits a limited time for all members to be notified") {
   Drain drain({.notice = 1s});
   drain.start(at(0s), 30s);
   leaves_ring(drain);
@@ -58,14 +58,14 @@ TEST_CASE("who has not told everybody waits for it, but not for long") {
   CHECK(patient.look(instant(5s), {}) == Step::show);
 }
 
-TEST_CASE("at the deadline of a drain the app's requests are cut, once, and given a moment") {
+TEST_CASE("at the deadline of a drain the app's requests are cut once, with a short time to close") {
   Drain drain({.notice = 1s});
   drain.start(at(0s), 10s);
   leaves_ring(drain);
   CHECK(drain.look(instant(2s), {.told = true, .at_app = 1}) == Step::show);
   CHECK(!api::has_drained(drain.view()));
   CHECK(drain.look(instant(10s), {.told = true, .at_app = 1}) == Step::cut_at_app);
-  CHECK(api::has_drained(drain.view()));  // sessions and keys that stay go elsewhere from now on
+  CHECK(api::has_drained(drain.view()));  // remaining sessions and keys now move elsewhere
   CHECK(drain.look(instant(10s), {.told = true, .at_app = 1}) == Step::none);
   CHECK(drain.look(instant(10s + grace), {.told = true, .at_app = 1}) == Step::show);
   CHECK(drain.view().state == DrainState::drained);
@@ -86,7 +86,7 @@ TEST_CASE("a new deadline does not bring back the sessions that an overdue drain
   CHECK(drain.view().state == DrainState::drained);
 }
 
-TEST_CASE("who leaves departs when the app has nothing to do, and ends when no connection is left") {
+TEST_CASE("a leaving node departs when the app is idle, and exits when no connection is left") {
   Drain drain({.notice = 1s});
   drain.leave(at(0s), 30s, false);
   CHECK(drain.leaving());
@@ -99,7 +99,7 @@ TEST_CASE("who leaves departs when the app has nothing to do, and ends when no c
   CHECK(drain.look(instant(5s), {.told = true, .workers_empty = true}) == Step::exit);
 }
 
-TEST_CASE("an app that wants to be told keeps its keys until it has answered, or its time is over") {
+TEST_CASE("an app with a drain notification keeps its keys until it responds or times out") {
   const Drain::Options told{.notice = 1s, .prepare = 5s};
   Drain drain(told), leaver(told), slow(told), late(told);
   drain.start(at(0s), 30s);
@@ -139,15 +139,14 @@ TEST_CASE("the last member to leave departs although requests go on coming") {
   CHECK(drain.look(instant(999ms), busy) == Step::none);
   CHECK(drain.look(instant(1s), busy) == Step::show);
   CHECK(drain.look(instant(1s), busy) == Step::depart);
-  Drain stays({.notice = 1s});  // one that is only drained has its requests end
+  Drain stays({.notice = 1s});  // a drain without a leave waits for its requests
   stays.start(at(0s), 30s);
   leaves_ring(stays);
   CHECK(stays.look(instant(1s), busy) == Step::show);
   CHECK(stays.look(instant(1s), busy) == Step::none);
 }
 
-TEST_CASE(
-    "at the deadline of a leave the app's requests are cut, and others, which are only passed on, later") {
+TEST_CASE("at the deadline of a leave the app's requests are cut first, and forwarded requests later") {
   Drain drain({.notice = 1s});
   drain.leave(at(0s), 10s, false);
   leaves_ring(drain);
@@ -161,7 +160,7 @@ TEST_CASE(
   CHECK(drain.look(instant(10s + 2 * grace), {.told = true}) == Step::exit);
 }
 
-TEST_CASE("a second order to leave changes nothing, and one to drain does not keep who leaves") {
+TEST_CASE("a second leave changes nothing, and a drain does not cancel a leave") {
   Drain drain({.notice = 1s});
   drain.leave(at(0s), 10s, false);
   leaves_ring(drain);
@@ -177,11 +176,11 @@ TEST_CASE("a second order to leave changes nothing, and one to drain does not ke
   CHECK(drain.look(instant(6s), {.at_app = 1}) == Step::depart);
   drain.hurry(at(7s));
   CHECK(drain.look(instant(7s), {.at_app = 1}) == Step::cut_all);
-  drain.hurry(at(8s));  // what has been cut keeps its moment
+  drain.hurry(at(8s));  // does not shorten the time to close
   CHECK(drain.look(instant(7s + grace), {.at_app = 1}) == Step::exit);
 }
 
-TEST_CASE("who is drained leaves at once, unless there is something new to tell") {
+TEST_CASE("a drained node leaves at once, unless it has a change to announce") {
   Drain drain({.notice = 1s});
   drain.start(at(0s), 30s);
   leaves_ring(drain);
@@ -195,7 +194,7 @@ TEST_CASE("who is drained leaves at once, unless there is something new to tell"
   CHECK(other.look(instant(60s), {.told = true}) == Step::none);
 }
 
-TEST_CASE("an app that is to end first keeps its leaving ringside, up to the deadline") {
+TEST_CASE("with app_first a leaving node waits for its app to exit, up to the deadline") {
   Drain drain({.notice = 1s, .app_first = true});
   drain.leave(at(0s), 10s, false);
   leaves_ring(drain);
@@ -206,7 +205,7 @@ TEST_CASE("an app that is to end first keeps its leaving ringside, up to the dea
   CHECK(drain.look(instant(3s), {.told = true, .app_ended = true}) == Step::depart);
   CHECK(other.look(instant(10s), {.told = true}) == Step::cut_at_app);
   CHECK(other.look(instant(10s), {.told = true}) == Step::depart);
-  Drain stays({.notice = 1s, .app_first = true});  // a drain is not on its way out: the app is still needed
+  Drain stays({.notice = 1s, .app_first = true});  // a drain does not exit, so the app keeps running
   stays.start(at(0s), 10s);
   leaves_ring(stays);
   CHECK(stays.look(instant(1s), {.told = true}) == Step::show);

@@ -24,7 +24,7 @@ struct Node : Io, TestNode {
     closed = closed || each.closed;
     answer = each.answer;
   }
-  // What the worker was told.
+  // What the worker has received.
   std::string frames;
   std::size_t written = 0;
   bool closed = false;
@@ -70,7 +70,7 @@ TEST_CASE("frames of calls for other services are handed on as they are, and ans
   CHECK(peer.frames()[3].type == FrameType::call_res_continue);
   CHECK(peer.frames()[3].id == 7);
   CHECK(run_until(node.Io::io, [&] { return node.written == answer.size(); }));
-  // Its id may be used again, and what comes twice or too late goes to nobody.
+  // The id may be reused, and a duplicate or late response is dropped.
   node.answer(answer_of(7, "late"), 0);
   peer.send(frames_of(7, "cart"));
   REQUIRE(run_until(node.Io::io, [&] { return node.frames.size() > foreign.size(); }));
@@ -79,7 +79,7 @@ TEST_CASE("frames of calls for other services are handed on as they are, and ans
   CHECK(run_until(node.Io::io, [&] { return node.closed; }));
 }
 
-TEST_CASE("a cancel of a foreign call is handed on; an early answer swallows the rest of its request") {
+TEST_CASE("a cancel of a foreign call is passed on; an early response discards the rest of its request") {
   Node node;
   RawPeer peer(node.Io::io, node.address);
   peer.send_init();
@@ -104,7 +104,7 @@ TEST_CASE("a cancel of a foreign call is handed on; an early answer swallows the
   CHECK(node.frames.size() == first);
 }
 
-TEST_CASE("a peer that sends more than the worker takes gets busy, and its gossip goes on") {
+TEST_CASE("a peer that sends more than the worker accepts gets a busy error, and gossip continues") {
   Node node;
   RawPeer peer(node.Io::io, node.address);
   peer.send_init();

@@ -1,4 +1,4 @@
-// With certificates, what a member says of itself must be what its certificate says.
+// With certificates, the identity in a member's messages must match its certificate.
 #include "daemon/control/membership/gossip_source.hpp"
 
 #include <catch2/catch.hpp>
@@ -47,7 +47,7 @@ ringpop::Request ping_req(const std::string& source, std::vector<Change> changes
   return request;
 }
 
-// An answer that tells of one member.
+// Builds a response with a change for one member.
 template <class Response>
 Response telling(Change change) {
   Response response;
@@ -63,20 +63,20 @@ std::string fault(const ringpop::Request& request, const Speaker& by = speaker) 
   return false_source(by, request, name_of);
 }
 
-TEST_CASE("a member may speak for itself, and pass on what it has heard of others") {
+TEST_CASE("a member may send its own record and relay the records of others") {
   CHECK(fault(ping(b, {record(b, "b"), record(a, "a")})).empty());
   CHECK(fault(ping(b, {record(b, "b.example")})).empty());
   CHECK(fault(join(b)).empty());
   CHECK(fault(ping_req(b)).empty());
 }
 
-TEST_CASE("a request in the name of another address is refused, whatever it is") {
+TEST_CASE("a request with another member's address as its source is refused, for each request type") {
   for (const ringpop::Request& request : {ping(a), join(a), ping_req(a)})
     CHECK_THAT(fault(request), Contains("speaks for " + a) && Contains(b));
   CHECK_THAT(fault(ping(b), {"", {"b"}}), Contains("no address"));
 }
 
-TEST_CASE("who calls itself by another's name is refused, in each kind of message") {
+TEST_CASE("a sender that claims another member's name is refused, in each kind of message") {
   CHECK_THAT(fault(ping(b, {record(a, "a"), record(b, "a")})),
              Contains("speaks for a") && Contains("is for b"));
   CHECK_FALSE(fault(ping_req(b, {record(b, "a")})).empty());
@@ -86,12 +86,12 @@ TEST_CASE("who calls itself by another's name is refused, in each kind of messag
   CHECK(false_source(speaker, ringpop::Rejection{}).empty());
 }
 
-TEST_CASE("who listens where another member is known to be is refused") {
+TEST_CASE("a sender at the known address of another member is refused") {
   CHECK_THAT(fault(ping(a), {a, {"b"}}), Contains("speaks for a"));
   CHECK(fault(ping("127.0.0.1:3"), {"127.0.0.1:3", {"c"}}).empty());  // a newcomer
 }
 
-TEST_CASE("without a certificate anything may come, as ever") {
+TEST_CASE("without a certificate the source of a message is not checked") {
   CHECK(fault(ping(a, {record(b, "a")}), {b, {}}).empty());
   CHECK(false_source({b, {}}, telling<ringpop::PingResponse>(record(b, "a"))).empty());
 }

@@ -1,4 +1,4 @@
-// The file of known members: what is written is read, and nothing that is not whole is.
+// The members file: a written file is read back, and an incomplete or damaged one is refused.
 #include "daemon/control/membership/members_file.hpp"
 
 #include <catch2/catch.hpp>
@@ -21,7 +21,7 @@ std::string why_not(std::string_view text) {
 
 }  // namespace
 
-TEST_CASE("what is written is read again, whatever the number of members") {
+TEST_CASE("a members file survives writing and reading, up to the member limit") {
   MembersFile many{"ringside", {}};
   for (std::size_t i = 0; i < limits::members; ++i)
     many.addresses.push_back("10.1." + std::to_string(i / 200) + "." + std::to_string(i % 200) + ":65535");
@@ -37,13 +37,13 @@ TEST_CASE("what is written is read again, whatever the number of members") {
   CHECK(why_not(write_members_file(many)) == "names more than 4096 members");
 }
 
-TEST_CASE("the text is what the header shows") {
+TEST_CASE("a members file has the documented format") {
   CHECK(write_members_file({"shop", {"10.0.0.1:7601", "10.0.0.2:7601"}}) ==
         "ringside members 1\ncluster: shop\nmember: 10.0.0.1:7601\nmember: 10.0.0.2:7601\n"
         "checksum: 0503a227\n");
 }
 
-TEST_CASE("no beginning of it is read") {
+TEST_CASE("a truncated members file is refused") {
   const std::string text = write_members_file(some);
   for (std::size_t size = 0; size < text.size(); ++size) {
     CAPTURE(size);
@@ -67,7 +67,7 @@ TEST_CASE("no text with a changed byte is read, nor one with something behind it
   CHECK(read_members_file(text + text).has_error());
 }
 
-TEST_CASE("what is refused says why") {
+TEST_CASE("an invalid members file is refused with a reason") {
   CHECK(why_not("ringside members 2\n") == "is of another version of ringside");
   CHECK(why_not("#!/bin/sh\n") == "is not a list of members");
   CHECK(why_not(write_members_file({"", {}})) == "names no cluster");

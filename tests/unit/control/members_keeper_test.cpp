@@ -19,7 +19,7 @@ using net::test::run_until;
 
 namespace fs = std::filesystem;
 
-// A folder that goes with the test.
+// A temporary folder, removed at the end of the test.
 struct Folder {
   Folder() : path(fs::temp_directory_path() / ("ringside-members-" + std::to_string(::getpid()))) {
     fs::remove_all(path);
@@ -51,7 +51,8 @@ const std::vector<std::string> two{"10.0.0.1:7601", "10.0.0.2:7601"};
 
 }  // namespace
 
-TEST_CASE("several changes in a second are one write; what waits is written at the end; nobody is no news") {
+TEST_CASE(
+    "changes within a second are one write, pending ones are written at exit, empty lists are ignored") {
   const Folder folder;
   Keeping k;
   {
@@ -88,7 +89,7 @@ TEST_CASE("a file that is damaged or of another cluster is set aside, and a new 
   CHECK(k.open(folder.path)->remembered() == two);
 }
 
-TEST_CASE("what cannot be read or written is counted and costs nothing, and neither does no folder at all") {
+TEST_CASE("an unusable or missing data folder is not fatal, and a failed write is counted") {
   const Folder folder;
   Keeping k;
   fs::create_directories(folder.path / "members");  // neither a file, nor replaced by one

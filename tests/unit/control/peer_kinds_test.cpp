@@ -1,4 +1,4 @@
-// What runs at a member's address: told by its init message, shown in the view, reported when it cannot fit.
+// The implementation at a member's address: read from its init message, shown in the view, checked for fit.
 #include "daemon/control/membership/peer_kinds.hpp"
 
 #include <algorithm>
@@ -33,7 +33,7 @@ void introduce(RawPeer& peer, const tchannel::Headers& more) {
   peer.send(bytes);
 }
 
-// The peer becomes a member: it says so itself.
+// The peer becomes a member by announcing itself in a ping.
 void gossip(RawPeer& peer) {
   tchannel::CallRequest ping;
   ping.ttl_ms = 1000;
@@ -54,7 +54,7 @@ const api::MemberView* member(const TestNode& node) {
 
 }  // namespace
 
-TEST_CASE("a peer is what its init headers say") {
+TEST_CASE("the init headers of a peer determine its kind") {
   struct Row {
     tchannel::Headers headers;
     PeerKind kind;
@@ -78,7 +78,7 @@ TEST_CASE("a peer is what its init headers say") {
   CHECK(api::kind_of(*node.view, "127.0.0.1:1") == PeerKind::unknown);
 }
 
-TEST_CASE("ringsides know each other as such") {
+TEST_CASE("two ringsides recognize each other's kind and version") {
   boost::asio::io_context io{1};
   TestNode one(io, quick_config("one"));
   one.plane->start();
@@ -125,7 +125,7 @@ TEST_CASE("a ringpop-node member is warned of while names or labels are used, un
   CHECK(node.metrics.ringpop_node_misfits.value() == 0);
 }
 
-TEST_CASE("another version of a ringside is news, and it is kept short") {
+TEST_CASE("a new version of a peer is reported as a change, and a long version is truncated") {
   PeerKinds kinds;
   TchannelIdentity peer{.host_port = "b:1",
                         .process_name = "ringside[1]",
@@ -158,7 +158,7 @@ TEST_CASE("measurements are shown within seconds though nothing has changed") {
   CHECK(one.view->local_health_max == 3);
 }
 
-TEST_CASE("another number of points than Ringpop's is warned of while a Ringpop node is a member") {
+TEST_CASE("a number of points other than Ringpop's causes a warning while a Ringpop node is a member") {
   const int points = GENERATE(100, 200);
   CAPTURE(points);
   auto config = quick_config("solo");
@@ -183,7 +183,7 @@ TEST_CASE("another number of points than Ringpop's is warned of while a Ringpop 
   CHECK(node.plane->ringpop_member().empty());
 }
 
-TEST_CASE("strangers are named once, some at a time, and only those nobody introduced") {
+TEST_CASE("strangers() returns each member of unknown kind once, in batches") {
   PeerKinds kinds;
   CHECK_FALSE(kinds.any_ringpop());
   CHECK(kinds.learn(node_at("b:1")));
@@ -199,7 +199,7 @@ TEST_CASE("strangers are named once, some at a time, and only those nobody intro
   CHECK(kinds.strangers(members, 9) == std::vector<std::string>{"b:1", "c:1", "d:1"});
 }
 
-TEST_CASE("a flood of peers that introduce themselves fills the table and no more") {
+TEST_CASE("the table of peer kinds stops growing at its limit") {
   PeerKinds kinds;
   for (std::size_t i = 0; i < limits::peer_kinds; ++i)
     CHECK(kinds.learn(node_at("10.0.0.1:" + std::to_string(i))));

@@ -62,7 +62,7 @@ TEST_CASE(
   CHECK(tell_protocol("POST / HTTP/1.1") == PeerProtocol::tchannel);
 }
 
-TEST_CASE("TChannel is for the control thread, or for a worker when its init tells the hop") {
+TEST_CASE("a TChannel connection goes to a worker if its init has a hop, else to the control thread") {
   const auto init = [](tchannel::Headers more, tchannel::FrameType type = tchannel::FrameType::init_req) {
     tchannel::Init said;
     said.headers = {{"host_port", "0.0.0.0:0"}, {"process_name", "test"}};
@@ -78,7 +78,7 @@ TEST_CASE("TChannel is for the control thread, or for a worker when its init tel
   CHECK(tell_protocol(plain) == PeerProtocol::tchannel);
   CHECK(tell_protocol(hop) == PeerProtocol::calls);
   CHECK(tell_protocol(hop + "more") == PeerProtocol::calls);
-  // What is wrong the control thread complains of.
+  // Invalid inits go to the control thread, which reports them.
   for (const char* bad : {"0", "-1", "9", "x", ""})
     CHECK(tell_protocol(init({{"ringside_hop", bad}})) == PeerProtocol::tchannel);
   CHECK(tell_protocol(init({{"ringside_hop", "2"}}, tchannel::FrameType::init_res)) ==
@@ -98,14 +98,14 @@ TEST_CASE("a connection with HTTP/2's preface is handed over with all bytes read
     CHECK((port.http2.size() > before) == (cut >= preface.size()));
     peer.send(std::string_view(sent).substr(cut));
     REQUIRE(run_until(port.io, [&] { return port.http2.size() > before; }));
-    // What was not read yet is still in the socket; together it is all there.
+    // Unread bytes are still in the socket; both parts together are complete.
     std::string got = port.http2.back();
     char rest[64];
     const auto more = ::recv(port.fds.back(), rest, sizeof rest, MSG_DONTWAIT);
     if (more > 0) got.append(rest, static_cast<std::size_t>(more));
     CHECK(got == sent);
     CHECK(port.remotes.back() == "127.0.0.1");
-    // Ours to use: the peer hears what is written to the descriptor.
+    // The descriptor is usable: the peer receives what is written to it.
     REQUIRE(::send(port.fds.back(), "\0\x10\xd0\0\0\0\0\1\0\0\0\0\0\0\0\0", 16, MSG_NOSIGNAL) == 16);
     REQUIRE(peer.wait_frames(1));
   }
@@ -127,7 +127,7 @@ TEST_CASE("TLS is known by its first byte, and goes to the workers only where th
   CHECK(port.tls[0] == hello);
 }
 
-TEST_CASE("where only TLS is spoken a plain peer is told so, and its bytes go nowhere") {
+TEST_CASE("a port that requires TLS sends a plain peer an error and closes the connection") {
   Port port;
   port.port->take(false, true);
   for (const std::string& first : {std::string(1, '\0'), std::string("P"), preface}) {
@@ -141,7 +141,7 @@ TEST_CASE("where only TLS is spoken a plain peer is told so, and its bytes go no
   CHECK(port.http2.empty());
 }
 
-TEST_CASE("a connection that says nothing, or not enough, is closed when its time is over") {
+TEST_CASE("a connection that sends too few bytes to detect its protocol is closed after the timeout") {
   Port port(100, 100ms);
   RawPeer silent(port.io, port.listening.address().to_string());
   RawPeer slow(port.io, port.listening.address().to_string());

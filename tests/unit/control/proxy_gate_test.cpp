@@ -75,11 +75,11 @@ TEST_CASE("a forwarded request is checked: the head, the ring, the keys; each di
     const char* verdict;
   };
   const auto row = GENERATE(values<Row>({
-      {"as it should be", true, true, true, true, "served"},
+      {"valid request", true, true, true, true, "served"},
       {"another ring", true, false, false, true, "1 ringpop.request-proxy.invalid-checksum"},
       {"another ring, not enforced", false, false, false, true, "served"},
-      {"another's key", true, false, true, false, "served"},
-      {"another's key, enforced", true, true, true, false, "1 ringpop.request-proxy.invalid-key"},
+      {"another member's key", true, false, true, false, "served"},
+      {"another member's key, enforced", true, true, true, false, "1 ringpop.request-proxy.invalid-key"},
       {"both: the ring comes first", true, true, false, false, "1 ringpop.request-proxy.invalid-checksum"},
       {"both, only keys enforced", false, true, false, false, "1 ringpop.request-proxy.invalid-key"},
   }));
@@ -141,7 +141,7 @@ TEST_CASE("bodies over what may be held get a 429 of ringpop-node's type, and ro
   CHECK(gated.verdict(head) == "served");
 }
 
-TEST_CASE("an answer that comes after the end of the gate harms nobody") {
+TEST_CASE("a response that arrives after the gate is destroyed is ignored") {
   Gated gated;
   static_cast<void>(gated.send(ringpop::encode(gated.request(gated.key_of("here")))));
   REQUIRE(run_until(gated.io, [&] { return gated.served.size() == 1; }));
@@ -152,7 +152,7 @@ TEST_CASE("an answer that comes after the end of the gate harms nobody") {
   CHECK(gated.metrics.proxy_in_flight.value() == 1);
 }
 
-TEST_CASE("a worker's call goes out as ringpop-node makes it") {
+TEST_CASE("a worker's call is sent in the format of ringpop-node") {
   Gated gated;
   std::optional<tchannel::CallRequest> seen;
   gated.peer.on_call = [&](net::IncomingCall call) {

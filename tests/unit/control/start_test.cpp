@@ -1,4 +1,4 @@
-// What a control plane says and promises at its start and end: addresses, seeds that do not answer, phases,
+// The start and end of a control plane: addresses, seeds that do not respond, phases,
 // leaving.
 #include <catch2/catch.hpp>
 
@@ -14,7 +14,7 @@ namespace {
 using api::Phase;
 using ringpop::Status;
 
-TEST_CASE("a port in use is one sentence with the address, the option and what to do") {
+TEST_CASE("the error for a port in use names the address, the option and the remedy") {
   boost::asio::io_context io{1};
   const TestNode first(io, quick_config("a"));
   auto config = quick_config("b");
@@ -115,7 +115,7 @@ TEST_CASE("a node whose seeds do not answer is not ready and goes on trying, unl
   CHECK_THAT(node.view->phase_reason, Catch::Contains("connection refused") && Catch::Contains("join.alone"));
   CHECK(node.metrics.ready.value() == 0);
 
-  auto late = quick_config("late");  // the seed comes up after all
+  auto late = quick_config("late");  // the seed starts late
   late.listen.peer = nobody.address();
   TestNode seed(io, late);
   REQUIRE(seed.error.empty());
@@ -124,7 +124,7 @@ TEST_CASE("a node whose seeds do not answer is not ready and goes on trying, unl
   CHECK(node.view->phase == Phase::ready);
 }
 
-TEST_CASE("the first member of a cluster, which its seeds name too, serves by itself after a while") {
+TEST_CASE("a first member that is in its own seed list becomes ready alone after a delay") {
   boost::asio::io_context io{1};
   const ringside::test::ReservedPort nobody, own;
   auto config = quick_config("first", {own.address(), nobody.address()});
@@ -135,14 +135,14 @@ TEST_CASE("the first member of a cluster, which its seeds name too, serves by it
   REQUIRE(run_until(io, [&] { return first.view->phase == Phase::ready; }, 15s));
   CHECK(Clock::now() - start >= limits::first_member_time);
 
-  config.join.seeds = {own.address()};  // nobody else is to be waited for
+  config.join.seeds = {own.address()};  // no other seed to wait for
   first.plane->stop();
   TestNode only(io, config);
   only.plane->start();
   CHECK(run_until(io, [&] { return only.view->phase == Phase::ready; }, 2s));
 }
 
-TEST_CASE("with join.min_members a node promises nothing before it knows that many") {
+TEST_CASE("with join.min_members a node is not ready before it knows that many members") {
   boost::asio::io_context io{1};
   auto config = quick_config("a");
   config.join.min_members = 2;
@@ -206,11 +206,11 @@ TEST_CASE("a node alone leaves without waiting for others, and after stop nothin
   a.plane->leave(30s);
   REQUIRE(run_until(io, [&] { return a.exits > 0; }, 5s));
   CHECK(Clock::now() - start <
-        limits::leave_periods * config.gossip.period);  // what it would take to tell others
+        limits::leave_periods * config.gossip.period);  // the time that notifying others would take
   a.plane->stop();
   a.view = nullptr;
   io.restart();
-  io.run();  // ends by itself: nothing is left that waits
+  io.run();  // returns because no handler is pending
   CHECK(a.view == nullptr);
 }
 

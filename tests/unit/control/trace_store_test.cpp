@@ -1,4 +1,4 @@
-// The traces that are in force: renewed, expired, removed, and never more than a few.
+// The active traces: renewal, expiry, removal and the limit on their number.
 #include "daemon/control/ringpop/trace_store.hpp"
 
 #include <catch2/catch.hpp>
@@ -34,14 +34,14 @@ TEST_CASE("a trace is in force until its time has passed, and renewed when it is
   CHECK(store.empty());
 }
 
-TEST_CASE("a trace that has expired when it comes ends the one it renews") {
+TEST_CASE("renewing a trace with an expired time removes it") {
   TraceStore store;
   REQUIRE(store.add(now, order("a", 10s)));
   REQUIRE(store.add(now, order("a", 0s)));
   CHECK(store.empty());
 }
 
-TEST_CASE("removing takes the same sink, whatever its level, and no other") {
+TEST_CASE("remove() deletes the trace with the same sink at any level, and no other") {
   TraceStore store;
   REQUIRE(store.add(now, order("a", 10s)));
   REQUIRE(store.add(now, order("b", 10s)));
@@ -56,7 +56,7 @@ TEST_CASE("removing takes the same sink, whatever its level, and no other") {
   CHECK(store.current(now).size() == 1);
 }
 
-TEST_CASE("only so many traces are taken; an expired one makes room, a renewed one needs none") {
+TEST_CASE("the number of traces is limited; an expired one frees a slot and a renewal needs none") {
   TraceStore store;
   for (std::size_t i = 0; i < limits::traces; ++i)
     REQUIRE(store.add(now, order(std::to_string(i), i == 0 ? 5s : 10s)));

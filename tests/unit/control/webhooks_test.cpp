@@ -1,4 +1,4 @@
-// Webhooks against a server that answers as the test says: order, signature, retries, and what is dropped.
+// Webhooks against a scripted server: order, signature, retries, and dropped events.
 #include "daemon/control/webhooks.hpp"
 
 #include <boost/asio/io_context.hpp>
@@ -33,7 +33,7 @@ struct Told {
   }
 };
 
-// Runs the webhooks of one URL; what was told is read after the server is gone.
+// Runs the webhooks of one URL; the received requests are read after the server is gone.
 struct World {
   explicit World(std::vector<int> answers) : statuses(std::move(answers)) {}
 
@@ -67,7 +67,7 @@ struct World {
 
 }  // namespace
 
-TEST_CASE("an answer of 4xx is for good, but for 408 and 429; no answer and 5xx are tried again") {
+TEST_CASE("a webhook is retried after no response, 408, 429 or 5xx, but not after another 4xx") {
   for (const int status : {200, 202, 204, 299})
     CHECK(control::judge_webhook_answer(status) == WebhookVerdict::delivered);
   for (const int status : {0, 408, 429, 500, 503, 599})
@@ -76,7 +76,7 @@ TEST_CASE("an answer of 4xx is for good, but for 408 and 429; no answer and 5xx 
     CHECK(control::judge_webhook_answer(status) == WebhookVerdict::refused);
 }
 
-TEST_CASE("events are posted in order, signed, each again until it is taken") {
+TEST_CASE("events are posted in order and signed, and each is retried until it is delivered or refused") {
   World world({204, 500, 0, 204, 404});
   const test::TempDir folder;
   auto config = world.config_for("/told?by=ringside");
@@ -94,7 +94,7 @@ TEST_CASE("events are posted in order, signed, each again until it is taken") {
   CHECK(world.metrics.webhook_retried.value() == 2);
   CHECK(world.metrics.webhook_refused.value() == 1);
   REQUIRE(world.told.size() == 6);
-  // The state, the first event three times, the second (refused for good), the third.
+  // The state, the first event three times, the second (refused permanently), the third.
   std::string order;
   for (const Told& told : world.told) {
     const auto body = nlohmann::json::parse(told.body);
@@ -134,7 +134,7 @@ TEST_CASE("a secret that cannot be read, an empty one and a wrong address are er
   CHECK_FALSE(Webhooks::open(io, config, metrics).has_value());
 }
 
-TEST_CASE("a path is told at the app, wherever that is registered at the moment") {
+TEST_CASE("a webhook with only a path is posted to the app's current address") {
   World world({});
   config::Config config;
   config.events.webhooks = {{"/ring/events", {}, "", ""}};
@@ -158,7 +158,7 @@ TEST_CASE("a path is told at the app, wherever that is registered at the moment"
   CHECK(world.told.front().head.starts_with("POST /ring/events HTTP/1.1\r\nHost: " + world.server.address()));
 }
 
-TEST_CASE("a control plane tells its webhooks what happens to it") {
+TEST_CASE("a control plane posts its state to its webhooks when it starts") {
   World world({});
   auto config = control::test::quick_config("a");
   config.events.webhooks = {{"http://" + world.server.address() + "/", {}, "", ""}};

@@ -28,7 +28,7 @@ struct Host {
     REQUIRE(actors.enter(key, 0, stamp, type, now.steady) == Entry::goes);
     actors.leave(key, 0, 200, now.steady);
   }
-  // What is due is carried out.
+  // Carries out a due timer or deactivation.
   Entry carry_out(const Actors::Due& due, std::uint64_t stamp = 0, std::optional<int> status = 200) {
     const Entry entry = actors.enter(due.key, due.number, stamp, type, now.steady);
     if (entry == Entry::goes) actors.leave(due.key, due.number, status, now.steady);
@@ -39,7 +39,7 @@ struct Host {
     REQUIRE_FALSE(actors.set_timer(a, {.name = "t", .registration = {.times = times}},
                                    *make_schedule(times, dapr::Begins::now, now.wall), now));
   }
-  // One that is due now. False: it is refused.
+  // Adds a timer that is due now. False: it is refused.
   bool add_timer(std::string_view key, std::string name, std::size_t bytes = 0) {
     return !actors.set_timer(key,
                              {.name = std::move(name), .registration = {.data = std::string(bytes, '1')}},
@@ -54,7 +54,7 @@ struct Host {
 
 }  // namespace
 
-TEST_CASE("an actor is deactivated when it was idle, and each call puts this off") {
+TEST_CASE("an idle actor is deactivated, and each call postpones the deactivation") {
   Host host;
   host.call();
   host.pass(9s);
@@ -64,7 +64,7 @@ TEST_CASE("an actor is deactivated when it was idle, and each call puts this off
   host.pass(1s);
   const auto due = host.actors.next(host.now);
   REQUIRE((due && !due->timer));
-  CHECK(host.actors.is_active(a));  // until the app has heard of it
+  CHECK(host.actors.is_active(a));  // until the deactivation has reached the app
   CHECK(host.carry_out(*due) == Entry::goes);
   CHECK_FALSE(host.actors.is_active(a));
   CHECK(host.actors.wake_at() == never);
@@ -82,7 +82,7 @@ TEST_CASE("a call that comes before the deactivation keeps the actor") {
   CHECK(host.actors.wake_at() <= host.now.steady + 10s);
 }
 
-TEST_CASE("an actor that works is not idle") {
+TEST_CASE("an actor with a call in progress is not idle") {
   Host host;
   REQUIRE(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::goes);
   host.pass(60s);
@@ -91,7 +91,7 @@ TEST_CASE("an actor that works is not idle") {
   CHECK(host.actors.wake_at() == host.now.steady + 10s);
 }
 
-TEST_CASE("a timer calls in its rhythm while the actor is active, and keeps it so") {
+TEST_CASE("a timer fires at its period and keeps its actor active") {
   Host host;
   host.set_timer({.due_time = "1s", .period = "R3/PT6S"});
   for (const auto pause : {1s, 6s, 6s}) {
@@ -116,7 +116,7 @@ TEST_CASE("timers end with their actor") {
   CHECK(host.actors.wake_at() == never);
 }
 
-TEST_CASE("a timer that was removed or replaced while its call waited is silent") {
+TEST_CASE("a timer that was removed or replaced while its call waited does not fire") {
   Host host;
   host.set_timer({});
   const auto due = host.actors.next(host.now);
@@ -156,7 +156,7 @@ TEST_CASE("a deactivation that fails is tried again while the actor is outdated"
   CHECK(host.actors.wake_at() == host.now.steady + 1s);
 }
 
-TEST_CASE("actors that live elsewhere are deactivated, and another process of the app has none") {
+TEST_CASE("actors that have moved are deactivated, and all actors are forgotten when the app restarts") {
   Host host;
   host.call();
   host.actors.release([](std::string_view) { return true; }, host.now.steady);
@@ -169,7 +169,7 @@ TEST_CASE("actors that live elsewhere are deactivated, and another process of th
   CHECK(host.actors.count().empty());
 }
 
-TEST_CASE("a chain of calls has a depth") {
+TEST_CASE("the depth of a chain of actor calls is limited") {
   Host host;
   CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::goes);
   CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::goes);
@@ -206,7 +206,7 @@ TEST_CASE(
   host.call(0, "dapr/T/b");
 }
 
-TEST_CASE("a timer that has not reached the app comes again, unless its lifetime is over") {
+TEST_CASE("a timer call that has not reached the app is retried, unless its TTL is over") {
   const bool expires = GENERATE(false, true);
   Host host;
   host.set_timer({.ttl = expires ? "500ms" : ""});
@@ -241,7 +241,7 @@ TEST_CASE("an instance counts as gone after four activations without a response"
   CHECK_FALSE(host.actors.is_active(a));
 }
 
-TEST_CASE("a deactivation that is not delivered leaves the count of those without a response") {
+TEST_CASE("an undelivered deactivation does not change the count of unanswered ones") {
   Host host;
   host.call();
   for (const auto status : std::array<std::optional<int>, 3>{std::nullopt, 503, std::nullopt}) {
@@ -252,7 +252,7 @@ TEST_CASE("a deactivation that is not delivered leaves the count of those withou
   CHECK(host.deactivation().activates);
 }
 
-TEST_CASE("a deactivation counts if the app answers it after its timeout") {
+TEST_CASE("a deactivation takes effect if the app responds after its timeout") {
   Host host;
   host.call();
   host.pass(10s);
@@ -267,7 +267,7 @@ TEST_CASE("a deactivation counts if the app answers it after its timeout") {
   CHECK((host.actors.wake_at() != never) == (status == 503));
 }
 
-TEST_CASE("no more than so many timers and deactivations are under way at the same time") {
+TEST_CASE("the number of timers and deactivations in flight is limited") {
   Host host;
   Actors few({.at_once = 1});
   for (const char* key : {"dapr/T/1", "dapr/T/2"})

@@ -1,4 +1,4 @@
-// What the store has of an actor: operations on its state, its reminders, and the bytes.
+// The stored document of an actor: operations on its state, its reminders, and its encoding.
 #include "daemon/dapr/document.hpp"
 
 #include <algorithm>
@@ -56,7 +56,7 @@ TEST_CASE("operations run in their order, and values keep their bytes") {
   CHECK(stamp_of(encode(document)) == 7);
 }
 
-TEST_CASE("a value expires at its time; saved again without one it stays") {
+TEST_CASE("a value expires after its TTL, unless it is saved again without one") {
   Document document =
       with({{.key = "short", .value = "1", .ttl = 2s}, {.key = "long", .value = "1", .ttl = 9s}});
   CHECK(value(document, "short", now + 1999ms) == "1");
@@ -68,7 +68,7 @@ TEST_CASE("a value expires at its time; saved again without one it stays") {
   CHECK(value(document, "long", now + 99h) == "2");
 }
 
-TEST_CASE("a large transaction leaves the keys sorted, and the last operation on a key counts") {
+TEST_CASE("a large transaction leaves the keys sorted, and the last operation on a key wins") {
   Document document = with({{.key = "5", .value = "old"}, {.key = "x", .value = "old"}});
   std::vector<Operation> operations;
   for (int number = 20'000; number > 0; --number)
@@ -81,7 +81,7 @@ TEST_CASE("a large transaction leaves the keys sorted, and the last operation on
   CHECK(value(document, "7") == std::nullopt);
 }
 
-TEST_CASE("without state there is no stamp, and without reminders nothing is left") {
+TEST_CASE("a document without state has no stamp, and is empty unless it has reminders") {
   Document document = with({{.key = "a", .value = "1"}});
   document.apply(std::vector<Operation>{{.removes = true, .key = "a"}}, now, 8);
   CHECK(document.stamp == 0);
@@ -90,7 +90,7 @@ TEST_CASE("without state there is no stamp, and without reminders nothing is lef
   CHECK_FALSE(document.empty());
 }
 
-TEST_CASE("the next reminder is the earliest, and each keeps its own rhythm") {
+TEST_CASE("the next reminder is the earliest, and each keeps its own period") {
   Document document;
   document.set(reminder("often", {.period = "R2/PT2S"}));
   document.set(reminder("once", {.due_time = "3s"}));
@@ -106,7 +106,7 @@ TEST_CASE("the next reminder is the earliest, and each keeps its own rhythm") {
   CHECK(document.reminders.empty());
 }
 
-TEST_CASE("a failed reminder comes again after a second, later less often, and then goes on as before") {
+TEST_CASE("a failed reminder is retried with backoff, and resumes its period after a success") {
   Document document;
   document.set(reminder("r", {.due_time = "0s", .period = "1h"}));
   WallTime at = now;

@@ -1,4 +1,4 @@
-// What an installation of Dapr has of its actors, as the documents of ringside.
+// The import of the actors of a Dapr installation into documents of ringside.
 #include "daemon/dapr/import.hpp"
 
 #include <catch2/catch.hpp>
@@ -40,7 +40,7 @@ std::vector<std::string> subjects(const Import& import) {
 
 }  // namespace
 
-TEST_CASE("rows of the state store become documents; others are problems") {
+TEST_CASE("actor rows of the state store become documents, and other rows are reported as problems") {
   Import import("shop", now);
   import.add_row("shop||Cart||7||items", "[1]", {});
   import.add_row("shop||Cart||7||note", "2", now + 5s);
@@ -58,7 +58,7 @@ TEST_CASE("rows of the state store become documents; others are problems") {
   CHECK(subjects(import) == std::vector<std::string>{"shop||Cart||a||b||items", "shop||plain"});
 }
 
-TEST_CASE("reminders go on where the scheduler was") {
+TEST_CASE("imported reminders continue from the scheduler's position") {
   Import import("shop", now);
   const std::string name = "default||Cart||7||";
   const auto add = [&](const std::string& reminder, const std::string& value) {
@@ -93,7 +93,7 @@ TEST_CASE("reminders go on where the scheduler was") {
   CHECK(decode(encode(cart)) == cart);
 }
 
-TEST_CASE("the counter of a former reminder of the same name does not count") {
+TEST_CASE("the counter of a former reminder with the same name is ignored") {
   Import import("shop", now);
   const std::string name = "default||Cart||7||again";
   import.add_key(std::string(counters_prefix) + name, number(1, 8) + number(2, 1) + field(3, time(995)));
@@ -122,7 +122,7 @@ TEST_CASE("reminders above half of the limit are a problem") {
   CHECK(subjects(import) == std::vector<std::string>{"dapr/Cart/7"});
 }
 
-TEST_CASE("each job that is not taken over is a problem") {
+TEST_CASE("each job that is not imported is reported as a problem") {
   Import import("shop", now);
   const std::string due = field(3, time(1010)), key = std::string(jobs_prefix) + "default||Cart||7||r";
   import.add_key(std::string(counters_prefix) + "default||Other||1||r", "\xff");  // it has no job of this app
@@ -135,7 +135,7 @@ TEST_CASE("each job that is not taken over is a problem") {
   SECTION("a time out of range") {
     import.add_key(key, job(field(3, "\x08\xff\xff\xff\xff\xff\xff\xff\xff\x7f"), ""));
   }
-  SECTION("data that are no JSON") {
+  SECTION("data that is not JSON") {
     import.add_key(key, job(due, "", 0, field(1, "{")));
   }
   SECTION("data of another type") {
@@ -158,7 +158,7 @@ TEST_CASE("each job that is not taken over is a problem") {
   CHECK(import.problems().size() == 1);
 }
 
-TEST_CASE("what will not work after the import is a problem") {
+TEST_CASE("data that will not work after the import is reported as a problem") {
   Import import("shop", now);
   const std::string long_key =
       "shop||Cart||" + std::string(900, ' ') + "||items";  // each blank is three bytes in the store

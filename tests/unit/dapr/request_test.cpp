@@ -27,7 +27,7 @@ std::string field(int number, std::string_view text) {
 
 }  // namespace
 
-TEST_CASE("paths of actors name them, and the app gets the rest as it came") {
+TEST_CASE("an actor path names the actor, and the app gets the rest unchanged") {
   const Target call = read_target("/v1.0/actors/Cart/a%2Fb%20c/method/add%20one/x?n=%201");
   CHECK(call.what == What::call);
   CHECK(call.actor == ActorName{"Cart", "a/b c"});
@@ -43,7 +43,7 @@ TEST_CASE("paths of actors name them, and the app gets the rest as it came") {
   }
 }
 
-TEST_CASE("apps, pages, and what ringside has for other parts of Dapr") {
+TEST_CASE("Dapr paths for invocation and health are recognized, and unsupported ones name an alternative") {
   const Target invoke = read_target("/v1.0/invoke/shop/method/cart/7?a=1");
   CHECK(invoke.what == What::invoke);
   CHECK(invoke.name == "shop");
@@ -71,7 +71,7 @@ TEST_CASE("no two actors share a key") {
   CHECK(actor_of("dapr/x") == std::nullopt);
 }
 
-TEST_CASE("operations of a transaction, in JSON") {
+TEST_CASE("the operations of a transaction are read from JSON") {
   const auto read = [](std::string_view body) { return read_operations(body, Encoding::json); };
   const auto good =
       read(R"( [{"operation":"upsert","request":{"key":"a\u0062","value": {"n":9007199254740993 , "s":"]}"},
@@ -98,7 +98,7 @@ TEST_CASE("operations of a transaction, in JSON") {
   }
 }
 
-TEST_CASE("settings of timers and reminders, in JSON") {
+TEST_CASE("the settings of timers and reminders are read from and written to JSON") {
   const auto read = [](std::string_view body) {
     return read_registration(body, Encoding::json, Registered::reminder);
   };
@@ -170,7 +170,7 @@ TEST_CASE("messages that are malformed or of other services are refused") {
   CHECK(unframe("").error().status == 400);
 }
 
-TEST_CASE("parts of JSON are those of its text") {
+TEST_CASE("JSON members and elements are returned as slices of the original text") {
   const auto members = members_of(R"( { "a" : [ 1, {"b":"}"} ] , "c":-1.50, "a":"last" , "e":"\\" } )");
   REQUIRE(members);
   CHECK(members->size() == 4);
@@ -185,7 +185,7 @@ TEST_CASE("parts of JSON are those of its text") {
   CHECK_FALSE(members_of("[]"));
 }
 
-TEST_CASE("an app says which actors it has; an entry of its own takes nothing from the top level") {
+TEST_CASE("an app's config lists its actor types, and a per-type entry inherits nothing from the top level") {
   const auto parsed = parse_app_config(R"({"entities":["plain","own","nested"],"actorIdleTimeout":"3s",
       "reentrancy":{"enabled":true,"maxStackDepth":5},"entitiesConfig":[{"entities":["own"],"actorIdleTimeout":""},
       {"entities":["nested"],"actorIdleTimeout":"0h0m1s0ms0μs","reentrancy":{"enabled":true}}]})");
@@ -210,7 +210,7 @@ TEST_CASE("an app says which actors it has; an entry of its own takes nothing fr
   CHECK_FALSE(has_type(label, hash_of_type("dapr/other/7")));
 }
 
-TEST_CASE("a setting that cannot be used is named once, and has its default") {
+TEST_CASE("an invalid actor setting is reported once, and its default applies") {
   const auto ignored = [](const std::string& settings) {
     const auto parsed = parse_app_config(R"({"entities":["a","b"],)" + settings + "}");
     REQUIRE(parsed);
@@ -231,7 +231,7 @@ TEST_CASE("a setting that cannot be used is named once, and has its default") {
   CHECK(parse_app_config(R"({"entities":["a",1]})")->ignored.size() == 1);
 }
 
-TEST_CASE("the label of the types fits gossip, however many there are") {
+TEST_CASE("the label of up to 50 actor types fits into gossip") {
   const auto keys = [](int number) { return "dapr/T" + std::to_string(number) + "/"; };
   AppConfig config;
   for (int count = 1; count <= 50; ++count) {

@@ -59,7 +59,7 @@ TEST_CASE("a step of months follows the calendar") {
   CHECK(january + Step{1, 1h} == std::chrono::sys_days(std::chrono::year(2025) / 2 / 28) + 1h);
 }
 
-TEST_CASE("the first call and those that follow") {
+TEST_CASE("due time, period and TTL determine the call times of a schedule") {
   struct Row {
     dapr::Times times;
     Begins begins;
@@ -90,7 +90,7 @@ TEST_CASE("the first call and those that follow") {
   }
 }
 
-TEST_CASE("what makes no sense is refused with a reason") {
+TEST_CASE("an invalid schedule is refused with a reason") {
   const std::vector<std::pair<dapr::Times, std::string>> rows{
       {{.due_time = "soon"}, "due time"},
       {{.period = "often"}, "period"},
@@ -110,7 +110,7 @@ TEST_CASE("what makes no sense is refused with a reason") {
   }
 }
 
-TEST_CASE("calls that were missed become one, and the rhythm stays") {
+TEST_CASE("missed calls are merged into one, and the period stays aligned") {
   Schedule schedule = *make_schedule({.due_time = "1s", .period = "10s"}, Begins::now, now);
   REQUIRE(schedule.advance(now + 57s));
   CHECK(schedule.due == now + 51s);

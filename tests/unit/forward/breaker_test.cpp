@@ -14,7 +14,7 @@ const Instant start_of_time{1000s};
 const BreakerPolicy policy{.failures = 3, .open = 1s, .detour = 2s, .hold = 30s};
 }  // namespace
 
-TEST_CASE("a breaker opens at the last of its failures in a row, once, and says so") {
+TEST_CASE("a breaker opens after the configured number of consecutive failures, and reports it once") {
   Breaker breaker;
   for (int i = 0; i < 2; ++i) {
     CHECK(breaker.ask(start_of_time, policy, false) == Verdict::send);
@@ -38,11 +38,10 @@ TEST_CASE("an open breaker lets one request through in each pause") {
   CHECK(breaker.ask(start_of_time + 1999ms, policy, false) == Verdict::hold);
   CHECK(breaker.ask(start_of_time + 2s, policy, false) == Verdict::send);
   CHECK(breaker.ask(start_of_time + 60s, policy, false) ==
-        Verdict::send);  // nobody has told what became of the last
+        Verdict::send);  // the last probe has no result yet
 }
 
-TEST_CASE(
-    "requests are held while the members may find out that the member is dead, and refused afterwards") {
+TEST_CASE("an open breaker holds requests until the hold time is over, and refuses them afterwards") {
   Breaker breaker;
   for (int i = 0; i < 3; ++i) (void)breaker.fail(start_of_time + i * 5s, policy);
   CHECK(breaker.ask(start_of_time + 29s, policy, false) == Verdict::send);  // a probe
@@ -51,7 +50,7 @@ TEST_CASE(
   CHECK(breaker.ask(start_of_time + 30s, policy, false) == Verdict::refuse);
 }
 
-TEST_CASE("requests go by way of another member, where there is one, after a moment without an answer") {
+TEST_CASE("an open breaker detours requests through another member, if there is one, after a delay") {
   Breaker breaker;
   for (int i = 0; i < 3; ++i) (void)breaker.fail(start_of_time + i * 400ms, policy);
   CHECK(breaker.ask(start_of_time + 1700ms, policy, true) == Verdict::hold);
@@ -63,7 +62,7 @@ TEST_CASE("requests go by way of another member, where there is one, after a mom
   CHECK(breaker.ask(start_of_time + 31s, policy, false) == Verdict::refuse);
 }
 
-TEST_CASE("failures of requests that were under way when it opened do not keep a breaker open longer") {
+TEST_CASE("failures of requests that were in flight when a breaker opened do not keep it open longer") {
   Breaker breaker;
   for (int i = 0; i < 3; ++i) (void)breaker.fail(start_of_time, policy);
   for (int i = 0; i < 100; ++i) (void)breaker.fail(start_of_time + 900ms, policy);

@@ -1,4 +1,4 @@
-// Requests that are not simply for the owner of their key: for a named member, for this node, or of a session.
+// Requests that are not routed by key alone: for a named member, for this node, or of a session.
 #include <catch2/catch.hpp>
 
 #include "tests/unit/forward/routing_support.hpp"
@@ -10,11 +10,11 @@ using namespace ringside::forward;
 using namespace std::chrono_literals;
 using namespace ringside::test;
 
-TEST_CASE("a request for a named member is for that one or nobody, whatever the ring says") {
+TEST_CASE("a request for a named member goes only to that member, regardless of the ring") {
   const auto ring = ring_of({"a", "c"}, 1), moved = ring_of({"a", "b"}, 2);
   const Subject named{"", 0, false, start_of_time + 5s, false, {"b", "b:1"}};
   const auto at_b = [](int number) { return Step(SendToPeer{{"b", "b:1"}, number}); };
-  SECTION("it is tried again as long as it surely was not executed, for a second in all") {
+  SECTION("an unexecuted request is retried for one second in total") {
     Routing routing({}, named, "a:1");
     CHECK(routing.start(start_of_time, {*ring}) == at_b(1));
     CHECK(routing.on_failure(start_of_time, Outcome::not_executed, true, {*ring}) ==
@@ -25,19 +25,19 @@ TEST_CASE("a request for a named member is for that one or nobody, whatever the 
           Step(GiveUp{Failure::unreachable, false}));
     CHECK_FALSE(routing.rerouted());
   }
-  SECTION("a ring that moves while it waits is no reason to look elsewhere") {
+  SECTION("a ring change during the wait does not reroute the request") {
     Routing routing({}, named, "a:1");
     (void)routing.start(start_of_time, {*ring});
     (void)routing.on_failure(start_of_time, Outcome::not_executed, true, {*ring});
     CHECK(routing.on_wake(start_of_time + 100ms, {*moved}) == Step(Wait{start_of_time + 250ms}));
   }
-  SECTION("what may have run is not repeated") {
+  SECTION("a request that may have run is not repeated") {
     Routing routing({}, named, "a:1");
     (void)routing.start(start_of_time, {*ring});
     CHECK(routing.on_failure(start_of_time, Outcome::maybe_executed, true, {*ring}) ==
           Step(GiveUp{Failure::maybe_executed, true}));
   }
-  SECTION("and nobody serves it because the empty key was his lately") {
+  SECTION("a recent owner of the empty key does not serve the request") {
     PastRings past;
     past.note(start_of_time, ring_of({"a"}, 1));
     Routing routing({}, named, "a:1", nullptr, nullptr, &past);
@@ -48,7 +48,7 @@ TEST_CASE("a request for a named member is for that one or nobody, whatever the 
   }
 }
 
-TEST_CASE("a caller that wants the owner here or nobody is told who it is") {
+TEST_CASE("a local-only request for another member's key is refused, and the owner is named") {
   const auto ring = ring_of({"a", "b"}, 1), moved = ring_of({"b"}, 2);
   const auto wanted = [](std::string_view key) {
     return Subject{key, 0, true, start_of_time + 5s, false, {}, Place::local_only};
@@ -63,7 +63,7 @@ TEST_CASE("a caller that wants the owner here or nobody is told who it is") {
         Step(GiveUp{Failure::kept_here, false}));
 }
 
-TEST_CASE("a caller that prefers this node gets its app, and the owner if it surely was not executed there") {
+TEST_CASE("a prefer-local request goes to this node's app, and to the owner if it was not executed there") {
   const auto ring = ring_of({"a", "b"}, 1), moved = ring_of({"a", "b", "c"}, 2);
   const auto key = key_of(*ring, "b");
   Routing routing({}, {key, 0, false, start_of_time + 5s, false, {}, Place::prefer_local}, "a:1");
@@ -81,7 +81,7 @@ TEST_CASE("a caller that prefers this node gets its app, and the owner if it sur
     CHECK(routing.on_failure(start_of_time, Outcome::maybe_executed, true, {*ring}) ==
           Step(GiveUp{Failure::maybe_executed, true}));
   }
-  SECTION("its own key is its own") {
+  SECTION("a request for this node's own key is not marked as preferred") {
     const auto ours = key_of(*ring, "a");
     Routing own({}, {ours, 0, false, start_of_time + 5s, false, {}, Place::prefer_local}, "a:1");
     CHECK(own.start(start_of_time, {*ring}) == Step(SendToApp{1}));
@@ -89,7 +89,7 @@ TEST_CASE("a caller that prefers this node gets its app, and the owner if it sur
   }
 }
 
-TEST_CASE("a request of a session stays with its member while that one takes it, then its key decides") {
+TEST_CASE("a session request stays with its member while that member serves it, then is routed by key") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto ours = key_of(*ring, "a");
   Subject of_session = subject(ours, 0, true);
@@ -98,10 +98,10 @@ TEST_CASE("a request of a session stays with its member while that one takes it,
   Routing routing({}, of_session, "a:1");
   CHECK(routing.start(start_of_time, {*ring}) == Step(SendToPeer{{"c", "c:1"}, 1}));
   CHECK(routing.sticks());
-  SECTION("it says that it does not serve it any more") {
+  SECTION("the member refuses the request") {
     CHECK(routing.on_failure(start_of_time, Outcome::ring_differs, true, {*ring}) == Step(SendToApp{2}));
   }
-  SECTION("it cannot be reached for a second") {
+  SECTION("the member is unreachable for one second") {
     Instant now = start_of_time;
     Step next = routing.on_failure(now, Outcome::not_executed, true, {*ring});
     for (int attempt = 2; const auto* wait = std::get_if<Wait>(&next); ++attempt) {
@@ -113,7 +113,7 @@ TEST_CASE("a request of a session stays with its member while that one takes it,
     CHECK(now == start_of_time + 1s);
     CHECK(std::holds_alternative<SendToApp>(next));
   }
-  SECTION("a connection that is lost is no reason to leave it") {
+  SECTION("a lost connection does not move the request to another member") {
     const auto next = routing.on_failure(start_of_time, Outcome::maybe_executed, true, {*ring});
     CHECK(next == Step(SendToPeer{{"c", "c:1"}, 2}));
     return;

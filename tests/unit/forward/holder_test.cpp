@@ -1,4 +1,4 @@
-// Keys that stay: they are for the member that holds them, whatever the ring says.
+// Keys that stay are routed to the member that holds them, regardless of the ring.
 #include <catch2/catch.hpp>
 
 #include "daemon/forward/routing.hpp"
@@ -25,14 +25,14 @@ struct Fixture {
   }
 };
 
-TEST_CASE_METHOD(Fixture, "a key that stays is for its holder, and for its owner when nobody holds it") {
+TEST_CASE_METHOD(Fixture, "a key that stays is routed to its holder, or to its owner if it has no holder") {
   CHECK(Routing({}, stays(ours), "a:1").start(start_of_time, held_by("c", "c:1")) ==
         Step(SendToPeer{{"c", "c:1"}, 1}));
   CHECK(Routing({}, stays(theirs), "a:1").start(start_of_time, held_by("a", "a:1")) == Step(SendToApp{1}));
   CHECK(Routing({}, stays(theirs), "a:1").start(start_of_time, {*ring}) == Step(SendToPeer{{"b", "b:1"}, 1}));
 }
 
-TEST_CASE_METHOD(Fixture, "the holder has given it up: the ring decides at once") {
+TEST_CASE_METHOD(Fixture, "a key that its holder has released is routed by the ring at once") {
   Routing routing({}, stays(ours), "a:1");
   (void)routing.start(start_of_time, held_by("c", "c:1"));
   CHECK(routing.to_holder());
@@ -40,7 +40,7 @@ TEST_CASE_METHOD(Fixture, "the holder has given it up: the ring decides at once"
   CHECK_FALSE(routing.to_holder());
 }
 
-TEST_CASE_METHOD(Fixture, "a holder that does not answer is asked until the members hold it for dead") {
+TEST_CASE_METHOD(Fixture, "an unreachable holder is retried until it is no longer the holder") {
   Routing routing({}, stays(ours), "a:1");
   Instant now = start_of_time;
   (void)routing.start(now, held_by("c", "c:1"));
@@ -54,26 +54,26 @@ TEST_CASE_METHOD(Fixture, "a holder that does not answer is asked until the memb
   CHECK(routing.on_wake(now + 1ms, {*ring}) == Step(SendToApp{12}));
 }
 
-TEST_CASE_METHOD(Fixture, "while other members may hold it, an owner waits") {
+TEST_CASE_METHOD(Fixture, "the owner of a key waits while its holder is unknown") {
   Routing routing({}, stays(ours), "a:1");
   const Cluster unknown{.ring = *ring, .holder_unknown = true};
   const Step waits = routing.start(start_of_time, unknown);
   REQUIRE(std::holds_alternative<Wait>(waits));
   CHECK(routing.on_wake(start_of_time + 1ms, unknown) == waits);
-  SECTION("and one does") {
+  SECTION("another member holds the key") {
     CHECK(routing.on_wake(start_of_time + 2ms, held_by("b", "b:1")) == Step(SendToPeer{{"b", "b:1"}, 1}));
   }
-  SECTION("and none does") {
+  SECTION("no member holds the key") {
     CHECK(routing.on_wake(start_of_time + 2ms, {*ring}) == Step(SendToApp{1}));
   }
-  SECTION("and they do not say so in time") {
+  SECTION("the holder is still unknown when the wait ends") {
     CHECK(routing.on_wake(std::get<Wait>(waits).until, unknown) == Step(GiveUp{Failure::handover, false}));
   }
 }
 
 // Otherwise the request would be routed to the app again after each wait, until its deadline.
 TEST_CASE_METHOD(Fixture,
-                 "a request for this node's app is still for it after a wait in which nothing changed") {
+                 "a request routed to this node's app still belongs there if the cluster is unchanged") {
   const auto alone = ring_of({"a"}, 2), empty = ring_of({}, 3);
   const std::string& key = GENERATE(true, false) ? ours : theirs;
   for (const Cluster& cluster :

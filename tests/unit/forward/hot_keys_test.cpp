@@ -20,7 +20,7 @@ void count(HotKeys& keys, const std::string& key) {
 
 }  // namespace
 
-TEST_CASE("as long as there are slots, every key is counted exactly") {
+TEST_CASE("hot keys are counted exactly while slots are free") {
   HotKeys keys;
   for (int i = 0; i < 3; ++i) count(keys, "a");
   count(keys, "b");
@@ -31,7 +31,7 @@ TEST_CASE("as long as there are slots, every key is counted exactly") {
   CHECK(keys.counted() == 4);
 }
 
-TEST_CASE("among ever new keys the hot ones are found, and no count is further off than it says") {
+TEST_CASE("hot keys are found among many rare keys, and each count is within its error bound") {
   HotKeys keys;
   Rng rng(3);
   std::map<std::string, std::uint64_t> truth;
@@ -52,7 +52,7 @@ TEST_CASE("among ever new keys the hot ones are found, and no count is further o
   }
 }
 
-TEST_CASE("yesterday's hot key fades") {
+TEST_CASE("the count of a key that is no longer hot decays") {
   HotKeys keys;
   for (std::uint64_t i = 0; i < HotKeys::halved_after / 4; ++i) count(keys, "yesterday");
   for (std::uint64_t i = 0; i < 2 * HotKeys::halved_after; ++i) count(keys, "today");
@@ -62,7 +62,7 @@ TEST_CASE("yesterday's hot key fades") {
   CHECK(keys.counted() < HotKeys::halved_after);
 }
 
-TEST_CASE("of a long key the beginning is kept, and two of another length are two") {
+TEST_CASE("a long hot key is truncated, and keys of different lengths are counted separately") {
   HotKeys keys;
   const std::string longer(limits::hot_key_bytes + 1, 'k');
   count(keys, longer);

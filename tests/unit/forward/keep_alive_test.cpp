@@ -1,4 +1,4 @@
-// When a connection to the app is kept, for how long, and what is learned from how that went.
+// When a connection to the app is kept, for how long, and how KeepAlive adapts to the app.
 #include "daemon/forward/keep_alive.hpp"
 
 #include <catch2/catch.hpp>
@@ -11,7 +11,7 @@ using ringside::forward::Answered;
 using ringside::forward::KeepAlive;
 namespace limits = ringside::limits;
 
-TEST_CASE("a connection is kept only when request and answer are surely over and the app keeps it, too") {
+TEST_CASE("a connection is kept only after a complete, delimited and persistent response") {
   constexpr Answered good{.whole = true, .persistent = true, .bounded = true};
   CHECK(KeepAlive::idle_time(good) == limits::app_idle_time);
   for (const auto part : {&Answered::whole, &Answered::persistent, &Answered::bounded}) {
@@ -21,7 +21,7 @@ TEST_CASE("a connection is kept only when request and answer are surely over and
   }
 }
 
-TEST_CASE("an idle connection is given up long before the app has announced to close it") {
+TEST_CASE("an idle connection is closed well before the timeout that the app has announced") {
   const auto kept = [](std::chrono::seconds announced) {
     return KeepAlive::idle_time({.whole = true, .persistent = true, .bounded = true, .timeout = announced});
   };
@@ -43,7 +43,7 @@ TEST_CASE("a request on a new connection waits longer for its answer where answe
   CHECK(app.patience() == limits::app_room_time_max);
 }
 
-TEST_CASE("nothing is kept for a while when new connections are served only once a kept one was closed") {
+TEST_CASE("keep-alive pauses when the app serves new connections only after a kept one is closed") {
   KeepAlive app;
   for (int round = 0; round < 2; ++round) {
     CHECK_FALSE(app.served_beside(1ms, app.trial()));
@@ -55,7 +55,7 @@ TEST_CASE("nothing is kept for a while when new connections are served only once
   }
   CHECK_FALSE(app.served_beside(1ms, app.trial()));
   CHECK_FALSE(app.served_beside(1ms, app.trial()));
-  CHECK_FALSE(app.served_beside(1s, app.trial()));  // it took its time anyway
+  CHECK_FALSE(app.served_beside(1s, app.trial()));  // the response was slow anyway
   CHECK(app.patience() == 2 * limits::app_room_time);
   for (int i = 0; i < 9; ++i) CHECK_FALSE(app.served_beside(1s, app.trial()));
   CHECK(app.patience() == 8 * limits::app_room_time);
@@ -69,8 +69,7 @@ TEST_CASE("nothing is kept for a while when new connections are served only once
   CHECK(app.served_beside(1ms, app.trial()));  // after the pause one more time is enough
 }
 
-TEST_CASE(
-    "nothing is kept for a while when the app closes kept connections under requests, one after the other") {
+TEST_CASE("keep-alive pauses when three requests in a row find their kept connection closed") {
   KeepAlive app;
   CHECK_FALSE(app.found_closed());
   CHECK_FALSE(app.found_closed());

@@ -20,7 +20,7 @@ ring::SnapshotPtr ring_of(std::vector<std::string> names, std::uint64_t version)
 
 }  // namespace
 
-TEST_CASE("a key counts as owned lately for ten seconds after the ring that said so") {
+TEST_CASE("a key counts as recently owned for ten seconds after its ring is replaced") {
   PastRings past;
   CHECK(!past.owned(start_of_time, "k", "a:1"));
   past.note(start_of_time, ring_of({"a"}, 1));
@@ -30,7 +30,7 @@ TEST_CASE("a key counts as owned lately for ten seconds after the ring that said
   CHECK(!past.owned(start_of_time + limits::owned_lately, "k", "a:1"));
 }
 
-TEST_CASE("of many rings the last ones are remembered, and none by who has no app any more") {
+TEST_CASE("only the latest past rings are remembered, and forget clears them all") {
   PastRings past;
   past.note(start_of_time, ring_of({"a"}, 1));
   for (std::uint64_t i = 1; i < limits::past_rings; ++i) past.note(start_of_time, ring_of({"b"}, 1 + i));

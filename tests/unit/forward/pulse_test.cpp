@@ -6,9 +6,9 @@ namespace pulse_test {
 
 using ringside::forward::Pulse;
 
-TEST_CASE("who says nothing is asked, and is silent if nothing comes for another interval") {
+TEST_CASE("an idle peer is pinged, and counts as silent after another interval without data") {
   Pulse pulse;
-  CHECK_FALSE(pulse.on_time());  // something was read in this one
+  CHECK_FALSE(pulse.on_time());  // data was read in this interval
   CHECK(pulse.on_time());
   CHECK_FALSE(pulse.silent());
   CHECK_FALSE(pulse.on_time());
@@ -20,7 +20,7 @@ TEST_CASE("who says nothing is asked, and is silent if nothing comes for another
   CHECK_FALSE(pulse.on_time());
 }
 
-TEST_CASE("any sign of life at all keeps the other end from being taken for silent") {
+TEST_CASE("a peer that answers every ping never counts as silent") {
   Pulse pulse;
   for (int i = 0; i < 100; ++i) {
     if (pulse.on_time()) pulse.heard();
@@ -28,7 +28,7 @@ TEST_CASE("any sign of life at all keeps the other end from being taken for sile
   }
 }
 
-TEST_CASE("in doubt the other end is asked at once, and once") {
+TEST_CASE("doubt about a peer triggers one immediate ping") {
   Pulse pulse;
   CHECK(pulse.doubt());
   CHECK_FALSE(pulse.doubt());

@@ -1,4 +1,4 @@
-// The life of a request as stories, and the table of daemon/forward/README.md checked against the code.
+// Scenarios of a request, and the table of daemon/forward/README.md checked against the code.
 #include "daemon/forward/request.hpp"
 
 #include <catch2/catch.hpp>
@@ -46,7 +46,7 @@ Facts at(Duration time, const ring::SnapshotPtr& ring = usual_ring()) {
   return {start_of_time + time, {*ring}, true};
 }
 
-// Of node a, before start().
+// A request at node a, before start().
 Request new_request(const std::string& key, bool awaits_continue = false, bool limited = false) {
   Request request("a:1", nullptr, nullptr, nullptr);
   request.renew({}, {.key = key, .deadline = start_of_time + response_time}, "a:1",
@@ -203,18 +203,18 @@ TEST_CASE("the table of states and events in daemon/forward/README.md is that of
   CHECK(events().size() == event_count);
 }
 
-// --- stories
+// --- scenarios
 
 TEST_CASE("a request for this node's app waits while the app restarts, and goes on when it is back") {
   Request request = attempting(our_key);
   CHECK(request.app_restarts(at(1s)) == Action(AwaitApp{}));
   CHECK(request.wake_at() == start_of_time + response_time - limits::wait_margin);
   CHECK(request.at_app());
-  SECTION("it comes back") {
+  SECTION("the app comes back") {
     CHECK(request.app_is_back(start_of_time + 2s) == Action(Proceed{Proceed::From::limits}));
     CHECK(request.wake_at() == start_of_time + response_time);
   }
-  SECTION("it does not") {
+  SECTION("the app does not come back") {
     CHECK(request.timeout({request.wake_at(), {*usual_ring()}, true}, {}) ==
           Action(GiveUp{Failure::app_not_back, false}));
   }
@@ -251,8 +251,7 @@ TEST_CASE("a request that waited for a slot is sent only if the key is still thi
   CHECK(late.timeout(at(5s), {}) == Action(GiveUp{Failure::no_slot, false}));
 }
 
-TEST_CASE(
-    "a request waits for its body as long as its caller's limit allows, and its time counts from the end") {
+TEST_CASE("a request waits for its body within the caller's timeout, or else its deadline is extended") {
   for (const bool limited : {false, true}) {
     Request request = new_request(our_key, false, limited);
     (void)request.start(at(0s));
@@ -279,7 +278,7 @@ TEST_CASE("a request that waits long for its key counts as queued, and gives up 
         Action(GiveUp{Failure::key_busy, false}));
 }
 
-TEST_CASE("a request without a client has its own time, and no further attempt") {
+TEST_CASE("a request whose client has left gets a new deadline and no further attempt") {
   Request request("a:1", nullptr, nullptr, nullptr);
   request.renew({}, {.key = our_key, .repeatable = true, .deadline = start_of_time + 1s}, "a:1",
                 {.limited = true});
@@ -292,7 +291,7 @@ TEST_CASE("a request without a client has its own time, and no further attempt")
   CHECK(request.timeout(at(30s), {.sent = true}) == Action(GiveUp{Failure::no_answer, true}));
 }
 
-TEST_CASE("a request whose time ends while its key is handed over says so") {
+TEST_CASE("a request that times out during the handover of its key fails with a handover error") {
   for (const Duration late : {Duration(-limits::wait_margin), Duration()}) {
     Request request = new_request(our_key);
     Facts facts = at(0s);
@@ -303,7 +302,7 @@ TEST_CASE("a request whose time ends while its key is handed over says so") {
   }
 }
 
-TEST_CASE("a full receiver refuses new requests, and lets those wait on that have waited for an owner") {
+TEST_CASE("a full receiver refuses new requests, but requests that waited for an owner keep waiting") {
   Request fresh = attempting(their_key);
   CHECK(fresh.limit_reached(at(0s)) == Action(GiveUp{Failure::limit, false}));
   Request waited = new_request(our_key);
@@ -314,7 +313,7 @@ TEST_CASE("a full receiver refuses new requests, and lets those wait on that hav
   CHECK(std::holds_alternative<Wait>(waited.limit_reached(at(1s))));
 }
 
-TEST_CASE("an app that takes no connection is busy if it is up, and else restarts or is down") {
+TEST_CASE("an app that accepts no connection is treated as busy, restarting or down, by its state") {
   Request busy = attempting(our_key), restarts = busy, down = busy;
   CHECK(busy.app_unreachable(at(1s), true, false) == Action(Proceed{Proceed::From::connection}));
   CHECK(busy.wake_at() == start_of_time + response_time - limits::wait_margin);
@@ -324,7 +323,7 @@ TEST_CASE("an app that takes no connection is busy if it is up, and else restart
   CHECK(down.app_unreachable(at(1s), false, false) == Action(GiveUp{Failure::app_down, false}));
 }
 
-TEST_CASE("an app may close a kept connection: the request is sent again once, whatever its method") {
+TEST_CASE("a request that finds its kept connection closed is sent again, whatever its method") {
   Request request = attempting(our_key);
   CHECK_FALSE(request.was_sent_before());
   CHECK(request.stale_connection() == Action(Proceed{Proceed::From::connection}));
@@ -337,18 +336,18 @@ TEST_CASE("a request that the app refuses is tried on one more connection") {
   CHECK(request.accepted(start_of_time, false) == Action(Nothing{}));
   CHECK(request.wake_at() < request.deadline());
   CHECK(request.app_refused(at(0s)) == Action(Proceed{Proceed::From::limits}));
-  CHECK_FALSE(request.accepted());  // what comes of the body is kept until the other connection has it
+  CHECK_FALSE(request.accepted());  // the body is buffered until the other connection has it
   CHECK(request.wake_at() == request.deadline());
   CHECK(request.app_refused(at(0s)) == Action(GiveUp{Failure::app_refused, false}));
 }
 
-TEST_CASE("the client may send its body when the app says so, or does not say so for a second") {
+TEST_CASE("the client may send its body after the app's 100 Continue, or after a second without one") {
   Request request = attempting(our_key, true), says_nothing = request, other = attempting(their_key, true);
   CHECK(says_nothing.accepted(start_of_time, false) == Action(Nothing{}));
   CHECK(says_nothing.wake_at() == start_of_time + limits::continue_time);
   CHECK(says_nothing.timeout({says_nothing.wake_at(), {*usual_ring()}, true}, {.sent = true}) ==
         Action(AllowBody{}));
-  CHECK(other.accepted(start_of_time, false) == Action(AllowBody{}));  // the member's word, not its app's
+  CHECK(other.accepted(start_of_time, false) == Action(AllowBody{}));  // from the member, not its app
   CHECK_FALSE(request.body_arrived(start_of_time));                    // a client that does not wait
   CHECK_FALSE(request.awaits_continue());
   CHECK(request.accepted(start_of_time, false) == Action(AllowBody{}));
@@ -380,7 +379,7 @@ TEST_CASE("an injected fault delays an attempt or loses it, and never outlives t
   }
 }
 
-TEST_CASE("a response that stands still is broken off, and a long one becomes a stream") {
+TEST_CASE("a stalled response is aborted, and a long one becomes a stream") {
   Request request = replying();
   CHECK(request.wake_at() == start_of_time + limits::stream_grace);
   CHECK(request.timeout(at(1s), {}) == Action(BecomeStream{}));
@@ -393,12 +392,12 @@ TEST_CASE("a response that stands still is broken off, and a long one becomes a 
   CHECK(request.timeout(at(15s + idle_time), {}) == Action(Abort{}));
 }
 
-TEST_CASE("an endless response may rest, but its client has to take what waits for it") {
+TEST_CASE("an endless response may be idle, but is aborted if its client does not read the backlog") {
   Request request = replying(true);
   CHECK(request.timeout(at(1s), {}) == Action(BecomeStream{}));
   request.became_stream(start_of_time + 1s, true, 0);
   CHECK(request.wake_at() == never);
-  CHECK(request.piece_passed(start_of_time + 3600s, 100));  // from now on it is looked after
+  CHECK(request.piece_passed(start_of_time + 3600s, 100));  // the backlog is monitored from now on
   Request slow = request, gone = request;
   for (Duration time = 3600s; time < 3600s + idle_time; time += idle_time / 4)
     CHECK(gone.timeout(at(time), {.backlog = 100}) == Action(Nothing{}));
@@ -420,7 +419,7 @@ TEST_CASE("a tunnel ends when one half is closed and the other one is silent, or
   CHECK(closed.timeout(at(102s), {}) == Action(Abort{}));
 }
 
-TEST_CASE("a response whose time is that of the whole call ends at the deadline") {
+TEST_CASE("a response under the timeout of the whole call ends at the deadline") {
   Request request("a:1", nullptr, nullptr, nullptr);
   request.renew({}, {.key = our_key, .deadline = start_of_time + 5s}, "a:1", {.limited = true});
   (void)request.start(at(0s));
@@ -442,7 +441,7 @@ TEST_CASE("a hung app keeps the writes that it may have run, and loses the other
   CHECK(attempting(their_key).leaves_hung_app(moved, true, false) == std::nullopt);
 }
 
-TEST_CASE("a member that has to leave says of each request whether it may have run") {
+TEST_CASE("a leaving member ends each request according to whether it may have run") {
   Request waits = attempting(our_key);
   (void)waits.app_restarts(at(0s));
   CHECK(waits.cut() == Action(GiveUp{Failure::leaving, false}));

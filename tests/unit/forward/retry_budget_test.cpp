@@ -32,7 +32,7 @@ TEST_CASE("a quiet daemon may repeat ten requests in ten seconds") {
   }
 }
 
-TEST_CASE("a busy one may repeat its share of the last ten seconds' requests, no more") {
+TEST_CASE("a busy daemon may repeat only its percentage of the requests of the last ten seconds") {
   RetryBudget budget(20);
   for (int i = 0; i < 1000; ++i) budget.count_request(start_of_time + i * 9ms);
   CHECK(take_all(budget, start_of_time + 9s) == 200);
@@ -42,7 +42,7 @@ TEST_CASE("a busy one may repeat its share of the last ten seconds' requests, no
   CHECK(take_all(budget, start_of_time + 9s) == 1);
 }
 
-TEST_CASE("what is ten seconds old is forgotten, requests and repeats alike") {
+TEST_CASE("the retry budget forgets requests and repeats after ten seconds") {
   RetryBudget budget(20);
   for (int i = 0; i < 500; ++i) budget.count_request(start_of_time);
   CHECK(take_all(budget, start_of_time + 5s) == 100);

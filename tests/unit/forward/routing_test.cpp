@@ -1,4 +1,4 @@
-// The forwarding rules as stories: each step is an input, each expectation the action that must follow.
+// The forwarding rules as scenarios: each step is an input, each expectation the action that must follow.
 #include "daemon/forward/routing.hpp"
 
 #include <catch2/catch.hpp>
@@ -14,14 +14,14 @@ using namespace ringside::forward;
 using namespace std::chrono_literals;
 using namespace ringside::test;
 
-TEST_CASE("a key of our own goes to our app") {
+TEST_CASE("a request for this node's key goes to this node's app") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "a");
   Routing routing({}, subject(key), "a:1");
   CHECK(routing.start(start_of_time, {*ring}) == Step(SendToApp{1}));
 }
 
-TEST_CASE("another node's key goes to its ringside") {
+TEST_CASE("a request for another node's key goes to that node's ringside") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "b");
   Routing routing({}, subject(key), "a:1");
@@ -77,7 +77,7 @@ TEST_CASE("at the hop limit a node serves its own keys and refuses the others'")
         Step(GiveUp{Failure::not_owner, false}));
 }
 
-TEST_CASE("a try that reached no app follows the ring when it has moved") {
+TEST_CASE("an unexecuted request is rerouted when the ring has changed") {
   const auto before = ring_of({"a", "b", "c"}, 1);
   const auto after = ring_of({"a", "c"}, 2);
   const auto key = key_of(*before, "b");
@@ -89,7 +89,7 @@ TEST_CASE("a try that reached no app follows the ring when it has moved") {
   CHECK(routing.rerouted());
 }
 
-TEST_CASE("what reached no app waits for the next owner, and asks the old one again meanwhile") {
+TEST_CASE("an unexecuted request waits for the next owner, and retries the old one meanwhile") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "b");
   Routing routing({}, subject(key), "a:1");
@@ -107,7 +107,7 @@ TEST_CASE("what reached no app waits for the next owner, and asks the old one ag
   CHECK(routing.rerouted());
 }
 
-TEST_CASE("an owner that is known not to answer is not asked, which is no attempt") {
+TEST_CASE("a request that is not sent to an unresponsive owner uses up no attempt") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "b");
   Routing routing({}, subject(key), "a:1");
@@ -119,7 +119,7 @@ TEST_CASE("an owner that is known not to answer is not asked, which is no attemp
   }
 }
 
-TEST_CASE("a wait ends a little before the deadline, and says why it was in vain") {
+TEST_CASE("a wait for an owner ends shortly before the deadline, and reports the cause") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "b");
   for (const auto& [limit, end] : {std::pair{5000ms, 4900ms}, {500ms, 450ms}}) {
@@ -149,7 +149,7 @@ TEST_CASE("without an owner a request waits for the first one, as long as one is
   }
 }
 
-TEST_CASE("of members that all leave, each serves with its own app what nobody owns") {
+TEST_CASE("a node serves unowned keys with its own app when all members are leaving") {
   const auto ring = ring_of({"a", "b"}, 1), empty = ring_of({}, 2);
   const auto key = key_of(*ring, "b");
   Routing routing({}, subject(key), "a:1");
@@ -168,7 +168,7 @@ TEST_CASE("a wait ends at once when the owner comes back at another address") {
   CHECK(routing.on_wake(start_of_time + 10ms, {*moved}) == Step(SendToPeer{{"b", "b:9"}, 2}));
 }
 
-TEST_CASE("what may have been executed is repeated only when that cannot matter, and once") {
+TEST_CASE("a request that may have run is repeated only if it is repeatable, up to the retry limit") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "b");
   SECTION("not repeatable") {
@@ -187,7 +187,7 @@ TEST_CASE("what may have been executed is repeated only when that cannot matter,
     CHECK(routing.on_failure(start_of_time, Outcome::maybe_executed, true, {*ring}) ==
           Step(GiveUp{Failure::maybe_executed, true}));
   }
-  SECTION("repeatable, but the body has gone by") {
+  SECTION("repeatable, but the body is no longer buffered") {
     Routing routing({}, subject(key, 0, true), "a:1");
     (void)routing.start(start_of_time, {*ring});
     CHECK(routing.on_failure(start_of_time, Outcome::maybe_executed, false, {*ring}) ==
@@ -195,7 +195,7 @@ TEST_CASE("what may have been executed is repeated only when that cannot matter,
   }
 }
 
-TEST_CASE("a repeat of what may have run comes after a pause, and each further one waits twice as long") {
+TEST_CASE("the backoff before a repeat doubles each time, up to its maximum") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "b");
   const SendToPeer again{{"b", "b:1"}, 0};
@@ -217,7 +217,7 @@ TEST_CASE("a repeat of what may have run comes after a pause, and each further o
         Step(GiveUp{Failure::maybe_executed, true}));
 }
 
-TEST_CASE("two members that are lost one after the other with a GET cost it two retries") {
+TEST_CASE("a GET survives the loss of two owners in a row with two retries") {
   const auto all = ring_of({"a", "b", "c"}, 1);
   const auto without_b = ring_of({"a", "c"}, 2), without_both = ring_of({"a"}, 3);
   std::string key = "k";
@@ -233,7 +233,7 @@ TEST_CASE("two members that are lost one after the other with a GET cost it two 
   CHECK(routing.on_wake(start_of_time + 12ms, {*without_both}) == Step(SendToApp{3}));
 }
 
-TEST_CASE("such a pause ends early when the key moves, and never outlives the deadline") {
+TEST_CASE("a backoff ends early when the key moves, and never outlasts the deadline") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "b");
   Policy policy;
@@ -250,7 +250,7 @@ TEST_CASE("such a pause ends early when the key moves, and never outlives the de
   CHECK(late.on_wake(start_of_time + 300ms, {*ring}) == Step(GiveUp{Failure::timed_out, true}));
 }
 
-TEST_CASE("chance takes up to half of a pause away, so that what was lost together comes back apart") {
+TEST_CASE("jitter shortens a backoff by up to half, so that retries are spread out") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "b");
   Policy policy;
@@ -269,7 +269,7 @@ TEST_CASE("chance takes up to half of a pause away, so that what was lost togeth
   CHECK(ends.size() > 150);
 }
 
-TEST_CASE("a renewed routing is a new one") {
+TEST_CASE("a renewed routing keeps no state of the previous request") {
   const auto ring = ring_of({"a", "b"}, 1), moved = ring_of({"b"}, 2);
   const auto key = key_of(*ring, "a");
   Routing routing({}, subject(key, 0, true), "a:1");
@@ -287,7 +287,7 @@ TEST_CASE("a renewed routing is a new one") {
   CHECK(std::holds_alternative<SendToPeer>(routing.start(start_of_time, {*ring})));
 }
 
-TEST_CASE("repeats at this node's app stay within the budget, unless the app is away and lets them wait") {
+TEST_CASE("repeats at this node's app stay within the budget, unless the app is unavailable") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "a");
   const Cluster up{.ring = *ring}, away{.ring = *ring, .app_away = true};
@@ -304,13 +304,13 @@ TEST_CASE("repeats at this node's app stay within the budget, unless the app is 
     CHECK(next == (within ? Step(SendToApp{2}) : Step(Wait{start_of_time + 40ms})));
     CHECK(routing.repeats_left() == policy.retries - (within ? 1 : 0));
     if (within) continue;
-    const bool gone = i % 2 == 0;  // the first repeats have found out
+    const bool gone = i % 2 == 0;  // the first repeats have found the app unavailable
     CHECK(routing.on_wake(start_of_time + 40ms, gone ? away : up) ==
           (gone ? Step(SendToApp{2}) : Step(GiveUp{Failure::maybe_executed, true})));
   }
 }
 
-TEST_CASE("what was lost with another member is repeated whatever the budget says") {
+TEST_CASE("a request lost at another member is repeated regardless of the retry budget") {
   const auto ring = ring_of({"a", "b"}, 1), moved = ring_of({"a"}, 2);
   const auto key = key_of(*ring, "b");
   RetryBudget budget(0);
@@ -335,12 +335,12 @@ TEST_CASE("a request that an app hung on is repeated once, at the next owner, wh
   CHECK_FALSE(routing.may_repeat(false));
   CHECK(routing.on_failure(start_of_time, Outcome::app_hangs, true, {*moved}) ==
         Step(SendToPeer{{"b", "b:1"}, 2}));
-  CHECK(routing.repeats_left() == 0);  // which travels along
+  CHECK(routing.repeats_left() == 0);  // the count is forwarded with the request
   CHECK(routing.on_failure(start_of_time, Outcome::maybe_executed, true, {*moved}) ==
         Step(GiveUp{Failure::maybe_executed, true}));
 }
 
-TEST_CASE("who owned the key lately serves it only while its app is there") {
+TEST_CASE("a recent owner serves a key only while its app is available") {
   const auto before = ring_of({"a", "b"}, 1), now = ring_of({"b"}, 2);
   const auto key = key_of(*before, "a");
   PastRings past;
@@ -352,7 +352,7 @@ TEST_CASE("who owned the key lately serves it only while its app is there") {
   }
 }
 
-TEST_CASE("what cannot be repeated takes nothing out of the budget") {
+TEST_CASE("a request that cannot be repeated does not use the retry budget") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "b");
   RetryBudget budget(0);
@@ -368,7 +368,7 @@ TEST_CASE("what cannot be repeated takes nothing out of the budget") {
   CHECK(left == RetryBudget::always);
 }
 
-TEST_CASE("once a try may have been executed, every later giving up says so") {
+TEST_CASE("a later routing failure reports that an earlier attempt may have been executed") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "b");
   Routing routing({}, subject(key, 0, true), "a:1");
@@ -433,20 +433,20 @@ TEST_CASE("an owner whose ring differed is asked again every quarter of a second
   CHECK_FALSE(routing.rerouted());
 }
 
-TEST_CASE("in the middle an owner whose ring differed is left to the entry, unless our own ring has moved") {
+TEST_CASE("an intermediate node returns a ring mismatch to the entry, unless its own ring has changed") {
   const auto ring = ring_of({"a", "b", "c"}, 1);
   const auto key = key_of(*ring, "b");
   Routing middle({}, subject(key, 1), "a:1");
   (void)middle.start(start_of_time, {*ring});
-  SECTION("our ring is as it was") {
+  SECTION("this node's ring is unchanged") {
     CHECK(middle.on_failure(start_of_time, Outcome::ring_differs, true, {*ring}) ==
           Step(GiveUp{Failure::not_owner, false}));
   }
-  SECTION("the body has gone by: the entry may still have it") {
+  SECTION("the body is no longer buffered here, but may be at the entry") {
     CHECK(middle.on_failure(start_of_time, Outcome::ring_differs, false, {*ring_of({"a"}, 2)}) ==
           Step(GiveUp{Failure::not_owner, false}));
   }
-  SECTION("our ring has moved") {
+  SECTION("this node's ring has changed") {
     CHECK(middle.on_failure(start_of_time, Outcome::ring_differs, true, {*ring_of({"a"}, 2)}) ==
           Step(SendToApp{2}));
   }
@@ -462,8 +462,7 @@ TEST_CASE("in the middle an owner whose ring differed is left to the entry, unle
   }
 }
 
-TEST_CASE(
-    "who owned the key lately serves it at the hop limit, and when who it was passed on to refuses it") {
+TEST_CASE("a recent owner serves a key at the hop limit, or when the new owner refuses the request") {
   const auto before = ring_of({"a", "b"}, 1), now = ring_of({"b"}, 2);
   const auto key = key_of(*before, "a");
   PastRings past;
@@ -479,26 +478,26 @@ TEST_CASE(
     CHECK(Routing({}, late, "a:1", nullptr, nullptr, &past).start(start_of_time + 10s, {*now}) ==
           Step(GiveUp{Failure::not_owner, false}));
   }
-  SECTION("in the middle, only when the owner has refused it") {
+  SECTION("at an intermediate node, only after the owner has refused the request") {
     auto middle = routing(1);
     CHECK(middle.start(start_of_time, {*now}) == Step(SendToPeer{{"b", "b:1"}, 1}));
-    SECTION("because its ring differs") {
+    SECTION("a ring mismatch lets the recent owner serve the request") {
       CHECK(middle.on_failure(start_of_time, Outcome::ring_differs, true, {*now}) == Step(SendToApp{2}));
     }
-    SECTION("but not when it cannot be reached: it may have died, and then the ring will move") {
+    SECTION("an unreachable owner is waited for, because it may have died") {
       CHECK(std::holds_alternative<Wait>(
           middle.on_failure(start_of_time, Outcome::not_executed, true, {*now})));
     }
-    SECTION("but not without the body") {
+    SECTION("a request whose body is no longer buffered is refused") {
       CHECK(middle.on_failure(start_of_time, Outcome::ring_differs, false, {*now}) ==
             Step(GiveUp{Failure::not_owner, false}));
     }
-    SECTION("and by the newer ring if it has moved again") {
+    SECTION("a newer ring reroutes the request") {
       CHECK(middle.on_failure(start_of_time, Outcome::ring_differs, true, {*ring_of({"c"}, 3)}) ==
             Step(SendToPeer{{"c", "c:1"}, 2}));
     }
   }
-  SECTION("at the entry, after all the waiting") {
+  SECTION("at the entry, after the wait for the rings to agree") {
     auto entry = routing(0);
     (void)entry.start(start_of_time, {*now});
     CHECK(entry.on_failure(start_of_time, Outcome::ring_differs, true, {*now}) ==
@@ -506,7 +505,7 @@ TEST_CASE(
     (void)entry.on_wake(start_of_time + 250ms, {*now});
     CHECK(entry.on_failure(start_of_time + 1s, Outcome::ring_differs, true, {*now}) == Step(SendToApp{3}));
   }
-  SECTION("a request that is served so is not ours by the ring: while it waits it may still go elsewhere") {
+  SECTION("a request at a recent owner may still be rerouted by a newer ring") {
     auto served = routing(2);
     (void)served.start(start_of_time, {*now});
     CHECK(served.is_ours({*now}));
@@ -532,7 +531,7 @@ TEST_CASE(
         Step(GiveUp{Failure::unreachable, false}));
 }
 
-TEST_CASE("an owner whose ring differed is left when our own ring moves") {
+TEST_CASE("a request that waits after a ring mismatch is rerouted when this node's ring changes") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "b");
   Routing routing({}, subject(key), "a:1");

@@ -1,4 +1,4 @@
-// Work that may block runs beside the loop, one piece after the other.
+// Blocking work runs outside the event loop, one job at a time.
 #include "daemon/net/blocking_work.hpp"
 
 #include <catch2/catch.hpp>
@@ -8,7 +8,7 @@ namespace blocking_work_test {
 
 using namespace ringside;
 
-TEST_CASE("each piece of blocking work sees what the one before it has changed, and runs on another thread") {
+TEST_CASE("each blocking job sees the result of the previous one, and runs on another thread") {
   boost::asio::io_context io;
   net::BlockingWork blocking(io);
   int state = 1;

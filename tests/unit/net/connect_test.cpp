@@ -24,8 +24,7 @@ ListeningSocket listen_on(const std::string& host, std::uint16_t port = 0) {
   return std::move(*opened);
 }
 
-// A port of the loopback where connects are not answered: the queue of those that wait to be accepted is
-// full.
+// A loopback port that does not respond to connects, because its accept queue is full.
 struct SilentPort {
   SilentPort() {
     fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -52,7 +51,7 @@ struct Dialled {
   std::optional<Result<Socket>> result;
   std::size_t by = 0;
   Duration took{};
-  int unread_ms = -1;  // what was sent may be left unread for so long; 0: for ever
+  int unread_ms = -1;  // how long sent data may stay unread; 0: no limit
 };
 
 int unread_limit(int fd) {
@@ -72,7 +71,7 @@ Dialled dial(const std::vector<Address>& to, Duration timeout = 10s) {
     dialled.result.emplace(std::move(socket));
     dialled.by = connector->accepted_by();
   });
-  REQUIRE(!dialled.result);  // never from inside
+  REQUIRE(!dialled.result);  // never called from the constructor
   REQUIRE(run_until(io, [&] { return dialled.result.has_value(); }));
   dialled.took = Clock::now() - began;
   if (*dialled.result) {
@@ -93,12 +92,12 @@ TEST_CASE("the next address is dialled when one refuses") {
   CHECK(dialled.by == 2);
 }
 
-TEST_CASE("an app may leave an upload unread for as long as it likes") {
+TEST_CASE("a dialled connection has no timeout for unread data") {
   const auto listening = listen_on("127.0.0.1");
   CHECK(dial({listening.address()}).unread_ms == 0);
 }
 
-TEST_CASE("the next address is dialled while one is silent, long before the time is over") {
+TEST_CASE("the next address is dialled while one is silent, long before the timeout") {
   const SilentPort silent;
   const auto listening = listen_on("127.0.0.1");
   const auto dialled = dial({{"127.0.0.1", silent.port, {}}, listening.address()}, 60s);
@@ -114,14 +113,14 @@ TEST_CASE("the last address has all the time that is left") {
   CHECK(dialled.took >= 600ms);
 }
 
-TEST_CASE("who is short of time gives each address its share") {
+TEST_CASE("a short connect timeout is shared among the addresses") {
   const SilentPort silent;
   const auto listening = listen_on("127.0.0.1");
   CHECK(dial({{"127.0.0.1", silent.port, {}}, listening.address()}, limits::next_address_time)
             .result->has_value());
 }
 
-TEST_CASE("a peer whose addresses all fail is refused if one of them was, and silent otherwise") {
+TEST_CASE("a failed dial reports a refusal, a timeout or a missing address") {
   const auto listening = listen_on("127.0.0.1");
   const std::uint16_t port = listening.address().port;  // nobody listens there on the other addresses
   const auto refused = dial({{"127.0.0.2", port, {}}, {"255.255.255.255", port, {}}});
@@ -136,7 +135,7 @@ TEST_CASE("a peer whose addresses all fail is refused if one of them was, and si
   CHECK(nowhere.result->error() == boost::asio::error::host_not_found);
 }
 
-TEST_CASE("localhost is both loopbacks, whatever the hosts file says") {
+TEST_CASE("localhost resolves to both loopback addresses, regardless of the hosts file") {
   CHECK(known_addresses({"localhost", 5, {}}) == std::vector<Address>{{"127.0.0.1", 5, {}}, {"::1", 5, {}}});
   CHECK(known_addresses({"10.0.0.1", 5, {}}) == std::vector<Address>{{"10.0.0.1", 5, {}}});
   CHECK(known_addresses({"", 0, "/run/app.sock"}) == std::vector<Address>{{"", 0, "/run/app.sock"}});
@@ -161,7 +160,7 @@ TEST_CASE("[::] takes connections of both families, and shows an IPv4 client by 
 TEST_CASE("the kernel knows whether a server has taken a connection and read what was sent") {
   const auto listening = listen_on(GENERATE("127.0.0.1", "::"));
   const std::uint16_t port = listening.address().port;
-  CHECK(!all_untaken(port));  // nobody has come
+  CHECK(!all_untaken(port));  // no client has connected
   boost::asio::io_context io{1};
   std::vector<tcp::socket> clients;
   for (int i = 0; i < 2; ++i) {
@@ -179,7 +178,7 @@ TEST_CASE("the kernel knows whether a server has taken a connection and read wha
   CHECK(!all_untaken(port));
 }
 
-TEST_CASE("localhost is listened on where tools look first") {
+TEST_CASE("a listener on localhost accepts connections at 127.0.0.1") {
   const auto listening = listen_on("localhost");
   CHECK(dial({{"127.0.0.1", listening.address().port, {}}}).result->has_value());
 }

@@ -1,4 +1,4 @@
-// A watched file: written in place, replaced by renaming, made later; other files of the folder say nothing.
+// A watched file: written in place, replaced by renaming, created later. Other files are not reported.
 #include "daemon/net/file_watch.hpp"
 
 #include <catch2/catch.hpp>
@@ -51,7 +51,7 @@ TEST_CASE("a folder that does not exist is no error: nothing is reported") {
   io.poll();
 }
 
-TEST_CASE("the watch may be ended from its own report") {
+TEST_CASE("a file watch may be destroyed from its own callback") {
   boost::asio::io_context io;
   const test::TempDir folder;
   const std::vector<std::string> paths{folder.path("hosts.json")};

@@ -1,4 +1,4 @@
-// Streams that share a thread, and with io_uring its buffers: whatever happens to one, each gets its own bytes.
+// Streams that share a thread, and with io_uring its buffers: each gets its own bytes, whatever others do.
 #include <netinet/in.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -54,7 +54,7 @@ std::string read_all(int socket) {
   return all;
 }
 
-// A Stream that takes all that comes, and the socket of its peer.
+// A Stream that consumes all input, and the socket of its peer.
 struct Connection final : StreamEvents {
   Connection(boost::asio::io_context& io, int family) : ends(connected(family)) {
     stream.emplace(io, Stream::Released{.fd = ends[0]}, *this, buffer_max);
@@ -86,7 +86,7 @@ struct Connection final : StreamEvents {
   boost::system::error_code error;
 };
 
-// No part of it is like another.
+// A text in which no part repeats.
 std::string_view numbers() {
   static const std::string text = [] {
     std::string made;
@@ -98,7 +98,7 @@ std::string_view numbers() {
 
 }  // namespace
 
-TEST_CASE("streams get their own bytes in order while they pause, change hands and end", "[streams]") {
+TEST_CASE("streams get their own bytes in order while they pause, are handed over and end", "[streams]") {
   const auto seed = GENERATE(range<std::uint64_t>(1, 21));
   CAPTURE(seed);
   Rng rng(seed);
@@ -213,7 +213,7 @@ TEST_CASE("output that is sent together arrives once, also where a socket is ful
   CHECK(run_until(io, [&] { return all[0].error.failed(); }));
 }
 
-TEST_CASE("an io_uring gets its buffers back, from inboxes that are forgotten too", "[streams]") {
+TEST_CASE("an io_uring gets its buffers back, also from forgotten inboxes", "[streams]") {
   const auto uring = ringside::test::chosen_uring();
   if (!uring) return;
   uring->enable();
@@ -231,7 +231,7 @@ TEST_CASE("an io_uring gets its buffers back, from inboxes that are forgotten to
   for (const int end : ends) ::close(end);
 }
 
-TEST_CASE("an io_uring sleeps until its time is over or bytes come, but not those of a stopped inbox",
+TEST_CASE("an io_uring sleeps until its timeout or until bytes arrive, except for a stopped inbox",
           "[streams]") {
   using namespace std::chrono_literals;
   using std::chrono::steady_clock;

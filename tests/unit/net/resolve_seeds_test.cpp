@@ -1,4 +1,4 @@
-// Seeds as operators write them, to addresses. Names are looked up in the hosts file only: no packet leaves.
+// Resolves seeds, as operators write them, to addresses. Names come from the hosts file: no packet is sent.
 #include <catch2/catch.hpp>
 #include <cstdio>
 #include <filesystem>
@@ -32,7 +32,7 @@ struct SeedFile {
   std::filesystem::path path;
 };
 
-TEST_CASE("literal seeds keep their order, get the default port, and stand once") {
+TEST_CASE("literal seeds keep their order, get the default port, and are deduplicated") {
   CHECK(resolve({"10.0.0.2:99", "10.0.0.1", "10.0.0.2:99", "[::1]:5", "dns://10.0.0.3:4"}).addresses ==
         Strings{"10.0.0.2:99", "10.0.0.1:7601", "[::1]:5", "10.0.0.3:4"});
   CHECK(resolve({}).addresses.empty());
@@ -44,7 +44,7 @@ TEST_CASE("a name gives all its addresses, IPv4 ones first") {
   CHECK(resolve({"dns://localhost"}).addresses == Strings{"127.0.0.1:7601", "[::1]:7601"});
 }
 
-TEST_CASE("of a name that leads to ourselves, the other family is left out") {
+TEST_CASE("a seed name that resolves to this node omits the other address family") {
   CHECK(resolve({"localhost:99", "localhost:98"}, "127.0.0.1:99").addresses ==
         Strings{"127.0.0.1:99", "127.0.0.1:98", "[::1]:98"});
   CHECK(resolve({"localhost:99"}, "[::1]:99").addresses == Strings{"[::1]:99"});
@@ -66,7 +66,7 @@ TEST_CASE("a seed that cannot be used is named with its reason, and the others a
   CHECK_THAT(result.failures[0].cause, Catch::Contains(row.reason));
 }
 
-TEST_CASE("a seed file may be Ringpop's JSON or a line each, with comments") {
+TEST_CASE("a seed file may be Ringpop's JSON or one seed per line, with comments") {
   const Strings expected{"10.0.0.1:7601", "10.0.0.2:99", "[::1]:7602"};
   const std::string text = GENERATE(as<std::string>{}, R"(["10.0.0.1:7601","10.0.0.2:99","[::1]:7602"])",
                                     "[\n  \"10.0.0.1:7601\" ,\r\n  \"10.0.0.2:99\",\n\"[::1]:7602\"\n]\n",
@@ -90,7 +90,7 @@ TEST_CASE("a seed file with a bad entry gives the good ones and names the bad on
              Catch::Contains("lists no address"));
 }
 
-TEST_CASE("seed files are read whatever they hold") {
+TEST_CASE("random content of a seed file yields no empty entry") {
   Rng rng(7);
   for (int round = 0; round < 2000; ++round) {
     std::string text;
@@ -99,18 +99,18 @@ TEST_CASE("seed files are read whatever they hold") {
   }
 }
 
-TEST_CASE("the answer of a look-up is addresses and at most one reason") {
+TEST_CASE("the result of a name lookup has addresses and at most one error") {
   const auto answer = read_name_answer("10.0.0.1:1\n!cannot look up x: no\n[::1]:1\n");
   CHECK(answer.addresses == Strings{"10.0.0.1:1", "[::1]:1"});
   CHECK(answer.error == "cannot look up x: no");
   CHECK(!answer.no_such_name);
   CHECK(read_name_answer("-cannot look up x: no\n").no_such_name);
-  CHECK(read_name_answer("10.0.0.1:1\n10.0.0").addresses == Strings{"10.0.0.1:1"});  // the rest is to come
+  CHECK(read_name_answer("10.0.0.1:1\n10.0.0").addresses == Strings{"10.0.0.1:1"});  // an incomplete line
   CHECK(read_name_answer("").addresses.empty());
   CHECK(read_name_answer("\n\n").addresses.empty());
 }
 
-TEST_CASE("a resolver that goes away, or is asked anew, calls only the last one back") {
+TEST_CASE("a resolver calls back only for its latest request, and not after its destruction") {
   boost::asio::io_context io{1};
   int first = 0, second = 0, third = 0;
   {

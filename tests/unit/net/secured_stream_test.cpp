@@ -61,8 +61,7 @@ struct Secured : Two {
 
 }  // namespace
 
-TEST_CASE(
-    "what is written before the handshake is over arrives after it, and the writer hears that it has left") {
+TEST_CASE("bytes written during the TLS handshake arrive after it, and the writer is notified") {
   Secured two;
   two.client->send("first words");
   CHECK(two.client->stream.backlog() >= 11);
@@ -95,7 +94,7 @@ TEST_CASE("megabytes go both ways at once, with a reader that stops now and then
   CHECK(paused);
 }
 
-TEST_CASE("an end of output is an end with TLS too, and the other half goes on") {
+TEST_CASE("a TLS stream can be half-closed, and the other direction stays open") {
   Secured two;
   two.client->send("all");
   two.client->stream.end_output();
@@ -105,7 +104,7 @@ TEST_CASE("an end of output is an end with TLS too, and the other half goes on")
   CHECK(two.until([&] { return two.client->got == "answer"; }));
 }
 
-TEST_CASE("another key breaks both ends, each with its reason, and nothing is read") {
+TEST_CASE("different cluster keys fail both ends with their own errors, and nothing is read") {
   Two two(tls_of('1')->dial(security::Protocol::http2), tls_of('2')->accept());
   two.client->send("secret");
   REQUIRE(two.until([&] { return two.client->error && two.server->error; }));
@@ -114,7 +113,7 @@ TEST_CASE("another key breaks both ends, each with its reason, and nothing is re
   CHECK(two.server->got.empty());
 }
 
-TEST_CASE("who hangs up within the handshake is an error, not an end") {
+TEST_CASE("a close during the TLS handshake is an error, not an end of stream") {
   Two two(tls_of('1')->dial(security::Protocol::http2), nullptr);
   REQUIRE(two.until([&] { return !two.server->got.empty(); }));
   CHECK(two.server->got[0] == 0x16);
@@ -124,7 +123,7 @@ TEST_CASE("who hangs up within the handshake is an error, not an end") {
   CHECK_FALSE(two.client->ended);
 }
 
-TEST_CASE("a stream can be handed over with what is unread, in the middle of a connection") {
+TEST_CASE("a TLS stream can be handed over in the middle of a connection") {
   Secured two;
   two.client->send("one");
   REQUIRE(two.until([&] { return two.server->got == "one"; }));
@@ -162,7 +161,7 @@ TEST_CASE("members with one key call each other over TChannel, and calls wait fo
   CHECK((**outcome->result).arg3.ends_with('x'));
 }
 
-TEST_CASE("once only TLS may be spoken, plain connections say goodbye, whichever side has changed") {
+TEST_CASE("plain connections close gracefully when either side starts to require TLS") {
   const bool at_the_caller = GENERATE(true, false);
   ringside::test::WorkerLoop io;
   net::test::TestHost caller(io), callee(io);
@@ -178,7 +177,7 @@ TEST_CASE("once only TLS may be spoken, plain connections say goodbye, whichever
   CHECK(callee.complaints.empty());
 }
 
-TEST_CASE("a plain connection that was still being opened then does what it was opened for, and goes too") {
+TEST_CASE("a plain connection that is opening when TLS becomes required completes its call and closes") {
   ringside::test::WorkerLoop io;
   net::test::TestHost caller(io), callee(io);
   const auto outcome = caller.call(callee.address, "x");
@@ -188,7 +187,7 @@ TEST_CASE("a plain connection that was still being opened then does what it was 
   CHECK(net::test::run_until(io, [&] { return caller.peers->connections() == 0; }));
 }
 
-TEST_CASE("a member that dials TLS where none is spoken says so and what to do") {
+TEST_CASE("a member that dials TLS to a plain peer reports the error and its remedy") {
   ringside::test::WorkerLoop io;
   net::test::TestHost caller(io), plain(io);
   caller.peers->set_security({.tls = tls_of('1'), .takes_plain = false, .dials_plain = false});

@@ -20,7 +20,7 @@ using namespace ringside::net;
 
 namespace {
 
-// Takes all that comes, and remembers in which pieces.
+// Consumes all input, and records the size of each piece.
 struct Reader final : StreamEvents {
   Reader(boost::asio::io_context& io, int fd)
       : stream(Socket(io.get_executor(), {AF_UNIX, 0}, fd), *this, 64 * 1024) {}
@@ -34,13 +34,13 @@ struct Reader final : StreamEvents {
   void on_reset() override { reset = true; }
   Stream stream;
   std::vector<std::size_t> pieces;
-  std::size_t takes = std::string::npos;  // of what is there, each time
+  std::size_t takes = std::string::npos;  // the most bytes consumed each time
   bool ended = false, broken = false, reset = false;
 };
 
 }  // namespace
 
-TEST_CASE("what another has read already does not make later reads narrow") {
+TEST_CASE("bytes that are fed into a stream do not shrink its later reads") {
   ringside::test::WorkerLoop io;
   std::array<int, 2> ends{};
   REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()) == 0);
@@ -54,7 +54,7 @@ TEST_CASE("what another has read already does not make later reads narrow") {
   ::close(ends[1]);
 }
 
-TEST_CASE("what a stream has not consumed stays while others read") {
+TEST_CASE("unconsumed bytes of a stream are preserved while other streams read") {
   ringside::test::WorkerLoop io;
   std::array<std::array<int, 2>, 3> ends{};
   std::vector<std::unique_ptr<Reader>> readers;
@@ -67,7 +67,7 @@ TEST_CASE("what a stream has not consumed stays while others read") {
   for (int round = 1; round <= 5; ++round) {
     for (std::size_t i = 0; i < ends.size(); ++i) {
       const std::string bytes(i == 1 ? 5 : 4,
-                              static_cast<char>('a' + i));  // of the second one more is left each time
+                              static_cast<char>('a' + i));  // reader 1 leaves one more byte each time
       REQUIRE(::write(ends[i][1], bytes.data(), bytes.size()) == static_cast<ssize_t>(bytes.size()));
     }
     const auto count = static_cast<std::size_t>(round);
@@ -80,7 +80,7 @@ TEST_CASE("what a stream has not consumed stays while others read") {
   for (auto& pair : ends) ::close(pair[1]);
 }
 
-TEST_CASE("a peer that ended its half and then went away is noticed when it is written to") {
+TEST_CASE("the close of a half-closed peer is detected on a write") {
   ringside::test::WorkerLoop io;
   std::array<int, 2> ends{};
   REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()) == 0);
@@ -95,11 +95,11 @@ TEST_CASE("a peer that ended its half and then went away is noticed when it is w
   ::close(ends[1]);
   reader.stream.out() += "another";
   reader.stream.flush();
-  CHECK_FALSE(reader.broken);  // the owner is in the middle of something
+  CHECK_FALSE(reader.broken);  // not reported from inside flush()
   CHECK(net::test::run_until(io, [&] { return reader.broken; }));
 }
 
-TEST_CASE("a peer that ended its half and then went away is noticed though nobody writes to it") {
+TEST_CASE("the close of a half-closed peer is detected without a write") {
   ringside::test::WorkerLoop io;
   std::array<int, 2> ends{};
   REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()) == 0);
@@ -129,7 +129,7 @@ TEST_CASE("a connection that both sides have ended in order is not broken") {
   CHECK_FALSE(reader.broken);
 }
 
-TEST_CASE("a reset is told while reading is paused, and what came before it can still be read") {
+TEST_CASE("a reset is reported while reading is paused, and earlier bytes can still be read") {
   ringside::test::WorkerLoop io;
   std::array<int, 2> ends{};
   REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()) == 0);
@@ -210,8 +210,8 @@ TEST_CASE("bytes that are only passed on need not be read, however slow the rece
   ::close(to[1]);
 }
 
-// What epoll does not take stands for a user who has as many watches as the kernel allows.
-TEST_CASE("a connection that the kernel does not watch ends alone") {
+// A file that epoll refuses simulates a user who has reached the kernel's limit of watches.
+TEST_CASE("a stream that epoll refuses to watch is reported as broken") {
   ringside::test::WorkerLoop io;
   const int file = ::open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
   REQUIRE(file >= 0);

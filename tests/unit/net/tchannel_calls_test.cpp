@@ -1,4 +1,4 @@
-// Calls between two hosts over loopback: both ways, large, many, late, to nobody.
+// Calls between two hosts over loopback: in both directions, large, many, late, and to a closed port.
 #include <catch2/catch.hpp>
 
 #include "tests/support/reserved_port.hpp"
@@ -48,7 +48,7 @@ TEST_CASE("arguments of every size around a frame's, up to some MiB, arrive whol
   }
 }
 
-TEST_CASE("a thousand calls are in flight at once and each gets its own answer") {
+TEST_CASE("a thousand calls are in flight at once and each gets its own response") {
   boost::asio::io_context io{1};
   TestHost a(io);
   TestHost b(io);
@@ -86,7 +86,7 @@ TEST_CASE("calls over the limit of one connection are refused at once, the other
   CHECK(outcomes[0]->result->has_value());
 }
 
-TEST_CASE("an application error is an answer with its code, an error frame is a failure with its text") {
+TEST_CASE("an application error is a response with its code, an error frame is a failure with its text") {
   boost::asio::io_context io{1};
   TestHost a(io);
   TestHost b(io);
@@ -104,7 +104,7 @@ TEST_CASE("an application error is an answer with its code, an error frame is a 
   CHECK_THAT(outcomes[1]->result->error().message, Catch::Contains("never heard of it"));
 }
 
-TEST_CASE("a call without an answer times out at its deadline, once, and a late answer is dropped") {
+TEST_CASE("a call without a response times out at its deadline, once, and a late response is dropped") {
   boost::asio::io_context io{1};
   TestHost a(io);
   TestHost b(io);
@@ -123,7 +123,7 @@ TEST_CASE("a call without an answer times out at its deadline, once, and a late 
   CHECK(late->times == 1);
 }
 
-TEST_CASE("an answer that stops in the middle times out, and its rest does not disturb the next call") {
+TEST_CASE("a response that stops in the middle times out, and its rest does not disturb the next call") {
   boost::asio::io_context io{1};
   TestHost a(io);
   tcp::acceptor acceptor(io, tcp::endpoint(boost::asio::ip::address_v4::loopback(), 0));
@@ -170,12 +170,12 @@ TEST_CASE("an address that cannot be dialled is refused with a reason") {
   for (const std::string address : {"", "nonsense", "a.name:1", "127.0.0.1", "127.0.0.1:0", "unix:/tmp/x"}) {
     const auto outcome = a.call(address, "x");
     REQUIRE(run_until(io, [&] { return outcome->times > 0; }));
-    CHECK(outcome->result->error().code == Errc::bad_message);  // nobody has refused
+    CHECK(outcome->result->error().code == Errc::bad_message);  // not Errc::refused: nothing was dialled
     CHECK_THAT(outcome->result->error().message, Catch::Contains("'" + address + "'"));
   }
 }
 
-TEST_CASE("a host that accepts and says nothing costs the handshake's time, not more") {
+TEST_CASE("a call to a host that accepts and stays silent fails at the handshake timeout") {
   boost::asio::io_context io{1};
   TchannelOptions options;
   options.init_time = 100ms;
@@ -205,10 +205,10 @@ TEST_CASE("calls open on a connection that dies end with connection_lost, and th
   const auto next = a.call(address, "z");
   REQUIRE(run_until(io, [&] { return next->times > 0; }));
   CHECK(next->result->error().code == Errc::refused);
-  CHECK(a.lost.size() == 1);  // the second connection never was one
+  CHECK(a.lost.size() == 1);  // the second connection was never established
 }
 
-TEST_CASE("the one that was called learns too that the connection broke, and whose it was") {
+TEST_CASE("the callee also learns that a connection broke, and which peer it belonged to") {
   boost::asio::io_context io{1};
   auto a = std::make_unique<TestHost>(io);
   TestHost b(io);
@@ -229,7 +229,7 @@ TEST_CASE("a connection without calls is closed after the idle time, and calls w
   REQUIRE(run_until(io, [&] { return outcome->times > 0; }));
   CHECK(a.peers->connections() == 1);
   REQUIRE(run_until(io, [&] { return a.peers->connections() == 0 && b.peers->connections() == 0; }, 5s));
-  CHECK(a.lost.empty());  // that was a farewell
+  CHECK(a.lost.empty());  // the close was graceful
   CHECK(b.lost.empty());
   outcome = a.call(b.address, "y");
   REQUIRE(run_until(io, [&] { return outcome->times > 0; }));
@@ -250,13 +250,13 @@ TEST_CASE("connections over the cap are closed, both accepted and dialled") {
   CHECK(third.wait_closed());
   CHECK(third.frames().empty());
 
-  TestHost c(io), d(io), e(io);  // accepted connections do not keep us from dialling
+  TestHost c(io), d(io), e(io);  // accepted connections do not prevent dialling
   Outcomes outcomes{b.call(c.address, "x"), b.call(d.address, "x"), b.call(e.address, "x")};
   REQUIRE(run_until(io, [&] { return all_done(outcomes); }));
   CHECK(outcomes[0]->result->has_value());
   CHECK(outcomes[1]->result->has_value());
   CHECK(outcomes[2]->result->error().code == Errc::too_large);
-  const auto later = b.call(e.address, "x");  // a connection that rests makes room
+  const auto later = b.call(e.address, "x");  // an idle connection is closed to make room
   REQUIRE(run_until(io, [&] { return later->times > 0; }));
   CHECK(later->result->has_value());
   CHECK(run_until(io, [&] { return c.peers->connections() + d.peers->connections() == 1; }));
@@ -264,7 +264,7 @@ TEST_CASE("connections over the cap are closed, both accepted and dialled") {
   CHECK(d.lost.empty());
 }
 
-TEST_CASE("after close no callback comes any more") {
+TEST_CASE("no callback runs after the TChannel peers are closed") {
   boost::asio::io_context io{1};
   TestHost a(io);
   TestHost b(io);

@@ -76,7 +76,7 @@ struct Fixture {
   }
 };
 
-TEST_CASE("a handshake that is not one ends with a fatal error") {
+TEST_CASE("an invalid handshake ends with a fatal error") {
   struct Row {
     const char* what;
     std::string bytes;
@@ -111,7 +111,7 @@ TEST_CASE("a handshake that is not one ends with a fatal error") {
   f.check_fatal(row.id);
 }
 
-TEST_CASE("version 3 is accepted and answered with ours, on the same id") {
+TEST_CASE("an init with version 3 is accepted and answered with version 2, on the same id") {
   Fixture f;
   std::string bytes;
   tchannel::write_init(bytes, FrameType::init_req, 31,
@@ -130,7 +130,7 @@ TEST_CASE("version 3 is accepted and answered with ours, on the same id") {
   CHECK(tchannel::find(init->headers, "tchannel_language_version") == "20");
 }
 
-TEST_CASE("after the handshake, what breaks the framing ends the connection with a fatal error") {
+TEST_CASE("a framing error after the handshake ends the connection with a fatal error") {
   struct Row {
     const char* what;
     std::string bytes;
@@ -167,15 +167,15 @@ TEST_CASE("after the handshake, what breaks the framing ends the connection with
   f.check_fatal(row.id);
 }
 
-TEST_CASE("frames that need no answer are taken in silence") {
+TEST_CASE("frames that need no response are ignored") {
   std::string cancel;
   tchannel::write(cancel, 99, tchannel::Cancel{100, {}, "why"});
   std::string claim = cancel.substr(0, 16 + 4 + 25);
   claim[1] = 45;
   claim[2] = static_cast<char>(FrameType::claim);
-  std::string pong;  // to a ping we never sent
+  std::string pong;  // to a ping that was never sent
   tchannel::write_ping(pong, FrameType::ping_res, 99);
-  std::string answer;  // to a call we never made
+  std::string answer;  // to a call that was never made
   tchannel::write(answer, 99, tchannel::CallResponse{});
   const std::string frame = GENERATE_COPY(cancel, claim, pong, answer);
   Fixture f;
@@ -186,7 +186,7 @@ TEST_CASE("frames that need no answer are taken in silence") {
   CHECK(f.host.complaints.empty());
 }
 
-TEST_CASE("answers echo the request's checksum type, `as` and tracing") {
+TEST_CASE("responses echo the request's checksum type, `as` and tracing") {
   Fixture f;
   f.open();
   std::uint32_t id = 10;
@@ -238,7 +238,7 @@ TEST_CASE("a wrong checksum is a bad request for that call alone, and the rest o
   CHECK(answer_in(f.peer.frames()[2]).arg3 == "again");
 }
 
-TEST_CASE("a call over the size limit is refused by itself") {
+TEST_CASE("a call over the size limit is refused, and the connection stays open") {
   TchannelOptions options;
   options.assembler.message_bytes = 100'000;
   Fixture f(options);
@@ -261,7 +261,7 @@ TEST_CASE("a call whose last frame does not come is answered with a timeout, and
   CHECK(f.host.complaints == std::vector<std::string>{"the rest of a call did not come"});
 }
 
-TEST_CASE("a handler that takes longer than the ttl is answered for with a timeout, once") {
+TEST_CASE("a call whose handler exceeds the ttl gets one timeout error") {
   Fixture f;
   std::vector<IncomingCall> held;
   f.host.on_call = [&](IncomingCall call) { held.push_back(std::move(call)); };
@@ -277,7 +277,7 @@ TEST_CASE("a handler that takes longer than the ttl is answered for with a timeo
   CHECK(answer_in(f.peer.frames()[2]).arg3 == "second");
 }
 
-TEST_CASE("a cancelled call is answered with cancelled, and its answer is dropped") {
+TEST_CASE("a cancelled call is answered with cancelled, and its response is dropped") {
   Fixture f;
   std::vector<IncomingCall> held;
   f.host.on_call = [&](IncomingCall call) { held.push_back(std::move(call)); };
@@ -334,7 +334,7 @@ TEST_CASE("a peer that drains gets no new call on that connection, but may answe
   CHECK((*open_call->result)->arg3 == "still here");
 }
 
-TEST_CASE("a fatal error from the peer ends the connection and its calls, with the peer's words") {
+TEST_CASE("a fatal error from the peer ends the connection and its calls, with the peer's message") {
   Fixture f;
   f.peer.send_init("127.0.0.1:1");
   REQUIRE(f.peer.wait_frames(1));
@@ -386,7 +386,7 @@ TEST_CASE("a link that drains declines new calls, finishes the open ones and clo
   CHECK(link->is_closed());
 }
 
-TEST_CASE("a peer that says nothing is dropped when the handshake's time is over") {
+TEST_CASE("a silent peer is dropped at the handshake timeout") {
   TchannelOptions options;
   options.init_time = 100ms;
   Fixture f(options);
@@ -394,7 +394,7 @@ TEST_CASE("a peer that says nothing is dropped when the handshake's time is over
   CHECK(run_until(f.io, [&] { return f.host.peers->connections() == 0; }));
 }
 
-TEST_CASE("a peer that calls and never reads the answers is dropped at the queue's limit") {
+TEST_CASE("a peer that calls and never reads the responses is dropped at the queue's limit") {
   TchannelOptions options;
   options.write_bytes = 1 << 20;
   boost::asio::io_context io{1};
@@ -429,7 +429,7 @@ TEST_CASE("a handshake and calls may come in one write, cut at any byte") {
   CHECK(host.complaints.empty());
 }
 
-TEST_CASE("garbage is never more than a closed connection, at any stage") {
+TEST_CASE("garbage before or after the handshake does not stop the host from serving") {
   Rng rng(20261122);
   boost::asio::io_context io{1};
   TestHost host(io);
@@ -447,7 +447,7 @@ TEST_CASE("garbage is never more than a closed connection, at any stage") {
     io.restart();
     io.poll();
   }
-  RawPeer peer(io, host.address);  // the host lives
+  RawPeer peer(io, host.address);  // the host still serves
   peer.send_init();
   peer.send(2, request("fine"));
   REQUIRE(peer.wait_frames(2));

@@ -1,5 +1,5 @@
-// Gossip and forwarded bodies on one connection: what an app sends waits behind what keeps the cluster
-// together, and is bounded by itself.
+// Gossip and forwarded bodies on one connection: app traffic waits behind gossip, and has a limit of
+// its own.
 #include <catch2/catch.hpp>
 
 #include "tests/unit/net/tchannel_support.hpp"

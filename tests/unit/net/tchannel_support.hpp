@@ -1,5 +1,5 @@
 // TChannel over loopback for tests: a host with a listening port and its peers, and a raw peer that writes
-// bytes as it likes and shows the frames it got. All in one io_context, driven until a condition holds.
+// arbitrary bytes and records the frames it gets. All in one io_context, driven until a condition holds.
 #pragma once
 
 #include <algorithm>
@@ -50,7 +50,7 @@ inline std::string from_hex(const std::string& hex) {
   return bytes;
 }
 
-// Answers every call by default: arg3 comes back, with what the caller said in front when it is short.
+// By default, responds to every call with its arg3.
 struct TestHost {
   explicit TestHost(boost::asio::io_context& context, TchannelOptions options = {},
                     std::size_t connections_max = 2000)
@@ -103,13 +103,13 @@ struct TestHost {
   std::vector<std::string> complaints;
   std::vector<std::string> lost;
   int accepted = 0;
-  bool silent = false;  // accepts and says nothing
+  bool silent = false;  // accepts connections and sends nothing
   std::vector<Socket> kept;
   std::optional<TchannelPeers> peers;
   std::optional<Acceptor> acceptor;
 };
 
-// A peer in the test's hands.
+// A peer that the test controls byte by byte.
 class RawPeer {
  public:
   struct Frame {
@@ -130,7 +130,7 @@ class RawPeer {
   RawPeer(boost::asio::io_context& io, tcp::socket socket) : io_(io), socket_(std::move(socket)) { read(); }
 
   void send(std::string_view bytes) {
-    boost::system::error_code ignored;  // the other side may have hung up already: what it said counts
+    boost::system::error_code ignored;  // the other side may have closed already; only its frames matter
     boost::asio::write(socket_, boost::asio::buffer(bytes), ignored);
   }
   void send_init(const std::string& host_port = "0.0.0.0:0") {

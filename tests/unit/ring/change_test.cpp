@@ -1,5 +1,5 @@
-// A ring made out of the one before it is the ring built anew, over random sequences of changes; and both are
-// what a model gives that sorts all points of all servers.
+// Over random sequences of changes, a ring derived from its predecessor equals a ring built from scratch.
+// Both equal a model that sorts all points of all servers.
 #include <algorithm>
 #include <array>
 #include <catch2/catch.hpp>
@@ -82,7 +82,7 @@ void change_some(Rng& rng, std::vector<Server>& servers) {
 
 }  // namespace
 
-TEST_CASE("a ring changed step by step is at every step the ring built anew, and the model's") {
+TEST_CASE("an incrementally changed ring equals a rebuilt ring and the model at every step") {
   for (std::uint64_t seed = 0; seed < 40; ++seed) {
     INFO("seed " << seed);
     Rng rng(seed);
@@ -99,7 +99,7 @@ TEST_CASE("a ring changed step by step is at every step the ring built anew, and
   }
 }
 
-TEST_CASE("a change leaves the ring before it as it was") {
+TEST_CASE("a change does not modify the previous ring") {
   const std::vector<Server> two{{"a", "10.0.0.1:1"}, {"b", "10.0.0.2:1"}};
   const auto before = ring::build(two, 100, 1);
   const auto without = ring::change(*before, {two[1]}, 2);
@@ -110,7 +110,7 @@ TEST_CASE("a change leaves the ring before it as it was") {
   check_equal(ring::change(*none, two, 1), before);
 }
 
-TEST_CASE("of a hundred servers one goes and comes back: the points of the others are the same") {
+TEST_CASE("removing and re-adding one of a hundred servers keeps the points of the others") {
   std::vector<Server> servers;
   for (int i = 0; i < 100; ++i) {
     const std::string number = std::to_string(i);
@@ -125,7 +125,7 @@ TEST_CASE("of a hundred servers one goes and comes back: the points of the other
   check_equal(ring::change(*without, servers, 1), before);
 }
 
-TEST_CASE("a single point owns all, and of servers on one hash the lowest address does") {
+TEST_CASE("a single point owns all hashes, and the lowest address wins among points with one hash") {
   const auto one = ring::build({{"a", "10.0.0.1:1"}}, 1, 1);
   CHECK(one->share_ppm(MemberId{0}) == 1'000'000);
   CHECK(one->owner("anything") == MemberId{0});

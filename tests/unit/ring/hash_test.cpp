@@ -9,7 +9,7 @@ namespace hash_test {
 
 using namespace ringside;
 
-TEST_CASE("the hash is FarmHash Fingerprint32, to the last vector") {
+TEST_CASE("the hash matches every FarmHash Fingerprint32 vector") {
   std::ifstream file(RINGSIDE_SOURCE_DIR "/proto/vectors/farmhash/farmhash.json");
   const auto table = nlohmann::json::parse(file).at("vectors");
   REQUIRE(table.size() >= 34);

@@ -48,7 +48,7 @@ void check_edges(const std::vector<std::uint32_t>& hashes) {
 
 }  // namespace
 
-TEST_CASE("without points there is nothing to find") {
+TEST_CASE("an index without points is empty") {
   CHECK(Points().empty());
   CHECK(Points(std::vector<Point>{}).empty());
   CHECK(Points(std::vector<Point>{}).all().empty());
@@ -62,7 +62,7 @@ TEST_CASE("points at the ends of the hash space are found, from both sides") {
   check_edges({0, 1, highest - 1, highest});
 }
 
-TEST_CASE("of points with one hash the first is found, however many there are") {
+TEST_CASE("the first of any number of points with the same hash is found") {
   for (const std::uint32_t hash : {std::uint32_t{0}, std::uint32_t{77}, highest}) {
     for (const std::size_t count : {2U, 3U, 4U, 5U, 9U, 100U}) {
       INFO(count << " of hash " << hash);

@@ -1,4 +1,4 @@
-// Who owns which hashes: against the lookup itself, hash by hash at every edge; and what a plan says against
+// Hash ranges are compared with the lookup at every edge, and a plan is compared with
 // the rings before and after.
 #include "daemon/ring/ranges.hpp"
 
@@ -47,7 +47,7 @@ std::string owner_name(const ring::Snapshot& ring, std::uint32_t hash) {
 
 }  // namespace
 
-TEST_CASE("the ranges of all servers are the hash space, and each hash is in its owner's") {
+TEST_CASE("the ranges of all servers cover the hash space, and each hash is in its owner's ranges") {
   const auto ring = ring::build({server(1), server(2), server(3)}, 20, 1);
   std::uint64_t sum = 0;
   std::vector<std::vector<Range>> owned;
@@ -66,13 +66,13 @@ TEST_CASE("the ranges of all servers are the hash space, and each hash is in its
   CHECK(wrong == 0);
 }
 
-TEST_CASE("one server owns all of it, and no ring nothing") {
+TEST_CASE("a single server owns the whole hash space, and an empty ring has no ranges") {
   const auto alone = ring::build({server(1)}, 5, 1);
   CHECK(ring::ranges(*alone, MemberId{0}) == std::vector<Range>{{0, 0xFFFFFFFFU}});
   CHECK(ring::ranges(*ring::build({}, 5, 1), MemberId{0}).empty());
 }
 
-TEST_CASE("a difference holds what is in the one and not in the other") {
+TEST_CASE("the difference of two range lists has the hashes that are only in the first") {
   const std::vector<Range> a{{0, 9}, {20, 29}, {40, 0xFFFFFFFFU}};
   CHECK(ring::difference(a, {}) == a);
   CHECK(ring::difference({}, a).empty());
@@ -84,7 +84,7 @@ TEST_CASE("a difference holds what is in the one and not in the other") {
         std::vector<Range>{{0, 1}, {4, 4}, {7, 9}, {20, 29}, {40, 0xFFFFFFFEU}});
 }
 
-TEST_CASE("what a server gains and loses between random rings turns its one share into the other") {
+TEST_CASE("the gained and lost ranges of a server are the difference between its old and new ranges") {
   Rng rng(11);
   for (int round = 0; round < 50; ++round) {
     const auto servers_before = some_servers(rng, 6);
@@ -108,7 +108,7 @@ TEST_CASE("what a server gains and loses between random rings turns its one shar
   }
 }
 
-TEST_CASE("a plan moves, between each two members, exactly the hashes whose owner would be another") {
+TEST_CASE("a plan moves between each two members exactly the hashes whose owner changes") {
   Rng rng(5);
   for (int round = 0; round < 30; ++round) {
     const auto servers = some_servers(rng, 5);
@@ -130,7 +130,7 @@ TEST_CASE("a plan moves, between each two members, exactly the hashes whose owne
     const auto plan = ring::plan(*before, added, removed, 9);
     CAPTURE(round, before->servers().size(), removed.size(), added.size());
 
-    // Between two neighbouring points of either ring the owner is one.
+    // The owner is constant between two neighbouring points of either ring.
     std::set<std::uint32_t> ends{0xFFFFFFFFU};
     for (const auto* ring : {before.get(), after.get()})
       for (const auto& point : ring->points()) ends.insert(point.hash);
@@ -158,7 +158,7 @@ TEST_CASE("a plan moves, between each two members, exactly the hashes whose owne
   }
 }
 
-TEST_CASE("a newcomer of weight 2 has twice the points, and takes from everybody") {
+TEST_CASE("an added server of weight 2 takes hashes from every server, and more than with weight 1") {
   const auto ring = ring::build({server(1), server(2), server(3)}, 100, 1);
   const ring::Server heavy{"d", "", 2};
   const auto plan = ring::plan(*ring, std::span(&heavy, 1), {}, 100);

@@ -240,7 +240,7 @@ TEST_CASE("the shares of all servers make up the whole ring") {
   }
 }
 
-TEST_CASE("odd rings: empty, one address twice, a ring without points") {
+TEST_CASE("an empty ring, a repeated address and a ring without points are handled") {
   const auto empty = ring::build({}, points, 7);
   CHECK(!empty->owner("k"));
   CHECK(owners(empty, "k", 3).empty());
@@ -256,7 +256,7 @@ TEST_CASE("odd rings: empty, one address twice, a ring without points") {
   CHECK(!ring::build({{"a", "10.0.0.1:1"}}, 0, 1)->owner("k"));
 }
 
-TEST_CASE("the digest tells what Ringpop's checksum does not: weights and points") {
+TEST_CASE("the digest covers weights and points, which Ringpop's checksum does not") {
   const std::vector<Server> servers{{"a", "1:1"}, {"b", "1:2"}};
   const std::vector<Server> moved{{"b", "0:9"}, {"a", "1:1"}};  // an address moves no key
   const std::vector<Server> heavy{{"a", "1:1"}, {"b", "1:2", 2}};

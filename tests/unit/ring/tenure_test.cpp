@@ -1,4 +1,4 @@
-// Since when a server has owned a hash: what it keeps over a change keeps its time, what it gains gets a new
+// The time since which a server has owned a hash: a kept hash keeps its time, and a gained hash gets a new
 // one.
 #include "daemon/ring/tenure.hpp"
 
@@ -29,7 +29,7 @@ bool owns(const ring::Snapshot& ring, std::string_view address, std::uint32_t ha
 
 }  // namespace
 
-TEST_CASE("who is in no ring owns nothing") {
+TEST_CASE("a server outside the ring has no tenure") {
   const Tenure tenure;
   for (const std::uint32_t hash : {0U, 1U, 0x80000000U, 0xffffffffU}) CHECK(tenure.since(hash) == 0);
   const auto without = tenure.after(*ring_of({"b", "c"}), "a:1", 1000, 0);
@@ -38,7 +38,7 @@ TEST_CASE("who is in no ring owns nothing") {
   CHECK(empty.since(7) == 0);
 }
 
-TEST_CASE("alone it owns everything since it came, and keeps what it keeps when others come and go") {
+TEST_CASE("a server keeps the tenure of the hashes that it keeps when others join and leave") {
   const auto alone = ring_of({"a"}), both = ring_of({"a", "b"});
   const auto first = Tenure().after(*alone, "a:1", 1000, 0);
   const auto second = first.after(*both, "a:1", 2000, 0);
@@ -56,7 +56,7 @@ TEST_CASE("alone it owns everything since it came, and keeps what it keeps when 
   CHECK(lost > 100);
 }
 
-TEST_CASE("both ends of the space are owned by whoever owns them") {
+TEST_CASE("the hashes at both ends of the space have a tenure only at their owner") {
   const auto ring = ring_of({"a", "b"});
   const auto a = Tenure().after(*ring, "a:1", 1000, 0), b = Tenure().after(*ring, "b:1", 1000, 0);
   for (const std::uint32_t hash : {0U, 0xffffffffU}) {
@@ -65,7 +65,7 @@ TEST_CASE("both ends of the space are owned by whoever owns them") {
   }
 }
 
-TEST_CASE("no time is below one that was given or seen, wherever the clock goes") {
+TEST_CASE("a tenure never starts before a time that was issued or seen, even if the clock goes back") {
   const auto alone = ring_of({"a"}), both = ring_of({"a", "b"}), gone = ring_of({"b"});
   const auto first = Tenure().after(*alone, "a:1", 5000, 0);
   CHECK(first.after(*gone, "a:1", 10, 0).after(*alone, "a:1", 20, 0).since(7) ==
@@ -78,7 +78,7 @@ TEST_CASE("no time is below one that was given or seen, wherever the clock goes"
   }
 }
 
-TEST_CASE("over any changes it is what a table of single hashes says") {
+TEST_CASE("tenures match a table of single hashes over random ring changes") {
   Rng rng(GENERATE(range(std::uint64_t{1}, std::uint64_t{6})));
   std::map<std::uint32_t, std::int64_t> table;
   for (int i = 0; i < 300; ++i) table[static_cast<std::uint32_t>(rng.next())] = 0;
@@ -97,7 +97,7 @@ TEST_CASE("over any changes it is what a table of single hashes says") {
   }
 }
 
-TEST_CASE("of more times than there is room for, each range keeps its latest") {
+TEST_CASE("above the limit of tenures each range keeps its latest time") {
   const auto weighty = [](const std::vector<std::string>& names) {
     std::vector<ring::Server> servers;
     for (const auto& name : names) servers.push_back({name, name + ":1", 2});

@@ -48,7 +48,7 @@ TEST_CASE("a prefix that a field names does not hide a callback") {
   CHECK(find_callback(callbacks, head) == nullptr);
 }
 
-TEST_CASE("a suffix belongs to the callback, unless the request only reads") {
+TEST_CASE("a path with a suffix matches the callback, unless the request is a read") {
   const auto alarm = Callback::at("app.alarm_path", "/alarm");
   check(alarm, "POST", true, {"/alarm.json", "/alarm.json/", "/alarm%2Ejson"});
   check(alarm, "GET", false, {"/alarm.mp3"});

@@ -113,8 +113,7 @@ TEST_CASE("a certificate for another name, or of another authority, is refused b
   CHECK_THAT(refused(*Tls::of_client("", ""), "localhost"), Contains("certificate"));
 }
 
-TEST_CASE(
-    "clients of TLS 1.2 and 1.3 are served, older ones are not, and HTTP/2 is offered to who knows it") {
+TEST_CASE("clients of TLS 1.2 and 1.3 are served, older ones are not, and ALPN selects HTTP/2 if offered") {
   const auto server = server_for("localhost");
   const auto meets = [&](AnyClient& client) { return client.meets(*server->accept()); };
   AnyClient newest(TLS1_3_VERSION, "\x02h2\x08http/1.1"), older(TLS1_2_VERSION, "\x08http/1.1"),

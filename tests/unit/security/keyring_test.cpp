@@ -40,7 +40,7 @@ TEST_CASE("a repeated step changes nothing") {
   CHECK(ring.ids() == ids({'a', 'b'}));
 }
 
-TEST_CASE("the others keep their order when one of them is used") {
+TEST_CASE("the other keys keep their order when one key becomes the primary") {
   Keyring ring({key('a'), key('b'), key('c')});
   CHECK(ring.use(key('c').id).has_value());
   CHECK(ring.ids() == ids({'c', 'a', 'b'}));

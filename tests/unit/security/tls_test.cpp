@@ -100,7 +100,7 @@ TEST_CASE("a member refuses to talk to itself") {
   CHECK(pair.client->error() == TlsErrc::oneself);
 }
 
-TEST_CASE("plain text is refused, and the error names its protocol") {
+TEST_CASE("plain text instead of a handshake is refused with not_tls") {
   for (const std::string bytes : {"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "GET / HTTP/1.1\r\n\r\n"}) {
     const auto server = Tls::with_keys(keys_of({'1'}))->accept();
     server->receive(bytes);

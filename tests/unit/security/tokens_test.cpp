@@ -12,7 +12,7 @@ std::string token(char c, std::size_t size = 20) {
   return std::string(size, c);
 }
 
-TEST_CASE("a token has the role before it on its line, or app") {
+TEST_CASE("a token has the role that precedes it on its line, and app by default") {
   const auto tokens = Tokens::parse("# comment\n\n" + token('a') + "\r\n app  " + token('b') + "\nread\t" +
                                     token('r') + "\nops " + token('o'));
   REQUIRE(tokens.has_value());

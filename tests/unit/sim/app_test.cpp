@@ -1,4 +1,4 @@
-// The app's health in whole clusters, in virtual time: who has no app is out of every ring and lives on.
+// App health in whole clusters, in virtual time: a member without an app leaves every ring but keeps running.
 #include <catch2/catch.hpp>
 #include <set>
 
@@ -23,14 +23,14 @@ struct Watched {
     invariants.compare_views();
     for (const std::string& violation : invariants.violations()) FAIL_CHECK(violation);
   }
-  // All running nodes have one checksum, and exactly these stand in every ring.
+  // True if all running nodes have the same checksum and every ring has exactly these members.
   [[nodiscard]] bool agree_on(const std::set<HostId>& in_ring) const {
     const auto ids = world.running();
     std::set<std::string> wanted;
     for (const HostId id : in_ring) wanted.insert(world.address(id));
     return std::ranges::all_of(ids, [&](HostId id) {
       std::set<std::string> servers;
-      const auto ring = world.ring(id);  // the loop needs it to its end
+      const auto ring = world.ring(id);  // must outlive the loop
       for (const auto& server : ring->servers()) servers.insert(server.address);
       return servers == wanted && world.node(id).checksum() == world.node(ids.front()).checksum();
     });
@@ -38,7 +38,7 @@ struct Watched {
   [[nodiscard]] bool come_to(const std::set<HostId>& in_ring, Duration limit) {
     return world.run_until([&] { return agree_on(in_ring); }, limit, 50ms);
   }
-  // What the others say of it: status and app.
+  // True if all other nodes show this status and app state for the member.
   [[nodiscard]] bool all_say(HostId of, std::optional<Status> status, App app = App::ready) const {
     const auto ids = world.running();
     return std::ranges::all_of(ids, [&](HostId id) {
@@ -100,7 +100,7 @@ TEST_CASE("an app that dies takes its member out of every ring within 2 s, and p
   }
 }
 
-TEST_CASE("an app that flaps moves its member at most every two seconds, and the last word counts", "[sim]") {
+TEST_CASE("a flapping app changes its member at most every two seconds, and the last state wins", "[sim]") {
   Watched w(4);
   const auto hosts = start(w.world, 5, App::ready);
   REQUIRE(w.come_to({hosts.begin(), hosts.end()}, 10s));
@@ -121,7 +121,7 @@ TEST_CASE("an app that flaps moves its member at most every two seconds, and the
   CHECK(w.come_to({hosts.begin(), hosts.end()}, 4s));
 }
 
-TEST_CASE("a cluster whose apps are not there yet agrees, and each takes its place when its app comes",
+TEST_CASE("a cluster without running apps converges, and each member enters the ring when its app starts",
           "[sim]") {
   for (const std::size_t nodes : {2U, 5U, 30U}) {
     INFO(nodes << " nodes");
@@ -132,7 +132,7 @@ TEST_CASE("a cluster whose apps are not there yet agrees, and each takes its pla
       CHECK(w.world.node(id).member_count() == nodes);
       CHECK(w.all_say(id, Status::leave, App::down));
     }
-    // The others are all out of the ring, and still hear of it.
+    // The other members are out of the ring and still receive the change.
     w.world.set_app(hosts[0], App::ready);
     CHECK(w.come_to({hosts[0]}, 2s));
     for (const HostId id : hosts) w.world.set_app(id, App::ready);
@@ -153,7 +153,7 @@ TEST_CASE("a member that dies while its app is down is forgotten after the time 
     const HostId dead = hosts[3];
     w.world.set_app(dead, App::down);
     REQUIRE(w.come_to(without(hosts, dead), 2s));
-    w.world.run_for(200s);  // as long as it lives it is not forgotten
+    w.world.run_for(200s);  // a live member is not forgotten
     CHECK(w.all_say(dead, Status::leave, App::down));
     w.world.kill(dead);
     w.world.run_for(30s);
@@ -168,7 +168,7 @@ TEST_CASE("a member that dies while its app is down is forgotten after the time 
   }
 }
 
-TEST_CASE("one that took its leave and is gone is forgotten too, and is not called down", "[sim]") {
+TEST_CASE("a member that left and then died is forgotten, and its app is not shown as down", "[sim]") {
   Watched w(6);
   swim::Config config;
   config.reap.faulty = 60s;
@@ -188,7 +188,8 @@ TEST_CASE("one that took its leave and is gone is forgotten too, and is not call
   CHECK(w.world.run_until([&] { return w.all_say(hosts[1], std::nullopt); }, 120s));
 }
 
-TEST_CASE("restarted with its app down or ready, a member takes the place that its app gives it", "[sim]") {
+TEST_CASE("a restarted member is in the ring if its app is ready, and out of it if its app is down",
+          "[sim]") {
   Watched w(9);
   const auto hosts = start(w.world, 6, App::ready);
   REQUIRE(w.come_to({hosts.begin(), hosts.end()}, 10s));
@@ -207,9 +208,7 @@ TEST_CASE("restarted with its app down or ready, a member takes the place that i
   CHECK(w.all_say(hosts[2], Status::leave, App::down));
 }
 
-TEST_CASE(
-    "back under its name at another address before its app is, a member takes its keys when the app comes",
-    "[sim]") {
+TEST_CASE("a member that restarts at another address enters the ring when its app becomes ready", "[sim]") {
   Watched w(11);
   const auto hosts = start(w.world, 6, App::ready);
   REQUIRE(w.come_to({hosts.begin(), hosts.end()}, 10s));
@@ -223,15 +222,14 @@ TEST_CASE(
   CHECK(w.come_to({hosts.begin(), hosts.end()}, 3s));
 }
 
-TEST_CASE("members without an app find each other, say so, and own nothing", "[sim]") {
+TEST_CASE("members without an app find each other, announce that they have none, and own nothing", "[sim]") {
   Watched w(12);
   const auto hosts = start(w.world, 4, App::none);
   CHECK(w.come_to({}, 10s));
   for (const HostId id : hosts) CHECK(w.all_say(id, Status::leave, App::none));
 }
 
-TEST_CASE("a member that comes and goes is damped on all nodes, over its restarts too, and comes back",
-          "[sim]") {
+TEST_CASE("a flapping member is damped on all nodes, also across its restarts, and returns later", "[sim]") {
   for (const bool app_flaps : {true, false}) {
     INFO((app_flaps ? "its app flaps" : "it crashes"));
     Watched w(7);

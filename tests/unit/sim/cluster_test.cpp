@@ -19,7 +19,7 @@ using sim::World;
 
 namespace {
 
-// A world whose runs are watched; at the end of each test nothing may have been violated.
+// A world whose invariants are checked; no test may end with a violation.
 struct Watched {
   explicit Watched(std::uint64_t seed) : world(seed), invariants(world) {}
   void check() {
@@ -29,7 +29,7 @@ struct Watched {
   [[nodiscard]] bool settle(Duration limit = 30s) {
     return world.run_until([&] { return world.converged(); }, limit);
   }
-  // What everybody else says of an address.
+  // Returns the statuses that all other nodes have for an address.
   [[nodiscard]] std::set<std::optional<Status>> said_of(const std::string& address) const {
     std::set<std::optional<Status>> all;
     for (const HostId id : world.running()) {
@@ -58,7 +58,7 @@ std::map<std::string, std::string> owners_by_name(const World& world, HostId at)
   return owners;
 }
 
-// Ten that agree, then a cut for so long between the first `first` and the others.
+// Starts ten nodes, lets them converge, and cuts the first `first` off from the others for `time`.
 std::vector<HostId> split(World& world, std::size_t first, Duration time) {
   const auto hosts = sim::start_cluster(world, 10);
   REQUIRE(world.run_until([&] { return world.converged(); }, 30s));
@@ -73,7 +73,7 @@ void loss_soak(std::uint64_t seed, std::size_t nodes, std::uint32_t per_mille, D
   w.world.network().set_loss_per_mille(per_mille);
   sim::start_cluster(w.world, nodes);
   w.world.run_for(time);
-  CHECK(w.invariants.wrongly_suspect() > 0);  // or the loss does nothing
+  CHECK(w.invariants.wrongly_suspect() > 0);  // otherwise the loss has no effect
   w.world.network().set_loss_per_mille(0);
   w.world.run_for(10s);
   CHECK(w.world.converged());
@@ -103,7 +103,7 @@ TEST_CASE("clusters of 3, 5 and 30 agree after a cold start, and nobody was susp
   }
 }
 
-TEST_CASE("two that start in the same instant and know only each other find each other", "[sim]") {
+TEST_CASE("two nodes that start at the same instant with each other as seeds converge", "[sim]") {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     INFO("seed " << seed);
     Watched w(seed);
@@ -113,7 +113,7 @@ TEST_CASE("two that start in the same instant and know only each other find each
   }
 }
 
-TEST_CASE("seeds that come last, or that know nobody themselves, still make one cluster", "[sim]") {
+TEST_CASE("nodes form one cluster when their seed starts last and has no seeds itself", "[sim]") {
   Watched w(5);
   std::vector<HostId> hosts;
   for (std::size_t i = 0; i < 4; ++i) hosts.push_back(w.world.add(sim::numbered_address(i), {}));
@@ -170,7 +170,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("back at the same address, even with a clock that stands behind, a node is alive everywhere again",
+TEST_CASE("a node that restarts at the same address is alive everywhere, even if its clock is behind",
           "[sim]") {
   for (const Millis offset : {0ms, Millis(-48h)}) {
     Watched w(3);
@@ -187,7 +187,7 @@ TEST_CASE("back at the same address, even with a clock that stands behind, a nod
   }
 }
 
-TEST_CASE("back under its name at another address, a node takes its place at once and no key moves",
+TEST_CASE("a node that restarts under its name at another address takes its place, and no key moves",
           "[sim]") {
   for (std::uint64_t seed = 1; seed <= 3; ++seed) {
     for (const Duration down : {Duration(300ms), Duration(20s)}) {
@@ -202,7 +202,7 @@ TEST_CASE("back under its name at another address, a node takes its place at onc
       w.world.run_for(down);
       w.world.move(hosts[4], "10.7.7.7:9999");
       w.world.start(hosts[4], sim::first_addresses(3));
-      // From here on, whoever has the new entry has every key where it was.
+      // From here on, every node that has the new entry maps each key as before.
       const auto placed = [&] {
         bool all = true;
         for (const HostId id : w.world.running()) {
@@ -233,7 +233,7 @@ TEST_CASE("two halves that were cut for minutes and hold each other for faulty f
     CHECK(w.world.ring(hosts.front())->servers().size() == 5);
     CHECK(w.world.ring(hosts.back())->servers().size() == 5);
     w.world.network().mend_all();
-    // About three members look every 30 s; the first look makes the wronged refute, a later one merges.
+    // About three members check every 30 s; the first check causes refutations, a later one merges.
     CHECK(w.settle(180s));
     CHECK(w.world.ring(hosts[0])->servers().size() == 10);
   }
@@ -260,9 +260,8 @@ TEST_CASE("when two halves meet again, nobody loses a member of its own half on 
   }
 }
 
-TEST_CASE(
-    "one that was cut off for a minute is alive everywhere within two seconds in the median, five at most",
-    "[sim]") {
+TEST_CASE("a node cut off for a minute is alive everywhere after 2 s in the median and 5 s at most",
+          "[sim]") {
   std::vector<Duration> took;
   for (std::uint64_t seed = 1; seed <= 21; ++seed) {
     INFO("seed " << seed);
@@ -284,8 +283,7 @@ TEST_CASE(
   CHECK(took[10] <= 2s);
 }
 
-TEST_CASE("a silent cut is seen by everybody within six and a half seconds where answers are quick",
-          "[sim]") {
+TEST_CASE("a silent cut is detected by all nodes within 6.5 s on a fast network", "[sim]") {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     INFO("seed " << seed);
     Watched w(seed);
@@ -306,7 +304,7 @@ TEST_CASE("a silent cut is seen by everybody within six and a half seconds where
   }
 }
 
-TEST_CASE("thirty that start within a second agree within another second, all of them, each time", "[sim]") {
+TEST_CASE("thirty nodes that start within a second converge within another second", "[sim]") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     INFO("seed " << seed);
     Watched w(seed);
@@ -343,7 +341,7 @@ TEST_CASE("of two that live under one name exactly one stays in the ring, and ta
   }
 }
 
-TEST_CASE("a minute of loss: suspicions come, but at the end no live node is left faulty", "[sim]") {
+TEST_CASE("a minute of packet loss causes suspicions but leaves no live node faulty", "[sim]") {
   for (std::uint64_t seed = 1; seed <= 4; ++seed) loss_soak(seed, 8, 100, 60s);
 }
 
@@ -401,7 +399,7 @@ TEST_CASE("a frozen node is not faulty when it wakes in time, and comes back whe
   }
 }
 
-TEST_CASE("one that leaves is out of every ring within two seconds and is not called faulty", "[sim]") {
+TEST_CASE("a node that leaves is out of every ring within two seconds and is not marked faulty", "[sim]") {
   Watched w(8);
   const auto hosts = sim::start_cluster(w.world, 10);
   REQUIRE(w.settle());

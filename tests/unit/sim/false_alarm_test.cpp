@@ -19,8 +19,8 @@ namespace {
 constexpr std::size_t nodes = 32;
 constexpr std::size_t slow_nodes = 8;  // the last ones
 
-// Without helpers: Ringpop's rule that silent helpers say nothing keeps a member that hears nobody from
-// accusing anybody, and is there with and without Lifeguard. Without it there is something to compare.
+// Runs without helpers. Ringpop ignores silent helpers, so a member that hears nobody accuses nobody, with or
+// without Lifeguard. That rule would leave nothing to compare.
 std::size_t false_alarms(std::uint64_t seed, const swim::Lifeguard& lifeguard, Duration time) {
   World world(seed);
   swim::Config config;
@@ -51,7 +51,7 @@ std::size_t false_alarms(std::uint64_t seed, const swim::Lifeguard& lifeguard, D
   while (world.elapsed() < end) {
     for (Slow& one : slow) {
       if (one.next > world.elapsed()) continue;
-      // The paper's grid: stuck for 128 ms to 16 s, let go for 1 ms to 1 s.
+      // The paper's grid: stalled for 128 ms to 16 s, released for 1 ms to 1 s.
       const Duration stuck = Millis(128) * (std::int64_t{1} << rng.below(8));
       const Duration free = Millis(1) * (std::int64_t{1} << rng.below(11));
       world.stall(one.host, stuck);

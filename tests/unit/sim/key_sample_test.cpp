@@ -11,7 +11,7 @@ namespace key_sample_test {
 
 using namespace ringside;
 
-TEST_CASE("whatever a view knows of the servers, a key's owner in it is the one of its ring") {
+TEST_CASE("the owner of a sampled key matches the ring for any subset of known servers") {
   constexpr std::size_t keys = 50, count = 20;
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     CAPTURE(seed);

@@ -19,7 +19,7 @@ sim::Report run(const sim::Scenario& scenario) {
 
 }  // namespace
 
-TEST_CASE("two minutes without faults: no alarms, no changes, one view", "[sim]") {
+TEST_CASE("two minutes without faults give no alarms, no changes and one view", "[sim]") {
   sim::Scenario scenario;
   scenario.time = 2min;
   const auto report = run(scenario);
@@ -77,8 +77,7 @@ TEST_CASE("a cut makes owners disagree until it has healed, and counts as no fal
   CHECK(report.agreed_after);
 }
 
-TEST_CASE("while members come and go one by one nobody is called dead, and at the end there is one view",
-          "[sim]") {
+TEST_CASE("churn causes no false alarms and ends with one view", "[sim]") {
   sim::Scenario scenario;
   scenario.churn = 2s;
   scenario.time = 2min;
@@ -91,7 +90,7 @@ TEST_CASE("while members come and go one by one nobody is called dead, and at th
   CHECK(report.agreed_after);
 }
 
-TEST_CASE("members come and go also where all but one of the first are killed", "[sim]") {
+TEST_CASE("churn continues when all but one of the initial nodes are killed", "[sim]") {
   sim::Scenario scenario;
   scenario.nodes = 3;
   scenario.kill = 2;
@@ -102,7 +101,7 @@ TEST_CASE("members come and go also where all but one of the first are killed", 
   CHECK(report.running_at_end == 1);
 }
 
-TEST_CASE("who joins while the cluster is cut is on one side of it, and all are one cluster afterwards",
+TEST_CASE("nodes that join during a partition cause no false alarms, and the cluster converges afterwards",
           "[sim]") {
   sim::Scenario scenario;
   scenario.churn = 10s;
@@ -113,7 +112,8 @@ TEST_CASE("who joins while the cluster is cut is on one side of it, and all are 
   CHECK(report.agreed_after);
 }
 
-TEST_CASE("a scenario is the same run again with the same seed, and another one with another", "[sim]") {
+TEST_CASE("a scenario gives the same trace with the same seed, and a different one with another seed",
+          "[sim]") {
   sim::Scenario scenario;
   scenario.nodes = 6;
   scenario.loss_per_mille = 50;
@@ -126,7 +126,7 @@ TEST_CASE("a scenario is the same run again with the same seed, and another one 
   CHECK(run(scenario).trace_hash != first.trace_hash);
 }
 
-TEST_CASE("a suspicion under way when the time is up has time to end, and the report says how long it took",
+TEST_CASE("a suspicion in progress at the end of a scenario may finish, and the report gives the time",
           "[sim]") {
   std::size_t late = 0;
   for (std::uint64_t seed = 1; seed <= 6; ++seed) {
@@ -141,7 +141,7 @@ TEST_CASE("a suspicion under way when the time is up has time to end, and the re
     if (*report.agreed_after > 0s) ++late;
     CHECK(report.node_seconds == 300);  // the time asked for, and no more
   }
-  CHECK(late > 0);  // or this shows nothing
+  CHECK(late > 0);  // otherwise the test proves nothing
 }
 
 TEST_CASE("a cut that lasts beyond the end is a disagreement", "[sim]") {

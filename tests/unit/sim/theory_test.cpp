@@ -1,5 +1,5 @@
-// The simulator against arithmetic: if it did not reproduce what can be calculated, nothing else it says
-// would count. Plain SWIM; floats are fine here, nothing is decided by them.
+// Compares the simulator with calculated values; its other results are valid only if it reproduces these.
+// Plain SWIM. Floats are acceptable here, because no protocol decision depends on them.
 #include <catch2/catch.hpp>
 #include <cmath>
 #include <iostream>
@@ -73,7 +73,7 @@ TEST_CASE("wrong suspicions come as often as arithmetic says, within 10 %", "[.s
 
 // N-1 members probe each of N-1 once a round, in an order of their own: the time to the first of their next
 // probes is exponential with a mean of one period, less 1/(N-1) for what a round has of order.
-TEST_CASE("the first probe of a dead node comes as soon as arithmetic says, within 10 %",
+TEST_CASE("the time to the first probe of a dead node is within 10 % of the calculated time",
           "[.slow][sim][theory]") {
   constexpr std::size_t nodes = 32;
   constexpr int trials = 1500;

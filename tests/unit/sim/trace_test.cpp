@@ -32,7 +32,7 @@ std::uint64_t eventful_run(std::uint64_t seed) {
 
 }  // namespace
 
-TEST_CASE("the same seed gives the same run, another seed another", "[sim]") {
+TEST_CASE("the same seed gives the same run, and another seed a different one", "[sim]") {
   CHECK(eventful_run(1) == eventful_run(1));
   CHECK(eventful_run(1) != eventful_run(2));
 }

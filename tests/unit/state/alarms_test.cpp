@@ -1,4 +1,4 @@
-// Which alarms are sent, and when: a story of each case.
+// Which alarms are sent, and when: one scenario for each case.
 #include "daemon/state/alarms.hpp"
 
 #include <catch2/catch.hpp>
@@ -32,7 +32,7 @@ TEST_CASE("alarms are sent in the order of their time, and none before it") {
   CHECK(alarms.size() == 0);
 }
 
-TEST_CASE("no more than so many are under way at the same time") {
+TEST_CASE("the number of alarms in flight is limited") {
   Alarms alarms(2);
   for (const char* key : {"a", "b", "c"}) alarms.add(key, now);
   REQUIRE((alarms.next(now) && alarms.next(now)));
@@ -43,7 +43,7 @@ TEST_CASE("no more than so many are under way at the same time") {
   CHECK(alarms.next(now) == Alarm{"c", now});
 }
 
-TEST_CASE("a slow one gives its place to the next, and there is a limit for slow ones") {
+TEST_CASE("a slow alarm frees its slot for the next one, and the number of slow alarms is limited") {
   Alarms alarms(1);
   for (std::size_t i = 0; i < limits::alarms_slow + 2; ++i) alarms.add(std::to_string(i), now);
   for (std::size_t i = 0; i <= limits::alarms_slow; ++i) {
@@ -57,7 +57,7 @@ TEST_CASE("a slow one gives its place to the next, and there is a limit for slow
   CHECK(alarms.next(now + 24h));
 }
 
-TEST_CASE("one that fails comes again after 1, 2, 4 ... 300 seconds") {
+TEST_CASE("a failed alarm is retried after 1, 2, 4 ... 300 seconds") {
   Alarms alarms(1);
   alarms.add("a", now);
   WallTime at = now;
@@ -70,14 +70,14 @@ TEST_CASE("one that fails comes again after 1, 2, 4 ... 300 seconds") {
   }
 }
 
-TEST_CASE("another time for a key replaces the former one") {
+TEST_CASE("a new alarm time for a key replaces the former one") {
   Alarms alarms(1);
   SECTION("before it is due") {
     alarms.add("a", now);
     alarms.add("a", now + 5s);
     CHECK(alarms.wake_at() == now + 5s);
   }
-  SECTION("after it has failed, and the pauses begin anew") {
+  SECTION("after it has failed, which resets the backoff") {
     alarms.add("a", now);
     for (const auto at : {now, now + 1s}) {
       REQUIRE(alarms.next(at));
@@ -88,7 +88,7 @@ TEST_CASE("another time for a key replaces the former one") {
     alarms.ended("a", End::failed, now + 5s);
     CHECK(alarms.wake_at() == now + 6s);
   }
-  SECTION("while it is under way: the app's answer has set the next one") {
+  SECTION("while it is in flight: the app's response has set the next one") {
     alarms.add("a", now);
     REQUIRE(alarms.next(now));
     alarms.add("a", now + 5s);

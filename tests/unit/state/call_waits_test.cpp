@@ -20,7 +20,7 @@ std::string chain(std::initializer_list<std::uint64_t> tickets) {
 
 }  // namespace
 
-TEST_CASE("a path of waits grows until it meets a caller, and one call of the circle gives way") {
+TEST_CASE("a cycle of waiting calls is detected as a deadlock, and one call is the victim") {
   CallWaits waits;
   CHECK(waits.from(b) == WaitPaths{{b}});
   CHECK(find_deadlock(waits.from(b), chain({1})).keys.empty());
@@ -47,7 +47,7 @@ TEST_CASE("a request that calls several keys at once waits for each of them") {
   CHECK(find_deadlock(waits.from(b), chain({1})).keys == std::vector<std::string>{"a", "b", "d"});
 }
 
-TEST_CASE("paths do not grow without end") {
+TEST_CASE("wait paths are limited in length and number") {
   CallWaits waits;
   waits.set(1, 1, {{b, a, b}});
   CHECK(waits.from(a) == WaitPaths{{a, b}});

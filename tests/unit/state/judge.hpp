@@ -1,7 +1,7 @@
-// What clients of the simulated world were told, held against what its store has had.
+// Compares what the clients of the simulation were told with the history of its store.
 //
-// The value of a counted key is the list of all changes that it is built on. So a change that was lost or that
-// counts twice can be seen in the value itself, and of two values of a key one is always the beginning of the other.
+// The value of a counted key is the list of all changes that it is built on. So the value shows a lost or
+// duplicated change, and of any two values of a key one is a prefix of the other.
 #pragma once
 
 #include <cstdint>
@@ -37,15 +37,15 @@ struct Request {
 
   Phase phase = Phase::waiting;
   Instant sent{}, ended{};
-  bool is_replayed = false;       // it got the answer to an earlier one
-  state::Version saw{};           // or made
+  bool is_replayed = false;       // it got the stored response of an earlier request
+  state::Version saw{};           // the version that it saw or created
   int changes_before = 0;         // of the key, at its member
-  std::string shows{};            // the value that its answer shows
+  std::string shows{};            // the value that its response shows
   WallTime expires{};             // of the value that it has left; the epoch: never
-  Told told = Told::not_changed;  // of its change; a client without an answer stays unsure
+  Told told = Told::not_changed;  // about its change; without a response: unsure
 };
 
-// The number of a request, as it stands in values.
+// The number of a request, as it appears in values.
 [[nodiscard]] std::string mark(std::uint64_t id);
 
 class Judge {
@@ -53,7 +53,7 @@ class Judge {
   Judge(const std::vector<Key>& keys, const std::deque<Request>& requests);
 
   void on_row(std::size_t key, const state::Row& before, const state::Row& row, Instant now);
-  // A client has got an answer. `is_latest`: it must show the value as it was at some moment since the request.
+  // A response arrived. `is_latest`: its value must have been current at some time since the request.
   void on_answer(const Request& request, bool is_latest);
   // The app gets a request.
   void on_run(const Request& request);
@@ -68,7 +68,7 @@ class Judge {
   };
   const std::vector<Key>& keys_;
   const std::deque<Request>& requests_;
-  std::vector<std::vector<Stored>> stored_;  // by key, all that the store has had
+  std::vector<std::vector<Stored>> stored_;  // by key, the history of its values
   std::vector<std::string> violations_;
 };
 

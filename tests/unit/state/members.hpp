@@ -1,4 +1,4 @@
-// The world that play() runs. Inside its own files only.
+// The simulation that play() runs. Internal to its own files.
 #pragma once
 
 #include <algorithm>
@@ -23,7 +23,7 @@ using Phase = Request::Phase;
 
 inline constexpr Instant start = Instant(1h);
 
-// One journey to the store and back.
+// One round trip to the store.
 struct Trip {
   Duration there, back;
   bool is_answered = true;  // false: the member learns after `back` that it has failed
@@ -51,18 +51,18 @@ class World {
   Played play();
 
  private:
-  struct OfKey {  // what a member does for it
+  struct OfKey {  // a member's state for one key
     std::int64_t tenure = 0;
     bool is_elsewhere = false;         // its former owner still uses it
     std::vector<std::uint64_t> queue;  // requests that wait for their turn
-    int running = 0;                   // requests that have it
-    int changes = 0;                   // that its requests have made
+    int running = 0;                   // requests that hold the turn
+    int changes = 0;                   // made by its requests
   };
   struct Node {
-    std::unique_ptr<Table> table;  // null: it is dead
+    std::unique_ptr<Table> table;  // null: the member is dead
     int life = 0;
     Instant asleep_until{}, cut_off_until{};
-    Instant retry_at = never;  // for which a look at its locked rows is planned
+    Instant retry_at = never;  // when the next retry of its locked rows is planned
     bool reading = false, writing = false;
     std::vector<OfKey> keys;
   };
@@ -113,7 +113,7 @@ class World {
   std::size_t key_called(std::string_view name) const {
     return static_cast<std::size_t>(std::ranges::find(keys_, name, &Key::name) - keys_.begin());
   }
-  // A line of the trace. Its parts become text only if somebody wants to read it.
+  // Adds a line to the trace. The parts are formatted only if the run is traced.
   template <class... Parts>
   void say(std::size_t node, const Parts&... parts) {
     if (!is_traced_) return;

@@ -1,4 +1,4 @@
-// The state of keys as a value: turns, changes that are not stored yet, refused ones, a store that is away.
+// state::Table without I/O: turns, changes that are not stored yet, refused changes, an unavailable store.
 #include "daemon/state/table.hpp"
 
 #include <catch2/catch.hpp>
@@ -103,7 +103,7 @@ struct Node {
 
 }  // namespace
 
-TEST_CASE("versions are counted, and have a name that is theirs alone") {
+TEST_CASE("versions count up, are unique, and can be printed and parsed") {
   Rng rng(1);
   const Version first = Version{}.next(rng), second = first.next(rng);
   CHECK(second.count() == 2);
@@ -130,7 +130,7 @@ TEST_CASE("the first request reads the row, the next ones have it from memory") 
   CHECK_FALSE(node.table.has_reads());
 }
 
-TEST_CASE("requests of one key take turns, and each sees what the one before it has answered") {
+TEST_CASE("requests for one key take turns, and each sees the change of the previous one") {
   Node node;
   REQUIRE(node.begin(1) == Begun::waits);
   REQUIRE(node.begin(2) == Begun::waits);
@@ -154,7 +154,7 @@ TEST_CASE("requests of one key take turns, and each sees what the one before it 
   CHECK(node.store["k"].version.count() == 2);
 }
 
-TEST_CASE("a change that another member has overtaken is refused, and all that is built on it") {
+TEST_CASE("a change that conflicts with another member's is refused, with all changes built on it") {
   Node node;
   REQUIRE(node.begin(1) == Begun::waits);
   node.read();
@@ -175,7 +175,7 @@ TEST_CASE("a change that another member has overtaken is refused, and all that i
   CHECK(node.store["k"].value->bytes == "c");
 }
 
-TEST_CASE("while the store is away, reads go on from memory, and what needs the store is refused at once") {
+TEST_CASE("reads are served from memory while the store is unavailable, and other requests are refused") {
   Node node;
   node.others_write("a");
   REQUIRE(node.begin(1) == Begun::waits);
@@ -197,7 +197,7 @@ TEST_CASE("while the store is away, reads go on from memory, and what needs the 
   node.table.reads_work();
   REQUIRE(node.begin(6, "k", writer) == Begun::waits);
 
-  // Without an answer it counts as away, too.
+  // A store that does not respond counts as unavailable, too.
   CHECK(node.take_reads().size() == 1);
   node.now.steady += 2s;
   CHECK(node.begin(7, "k", writer) == Begun::store_away);
@@ -206,7 +206,7 @@ TEST_CASE("while the store is away, reads go on from memory, and what needs the 
   CHECK(node.events() == "6 refused, 8 runs");
 }
 
-TEST_CASE("while changes are not stored, new ones are refused at once") {
+TEST_CASE("new requests for a key are refused at once while its change cannot be stored") {
   Node node;
   REQUIRE(node.begin(1) == Begun::waits);
   node.read();
@@ -222,7 +222,7 @@ TEST_CASE("while changes are not stored, new ones are refused at once") {
   CHECK(node.begin(4) == Begun::runs);
 }
 
-TEST_CASE("what a former owner has changed until its end is read before requests run") {
+TEST_CASE("the last changes of a former owner are read before requests run") {
   Node node;
   node.table.set_in_use_elsewhere({"k"}, true, node.now);
   REQUIRE(node.begin(1) == Begun::waits);
@@ -238,7 +238,7 @@ TEST_CASE("what a former owner has changed until its end is read before requests
   CHECK(node.value() == "theirs");
 }
 
-TEST_CASE("a read that began before a former owner's end does not count for the requests after it") {
+TEST_CASE("a read that began before the former owner finished is not valid for later requests") {
   Node node;
   node.table.set_in_use_elsewhere({"k"}, true, node.now);
   REQUIRE(node.begin(1) == Begun::waits);
@@ -253,7 +253,7 @@ TEST_CASE("a read that began before a former owner's end does not count for the 
   CHECK(node.value() == "theirs");
 }
 
-TEST_CASE("requests that take no turn leave the queue to those that do") {
+TEST_CASE("requests that take no turn do not count towards the queue limit") {
   Node node({.queue = 1});
   CHECK(node.begin(1, "k", {.id = {}, .takes_turn = false}) == Begun::waits);
   CHECK(node.begin(2) == Begun::waits);
@@ -294,7 +294,7 @@ TEST_CASE(
   CHECK(node.value() == "theirs");
 }
 
-TEST_CASE("an answer does not wait for a version that the store has forgotten") {
+TEST_CASE("a response does not wait for a version that the store has forgotten") {
   Node node;
   node.others_write("a");
   REQUIRE(node.begin(1) == Begun::waits);
@@ -321,9 +321,7 @@ TEST_CASE("a change whose reply was lost is confirmed when the next write finds 
   CHECK(node.table.unstored() == 0);
 }
 
-TEST_CASE(
-    "a response does not wait for a store that has failed for a while, and the change is stored all the "
-    "same") {
+TEST_CASE("a response stops waiting for a failing store, and the change is still stored later") {
   Node node;
   REQUIRE(node.begin(1) == Begun::waits);
   node.read();
@@ -373,7 +371,7 @@ TEST_CASE("a call that comes back to a key does not wait for the request that ha
   CHECK(node.events() == "2 runs");
 }
 
-TEST_CASE("an alarm is part of the row: an answer sets it, and it goes with the value") {
+TEST_CASE("an alarm is part of the row: a response sets it, and deleting the value clears it") {
   Node node;
   const auto change = [&](std::uint64_t id, Change with) {
     REQUIRE(node.begin(id) != Begun::store_away);
@@ -438,8 +436,7 @@ struct ErasingNode : Node {
 
 }  // namespace
 
-TEST_CASE(
-    "erasure takes the answers that are not stored yet and those of running requests, but no later one") {
+TEST_CASE("erasure covers unstored responses and those of running requests, but no later ones") {
   ErasingNode node;
   node.run_first(1);
   node.respond(1);
@@ -462,10 +459,10 @@ TEST_CASE(
   CHECK_FALSE(node.take().at(0).erases);
 }
 
-TEST_CASE("a repeat does not get an answer that was read before an erasure was stored") {
+TEST_CASE("a repeat does not get a response that was read before an erasure was stored") {
   ErasingNode node;
   REQUIRE(node.request(1, 7) == Begun::waits);
-  SECTION("it has the answer already") {
+  SECTION("the repeat already has the response") {
     node.look_up(node.answer_of(7));
     node.erase();
     CHECK(node.unchanged(1) == Answered::changed);
@@ -488,11 +485,11 @@ TEST_CASE("a repeat does not get an answer that was read before an erasure was s
   }
 }
 
-TEST_CASE("answers in memory do not outlast a change by another member, which may be an erasure") {
+TEST_CASE("responses in memory are dropped after a change by another member, which may be an erasure") {
   ErasingNode node;
   node.run_first(1);
   REQUIRE(node.request(2, 2) == Begun::waits);
-  REQUIRE(node.table.take_lookups(node.now.steady).size() == 1);  // the first answer is kept for this lookup
+  REQUIRE(node.table.take_lookups(node.now.steady).size() == 1);  // response 1 is kept for this lookup
   node.respond(1);
   node.write(node.take());
   node.table.looked_up(std::vector<KeptAnswerPtr>{nullptr}, node.now);
@@ -506,7 +503,7 @@ TEST_CASE("answers in memory do not outlast a change by another member, which ma
   CHECK(node.seen.answer->response == erased_response);
 }
 
-TEST_CASE("an erasure that the store has refused leaves the answers as they are") {
+TEST_CASE("an erasure that the store has refused leaves the stored responses unchanged") {
   ErasingNode node;
   node.erase();
   node.others_write("a");
@@ -518,7 +515,7 @@ TEST_CASE("an erasure that the store has refused leaves the answers as they are"
   CHECK(node.seen.answer->response == "Alice");
 }
 
-TEST_CASE("a repeated request gets the first answer, from memory or from the store, and does not run") {
+TEST_CASE("a repeated request gets the first response, from memory or from the store") {
   Node node;
   const Access named{.repeat = {1, 2}};
   const auto answer = std::make_shared<const KeptAnswer>(KeptAnswer{{1, 2}, "done"});
@@ -538,7 +535,7 @@ TEST_CASE("a repeated request gets the first answer, from memory or from the sto
   CHECK(node.table.answer("k", {1}, &change, node.now) == Answered::waits);
   CHECK(node.events() == "2 runs");
   CHECK(node.seen.answer == answer);
-  CHECK(node.unchanged(2) == Answered::waits);  // nobody gets it before it is stored
+  CHECK(node.unchanged(2) == Answered::waits);  // no client gets it before it is stored
   const auto writes = node.take();
   CHECK(writes.at(0).answers == std::vector{answer});
   node.write(writes);
@@ -551,7 +548,7 @@ TEST_CASE("a repeated request gets the first answer, from memory or from the sto
   CHECK(node.unchanged(3) == Answered::stored);
 }
 
-TEST_CASE("after another member has changed the key, the store is asked again for the answer") {
+TEST_CASE("a stored response is looked up again after another member has changed the key") {
   Node node;
   REQUIRE(node.begin(1) == Begun::waits);
   node.read();
@@ -578,8 +575,7 @@ TEST_CASE("after another member has changed the key, the store is asked again fo
   CHECK(node.table.take_lookups(node.now.steady) == std::vector<RepeatId>{{1, 2}});
 }
 
-TEST_CASE(
-    "an answer that changes nothing is stored beside changes of this member, and refuses none of them") {
+TEST_CASE("a response without a change is stored beside this member's changes, and conflicts with none") {
   Node node({.concurrency = 0});
   const auto keep = [&](std::uint64_t id) {
     const Change change{.answer = std::make_shared<const KeptAnswer>(KeptAnswer{{1, id}, "done"})};
@@ -598,14 +594,14 @@ TEST_CASE(
   node.write(node.take());
   CHECK(node.events() == "1 stored, 4 stored, 2 stored");
 
-  node.others_write("theirs");  // perhaps with the answer to the same request
+  node.others_write("theirs");  // perhaps with the response to the same request
   node.tenure = 8;
   REQUIRE(node.begin(6) == Begun::waits);
   node.read();
   CHECK(keep(3) == Answered::changed);
 }
 
-TEST_CASE("while answers cannot be looked up, requests that need them are refused at once") {
+TEST_CASE("requests that need a stored response are refused at once while lookups fail") {
   Node node;
   REQUIRE(node.begin(1, "k", {.repeat = {1, 1}}) == Begun::waits);
   node.read();
@@ -678,7 +674,7 @@ TEST_CASE("a change of a row that stays locked is dropped") {
   node.put(2, "k", "b");
   CHECK(node.value() == "-");
   node.write(node.take());
-  CHECK(node.events().empty());  // it has its own time
+  CHECK(node.events().empty());  // the new change has its own timeout
 }
 
 TEST_CASE("a change whose reply was lost outlasts a lock, and only its key is refused meanwhile") {
@@ -715,7 +711,7 @@ TEST_CASE("a failure of the store is not blamed on an earlier lock") {
   CHECK(node.table.lock_cause("k").empty());
 }
 
-TEST_CASE("a rejection after a lost reply does not say that nothing was stored") {
+TEST_CASE("a rejection after a lost reply does not report the change as dropped") {
   const bool has_arrived = GENERATE(false, true);
   Node node;
   node.put(1, "k", "a");
@@ -728,7 +724,7 @@ TEST_CASE("a rejection after a lost reply does not say that nothing was stored")
   CHECK(node.table.unstored() == 0);
 }
 
-TEST_CASE("a batch is limited in bytes, answers included, and takes the oldest changes") {
+TEST_CASE("a batch is limited in bytes, responses included, and takes the oldest changes") {
   Node node({.batch_bytes = 10'000});
   node.put(1, "d", std::string(20'000, 'x'));
   node.put(2, "c", std::string(4000, 'x'));
@@ -744,7 +740,7 @@ TEST_CASE("a batch is limited in bytes, answers included, and takes the oldest c
   }
 }
 
-TEST_CASE("a response that waits behind a full batch does not wait for a store that has failed for a while") {
+TEST_CASE("a response behind a full batch stops waiting for a failing store") {
   Node node({.batch_bytes = 1});
   node.put(1, "a", "x");
   node.put(2, "b", "x");

@@ -51,7 +51,7 @@ Played World::play() {
   plan_trouble();
   run();
   if (judge_.violations().empty()) judge_.at_the_end();
-  // All is well again, and nobody asks for anything. A day later the store has forgotten what was deleted.
+  // All faults are over, and no requests come. A day later the store has forgotten the deleted rows.
   now_ += 24h;
   for (Row& row : store_)
     if (!row.value_at(now().wall)) row = {};
@@ -82,7 +82,7 @@ void World::run() {
   }
 }
 
-// What a member does while it stands still, it does when it wakes; what it does after its death, never.
+// An action of a paused member runs when the member resumes. An action of a dead member never runs.
 void World::at(std::size_t node, Instant when, std::function<void()> action) {
   queue_.plan(when, [this, node, life = nodes_[node].life, action = std::move(action)]() mutable {
     if (nodes_[node].life != life || !nodes_[node].table) return;
@@ -174,7 +174,7 @@ void World::move_key(std::size_t key) {
   queue_.plan(now_, [this] { ask_for_keys_in_use(); });  // after the requests that were sent at this moment
 }
 
-// Each owner hears which of its keys others still use, as from control/holder_query.
+// Each owner learns which of its keys other members still use, as from control/holder_query.
 void World::ask_for_keys_in_use() {
   bool asks_again = false;
   for (std::size_t owner = 0; owner < nodes_.size(); ++owner) {
@@ -308,7 +308,7 @@ void World::start_write(std::size_t node) {
   });
 }
 
-// After a while the member tries again. A store that it reaches can be read again, even if there is nothing to read.
+// The member retries after a delay. A reachable store counts as readable again, even with nothing to read.
 void World::retry(std::size_t node, bool is_read) {
   at(node, now_ + 10ms + up_to(200ms), [this, node, is_read] {
     Node& local = nodes_[node];

@@ -1,8 +1,8 @@
-// A cluster in virtual time that plays state::Table: members with a table each, the store that they share, their
-// apps, and clients. The seed draws the settings, who owns a key and when, what clients ask, and the faults. One
-// run in three is calm: one member at a time owns a key, and the store always answers. Then every answer has to show
-// the latest value. In the others two members may own a key, members stand still or die, the store fails, and rows are locked
-// or rejected.
+// A cluster in virtual time that exercises state::Table: members with one table each, their shared store,
+// their apps, and clients. The seed determines settings, key ownership, requests and faults. One run in three
+// is calm: a key has one owner at a time, and the store always responds. Then every response must show the
+// latest value. In the other runs two members may own a key, members pause or die, the store fails, and rows
+// are locked or rejected.
 #pragma once
 
 #include <array>

@@ -1,4 +1,4 @@
-// What clients ask, and how the members and their apps answer.
+// The requests of clients, and how the members and their apps respond.
 #include <algorithm>
 #include <optional>
 
@@ -14,7 +14,7 @@ void World::send(std::size_t key) {
   deliver(request);
 }
 
-// The client sends the same request again, to any member, whatever has become of the first one.
+// The client sends the same request again, to any member, regardless of the result of the first one.
 void World::repeat(const Request& request) {
   Request& again = requests_.emplace_back();
   again.key = request.key;

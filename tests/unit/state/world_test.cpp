@@ -16,7 +16,7 @@ std::uint64_t setting(const char* name, std::uint64_t otherwise) {
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
-// How often requests ended in each way. The first bad run ends it, with its trace.
+// Counts how often requests ended in each way. The first bad run fails the test and prints its trace.
 decltype(Played::endings) play_all(std::uint64_t first, std::uint64_t count) {
   decltype(Played::endings) endings{};
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
@@ -45,7 +45,7 @@ TEST_CASE("a seed gives the same run each time") {
   CHECK(play(7, true).trace == play(7, true).trace);
 }
 
-TEST_CASE("as many seeds as are asked for", "[.seeds]") {
+TEST_CASE("the simulation passes for the number of seeds in RINGSIDE_SEEDS", "[.seeds]") {
   const auto endings = play_all(setting("RINGSIDE_SEED", 1), setting("RINGSIDE_SEEDS", 100'000));
   for (std::size_t i = 0; i < endings.size(); ++i) std::cout << ending_names[i] << ": " << endings[i] << "\n";
 }

@@ -17,12 +17,12 @@ namespace ringside::test {
 
 inline constexpr WallTime store_now(std::chrono::hours(24 * 365 * 50));
 
-// The later one of two equal settings counts.
+// If a setting occurs twice, the later one applies.
 inline std::string with_setting(const std::string& url, const std::string& setting) {
   return url + (url.find('?') == url.npos ? "?" : "&") + setting;
 }
 
-// Catch knows no skipped cases. scripts/lib/run_tests.py counts those that say so.
+// Catch cannot skip test cases. scripts/lib/run_tests.py counts those that print this line.
 inline bool is_without_postgres() {
   if (std::getenv("RINGSIDE_TEST_POSTGRES") != nullptr) return false;
   std::cout << "skipped: " << Catch::getResultCapture().getCurrentTestName() << ": there is no PostgreSQL\n";
@@ -49,7 +49,7 @@ class PostgresSchema {
       options += c == ' ' ? "%20" : c == '=' ? "%3D" : std::string(1, c);
     return with_setting(url_, "options=" + options);
   }
-  // Over a connection of its own, whose search_path is the schema.
+  // Uses a separate connection, whose search_path is the schema.
   store::PgRows ask(const std::string& sql) {
     auto rows = admin_.ask(sql);
     if (!rows) FAIL(sql << ": " << admin_.failure().text);
@@ -70,7 +70,7 @@ class StorePlace {
     // Hundreds of small writes would otherwise wait for the disk, one after the other.
     return schema_ ? schema_->url(" -csynchronous_commit=off") : "file:" + folder_.path("deep/er/state.db");
   }
-  // As an operator does it, over another connection.
+  // Runs SQL over another connection, as an operator would.
   void run(const std::string& sql) const {
     if (schema_) {
       schema_->ask(sql);

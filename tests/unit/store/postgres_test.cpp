@@ -1,4 +1,4 @@
-// What only PostgreSQL can do to a store.
+// Failures and behaviour that are specific to the PostgreSQL store.
 #include <thread>
 
 #include "tests/support/reserved_port.hpp"
@@ -43,7 +43,7 @@ TEST_CASE("a URL that PostgreSQL's client would misread is refused, and no part 
   }
 }
 
-TEST_CASE("a server that refuses connections is a failure that may end") {
+TEST_CASE("a refused connection to PostgreSQL is a temporary failure") {
   const test::ReservedPort port;
   const auto failure = refused("postgres://user:secret@" + port.address() + "/shop");
   CHECK_FALSE(failure.is_lasting);
@@ -93,7 +93,7 @@ TEST_CASE("a store whose connection the server has ended connects again for the 
   const auto store = open(schema.url(), "");
   const auto first = row(1, "a");
   REQUIRE((*store->write(std::vector<Write>{{"k", first, {}}}, now))[0].stored);
-  // What a server that stops does to all connections. It waits until they are closed.
+  // A stopping server does this to all connections. The statement waits until they are closed.
   schema.ask(
       "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE query LIKE '%ringside_state%' AND "
       "pid "
@@ -103,7 +103,7 @@ TEST_CASE("a store whose connection the server has ended connects again for the 
   CHECK(written->front().stored);
 }
 
-TEST_CASE("a write that a serialization error ends is repeated") {
+TEST_CASE("a write that fails with a serialization error is repeated") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
   const auto opened = store::open({.where = schema.url(" -cdefault_transaction_isolation=serializable"),
@@ -176,7 +176,7 @@ TEST_CASE("locked rows are named, and the others of their batch are stored") {
   CHECK(test::outcomes(store->write(writes, now)) == "svsssv");
 }
 
-TEST_CASE("what the server cannot index or decode is rejected, also in a batch of several statements") {
+TEST_CASE("rows that the server cannot index or decode are rejected, also in a batch of several statements") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
   const auto store = open(schema.url(), "");
@@ -192,7 +192,7 @@ TEST_CASE("what the server cannot index or decode is rejected, also in a batch o
   CHECK_THAT(written->back().cause, Catch::Contains("index row"));
 }
 
-TEST_CASE("no statement is sent while one that was given up still waits in the server") {
+TEST_CASE("no statement is sent while an abandoned one still waits in the server") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
   const auto store = open(schema.url(), "");

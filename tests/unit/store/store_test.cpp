@@ -1,5 +1,5 @@
-// Both engines have the same table and answer alike. PostgreSQL is tested if RINGSIDE_TEST_POSTGRES has the URL of a
-// database in which schemas can be made (scripts/lib/postgres.py starts one).
+// Both engines have the same table and behaviour. PostgreSQL is tested if RINGSIDE_TEST_POSTGRES has the URL
+// of a database in which schemas can be created (scripts/lib/postgres.py starts one).
 #include "daemon/store/store.hpp"
 
 #include <array>
@@ -69,7 +69,7 @@ TEST_CASE("rows are written if they replace the version that they name, and read
   CHECK(one->read(std::vector<std::string_view>{"user:42"})->front().version.count() == 0);
 }
 
-TEST_CASE("a large batch is written at once, and each refused row says what is there") {
+TEST_CASE("a large batch is written at once, and each refused row reports the current version") {
   const StorePlace place(GENERATE(from_range(engines())));
   const auto store = open(place.where(), "");
   std::vector<std::string> keys;
@@ -122,7 +122,7 @@ TEST_CASE("alarms are listed by time, and their rows stay until they are over") 
   CHECK(store->read(std::vector<std::string_view>{"a"})->front().version == Version{});
 }
 
-TEST_CASE("an answer is stored with the row that it belongs to, or not at all") {
+TEST_CASE("a response is stored together with its row, or not at all") {
   const StorePlace place(GENERATE(from_range(engines())));
   const auto store = open(place.where(), "");
   const auto answer = [](std::uint64_t id, std::string response) {
@@ -157,7 +157,7 @@ TEST_CASE("an answer is stored with the row that it belongs to, or not at all") 
   CHECK(store->list_answers({}, 10, now)->empty());
 }
 
-TEST_CASE("erasure takes the answers of its key with its row, and leaves those that are written with it") {
+TEST_CASE("erasure removes the stored responses of its key, except those written with it") {
   const StorePlace place(GENERATE(from_range(engines())));
   const auto store = open(place.where(), "");
   const auto answer = [](std::uint64_t id) {
@@ -209,7 +209,7 @@ TEST_CASE("a store of another app is refused with a remedy") {
   CHECK(other.error().text.find("'shop'") != std::string::npos);
 }
 
-TEST_CASE("a folder that cannot be made is a lasting failure") {
+TEST_CASE("a store folder that cannot be created is a permanent failure") {
   const auto nowhere = store::open({.where = "file:/proc/none/state.db"});
   REQUIRE_FALSE(nowhere.has_value());
   CHECK(nowhere.error().is_lasting);
@@ -296,7 +296,7 @@ TEST_CASE("a missing table is a failure of the store, not of a row") {
   CHECK(written.error().obstacle == state::Obstacle::none);
 }
 
-TEST_CASE("a row that cannot be deleted is no failure of the store, and expired answers go all the same") {
+TEST_CASE("a row that cannot be deleted is not a store failure, and expired responses are still deleted") {
   const std::string engine = GENERATE(from_range(engines()));
   const StorePlace place(engine);
   const auto store = open(place.where(), "");

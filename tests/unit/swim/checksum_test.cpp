@@ -26,7 +26,7 @@ struct Parsed {  // owns the addresses that the lines point to
   }
 };
 
-// "127.0.0.1:3000alive14#labels-3;..." back into what it was made of.
+// Parses "127.0.0.1:3000alive14#labels-3;..." into its members.
 Parsed parse(const std::string& text) {
   static const std::vector<std::pair<std::string, Status>> words{{"alive", Status::alive},
                                                                  {"suspect", Status::suspect},
@@ -78,7 +78,7 @@ TEST_CASE("every golden membership has ringpop-node's checksum in the dialect no
   check_dialect("node-membership-ring.json", ChecksumDialect::node);
 }
 
-TEST_CASE("a checksum of rows: tombstones are left out, node knows no labels") {
+TEST_CASE("the checksum of rows omits tombstones, and the dialect node omits labels") {
   const std::vector<MemberRow> plain{{"127.0.0.1:3000", "", Status::alive, 1414142122274, {}},
                                      {"127.0.0.1:3001", "", Status::suspect, 1414142122275, {}}};
   CHECK(membership_checksum(plain, ChecksumDialect::go) == 513434519);

@@ -1,5 +1,5 @@
-// Flap damping: points that decay, and what a member does with its own; how many newcomers one peer may
-// bring.
+// Flap damping: score decay, and how a member acts on its own score. Also the quota of new members per
+// peer.
 #include "daemon/swim/damping.hpp"
 
 #include <algorithm>
@@ -37,7 +37,7 @@ void come_and_go(Bench& bench, int times) {
 
 }  // namespace
 
-TEST_CASE("points decay by half in a half-life, evenly, and never below nothing") {
+TEST_CASE("a damp score halves in each half-life, never rises by itself and ends at zero") {
   DampScore score(60s);
   const Instant start = Instant{} + 10s;
   score.add(start, 4000);
@@ -59,7 +59,7 @@ TEST_CASE("points decay by half in a half-life, evenly, and never below nothing"
   CHECK(score.at(start + 120s) == DampScore::most / 2);
 }
 
-TEST_CASE("the time at which a score has fallen is the first one, to a sixteenth of the half-life") {
+TEST_CASE("falls_to() gives the first time at or below a score, to a sixteenth of the half-life") {
   for (const Millis half_life : {Millis(1000), Millis(60'000), Millis(300'001)}) {
     DampScore score(half_life);
     score.add(Instant{}, 5000);
@@ -72,7 +72,7 @@ TEST_CASE("the time at which a score has fallen is the first one, to a sixteenth
   }
 }
 
-TEST_CASE("no single member decides our score") {
+TEST_CASE("the agreed score is the lower median of the reported scores") {
   const auto agreed = [](std::vector<int> scores) { return agreed_score(scores); };
   CHECK(agreed({}) == 0);
   CHECK(agreed({3000}) == 3000);
@@ -89,7 +89,7 @@ TEST_CASE("a share of the cluster may be damped, at least one member, and two ot
   CHECK(!may_damp(100, 0, 50, 0));
 }
 
-TEST_CASE("the others' returns are remembered by name, each for as long as it counts") {
+TEST_CASE("flap scores of other members are stored by name, and a decayed one frees its slot") {
   FlapMemory memory(60s, 2);
   memory.returned(Instant{}, "a");
   memory.returned(Instant{}, "a");
@@ -102,8 +102,7 @@ TEST_CASE("the others' returns are remembered by name, each for as long as it co
   CHECK(memory.score(Instant{} + 1h, "c") == 500);
 }
 
-TEST_CASE(
-    "a member whose app comes and goes leaves the ring, says why, and is back when its score has fallen") {
+TEST_CASE("a member with a flapping app is damped, leaves the ring, and returns when its score has decayed") {
   Bench bench(damped_early());
   bench.join_cluster(five);
   come_and_go(bench, 2);
@@ -124,7 +123,7 @@ TEST_CASE(
   CHECK(!bench.row(me)->damped);
 }
 
-TEST_CASE("a member that refutes being faulty has returned; one that refutes a suspicion has not") {
+TEST_CASE("refuting faulty counts as a flap, and refuting a suspicion does not") {
   for (const Status said : {Status::faulty, Status::suspect}) {
     Bench bench(damped_early());
     bench.join_cluster(five);
@@ -217,7 +216,7 @@ TEST_CASE("the quota of new members applies to each sender, and not to lists") {
   CHECK(bench.node.member_count() == known + 3);
   bench.ask(ringpop::Ping{"ringside", "10.0.0.98:7601", 1, 0, claims(4, 2)});
   CHECK(bench.node.member_count() == known + 5);
-  bench.ping({say("10.9.0.1:7601", Status::suspect, 1)});  // a known one counts for nothing
+  bench.ping({say("10.9.0.1:7601", Status::suspect, 1)});  // a known member uses no quota
   CHECK(bench.notices<ChangesRefused>().empty());
   bench.pass(61s);
   bench.ping(claims(6, 1));

@@ -53,7 +53,7 @@ TEST_CASE("the answers of the helpers decide what a refused connection means") {
         Case{refused, {Says::refused, Says::reachable}, Next::alive},
         Case{refused, {Says::nothing, Says::nothing}, Next::inconclusive},
         Case{refused, {Says::refused, Says::gone, Says::gone}, Next::dead},  // those died too
-        Case{refused, {Says::gone, Says::gone}, Next::unreachable},          // all are, or it is us
+        Case{refused, {Says::gone, Says::gone}, Next::unreachable},          // or the fault is local
         Case{
             DeathProbe::PingResult::silent, {Says::refused, Says::refused, Says::refused}, Next::unreachable},
         Case{DeathProbe::PingResult::silent, {Says::gone, Says::gone}, Next::inconclusive}}) {
@@ -86,7 +86,7 @@ TEST_CASE("after a broken connection the member is pinged up to four times") {
   const auto lost = [&probe] { return probe.on_ping(Instant{}, DeathProbe::PingResult::lost, false); };
   CHECK(lost() == Next::ping);
   CHECK(lost() == Next::wait);
-  CHECK(probe.next_ping() == Instant{} + 3ms);  // a process that ends does so soon
+  CHECK(probe.next_ping() == Instant{} + 3ms);  // an exiting process is gone soon
   CHECK(lost() == Next::wait);
   CHECK(probe.next_ping() == Instant{} + 100ms);
   CHECK(lost() == Next::ask);
@@ -124,7 +124,7 @@ TEST_CASE("a refused ping of the rotation starts a death probe and ends the peri
   CHECK(bench.status(target) == Status::faulty);
 }
 
-TEST_CASE("one firewall between us and a member proves nothing") {
+TEST_CASE("a refused ping does not prove a death if a helper reaches the member") {
   Bench bench = with_lost_connection(five);
   bench.fail(only_ping(bench), Errc::refused);
   bench.answer(bench.sends<ringpop::PingReq>()[0], says(true));
@@ -142,7 +142,7 @@ TEST_CASE("a silent member keeps the suspect timeout even if helpers were refuse
   CHECK(bench.status(target) == Status::suspect);
 }
 
-TEST_CASE("a connection that breaks again is no refusal") {
+TEST_CASE("a connection that breaks again does not count as a refusal") {
   Bench bench = with_lost_connection(five);
   bench.fail(only_ping(bench), Errc::connection_lost);
   bench.answer(only_ping(bench), ringpop::PingResponse{{}, bench.node.checksum(), target, 1});
@@ -178,14 +178,14 @@ TEST_CASE("if all helpers are gone too there is no proof, and the suspect timeou
 }
 
 TEST_CASE("a death probe says nothing about a later incarnation") {
-  SECTION("it came back while we pinged") {
+  SECTION("the member returns during the ping") {
     Bench bench = with_lost_connection(five);
     const Send ping = only_ping(bench);
     bench.ping({say(target, Status::alive, born + 5)});
     bench.fail(ping, Errc::refused);
     CHECK(bench.sends<ringpop::PingReq>().empty());
   }
-  SECTION("it came back while we asked") {
+  SECTION("the member returns while the helpers are asked") {
     Bench bench = with_lost_connection(five);
     bench.fail(only_ping(bench), Errc::refused);
     const auto helpers = bench.sends<ringpop::PingReq>();

@@ -1,4 +1,4 @@
-// How often a change is told, to whom, and when it is forgotten (spec D).
+// How often a change is sent, to whom, and when it is dropped (spec D).
 #include "daemon/swim/dissemination.hpp"
 
 #include <catch2/catch.hpp>
@@ -33,7 +33,7 @@ TEST_CASE("the limit is 15 for up to 9 others, 30 up to 99, 45 up to 999, and 0 
   }
 }
 
-TEST_CASE("as sender only a delivered message counts; after the limit the change is dropped") {
+TEST_CASE("a sender counts only delivered messages, and drops a change at the limit") {
   Dissemination d;
   d.set_limit(15, 3);
   d.record(about("a:1"));
@@ -46,11 +46,11 @@ TEST_CASE("as sender only a delivered message counts; after the limit the change
 
 TEST_CASE("a change that came after the message was sent is not counted by its delivery") {
   Dissemination d;
-  d.set_limit(1, 9);  // told once
+  d.set_limit(1, 9);  // sent once
   d.record(about("a:1"));
   d.record(about("b:1"));
   const auto mark = d.mark();
-  d.record(about("a:1"));  // newer news of the same member
+  d.record(about("a:1"));  // a newer change of the same member
   d.record(about("c:1"));
   d.delivered(mark);
   const auto left = d.all();
@@ -59,12 +59,11 @@ TEST_CASE("a change that came after the message was sent is not counted by its d
   CHECK(left[1].address == "c:1");
 }
 
-TEST_CASE(
-    "a receiver does not tell the requester what it declared itself in this life, and counts what it tells") {
+TEST_CASE("a response omits the changes from the requester's current incarnation, and counts the others") {
   Dissemination d;
   d.set_limit(1, 9);
   d.record(about("a:1", "r:1", 7));
-  d.record(about("b:1", "r:1", 6));  // from an earlier life of the requester
+  d.record(about("b:1", "r:1", 6));  // from an earlier incarnation of the requester
   d.record(about("c:1", "q:1", 7));
   const auto [told, filtered] = d.answer_to("r:1", 7);
   REQUIRE(told.size() == 2);

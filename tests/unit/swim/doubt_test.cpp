@@ -1,5 +1,5 @@
-// Deaths that only a doubtful member speaks of (UntrustedReporters): the living lose nothing by its word, and
-// the dead go all the same.
+// Deaths that only an untrusted member reports (UntrustedReporters): live members stay in the ring, and
+// dead members are still removed.
 #include "node_support.hpp"
 
 namespace doubt_test {
@@ -19,13 +19,13 @@ struct Doubting : Bench {
     join_cluster({doubtful, accused, helper});
     ping({say(doubtful, Status::suspect, today_ms - 1000)});
   }
-  // It says that the accused is dead.
+  // The untrusted member reports the accused as faulty.
   void told() {
     ping({{accused, Status::faulty, today_ms - 1000, doubtful, today_ms - 1000, {}}});
     CHECK(status(accused) == Status::suspect);
     CHECK(notices<RingInputChanged>().empty());
   }
-  // Lets time pass in which the accused is dead and the others answer; until it is faulty here.
+  // Advances time until the accused is faulty here. The accused is dead, and the others respond.
   Duration until_removed(Errc dead) {
     const Instant start = now.steady;
     while (status(accused) != Status::faulty) {
@@ -71,7 +71,7 @@ TEST_CASE("a death that only an untrusted member reports is believed after our o
   CHECK(bench.until_removed(Errc::refused) < 2s);  // a turn of the rotation, and the witnesses
 }
 
-TEST_CASE("without proof of death it is believed after a suspect's time") {
+TEST_CASE("without proof of death an untrusted report is believed after the suspect timeout") {
   Config config = with_doubt();
   config.proof_of_death = false;
   config.lifeguard = plain_swim;

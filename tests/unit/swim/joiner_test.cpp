@@ -43,7 +43,7 @@ TEST_CASE("a group is join_size times the parallelism, and three answers complet
   CHECK(!joiner.on_answer(Instant{}, rng, group[4], "").complete);  // too late to matter
 }
 
-TEST_CASE("other machines are asked before our own") {
+TEST_CASE("seeds on other machines are asked before those on this machine") {
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
     Rng rng(seed);
     Joiner joiner{Config{}};
@@ -57,7 +57,7 @@ TEST_CASE("other machines are asked before our own") {
   }
 }
 
-TEST_CASE("it never gives up, and the back-off grows to its cap") {
+TEST_CASE("the joiner never gives up, and the back-off grows to its cap") {
   Rng rng(4);
   Config config;
   Joiner joiner{config};
@@ -83,7 +83,7 @@ TEST_CASE("it never gives up, and the back-off grows to its cap") {
   CHECK(cap == config.join_backoff_max);
 }
 
-TEST_CASE("a whole round with one answer is enough: a dead seed keeps nobody out") {
+TEST_CASE("a finished round with one response completes the join, even if another seed is dead") {
   Rng rng(1);
   Joiner joiner{Config{}};
   joiner.set_seeds(Instant{}, self, hosts(2));
@@ -92,7 +92,7 @@ TEST_CASE("a whole round with one answer is enough: a dead seed keeps nobody out
   CHECK(joiner.on_answer(Instant{}, rng, "10.0.1.1:7601", "dead").complete);
 }
 
-TEST_CASE("all of a long list are tried before any is tried again") {
+TEST_CASE("all seeds of a long list are tried before any is tried again") {
   Rng rng(9);
   Joiner joiner{Config{}};
   joiner.set_seeds(Instant{}, self, hosts(20));
@@ -120,13 +120,13 @@ TEST_CASE("a new list replaces the old one at once; the same list again changes 
   joiner.set_seeds(Instant{} + 2ms, self, std::vector<std::string>{"10.0.2.2:1", "10.0.2.2:1", self});
   CHECK(joiner.next_deadline() == Instant{} + 2ms);
   CHECK(joiner.take_group(rng) == std::vector<std::string>{"10.0.2.2:1"});
-  // The seed under way is taken off the list: its answer counts no more, and the list is asked.
+  // The seed in flight is removed from the list: its response is ignored, and the new list is asked.
   joiner.set_seeds(Instant{} + 3ms, self, hosts(1));
   CHECK(joiner.next_deadline() == Instant{} + 3ms);
   CHECK(!joiner.on_answer(Instant{} + 3ms, rng, "10.0.2.2:1", "").complete);
 }
 
-TEST_CASE("a list that shrinks to seeds that have answered is asked again; one under way stays so") {
+TEST_CASE("a list that shrinks to seeds that have responded is asked again; a join in flight is kept") {
   Rng rng(1);
   Joiner joiner{Config{}};
   joiner.set_seeds(Instant{}, self, hosts(3));
@@ -141,7 +141,7 @@ TEST_CASE("a list that shrinks to seeds that have answered is asked again; one u
   CHECK(joiner.on_answer(Instant{}, rng, "10.0.1.1:7601", "").complete);
 }
 
-TEST_CASE("alone: no seeds, only our own address, or a seed that turns out to be us") {
+TEST_CASE("the joiner stops with no seeds, with only its own address, or with a seed that is this node") {
   Rng rng(1);
   Joiner joiner{Config{}};
   joiner.set_seeds(Instant{}, self, {});
@@ -153,11 +153,11 @@ TEST_CASE("alone: no seeds, only our own address, or a seed that turns out to be
   CHECK(joiner.on_own_address(Instant{}, rng, "127.0.0.1:7601").complete);
 }
 
-TEST_CASE("a peer that calls us while we wait is asked at once") {
+TEST_CASE("a peer that calls during the back-off is asked at once") {
   Rng rng(1);
   Joiner joiner{Config{}};
   joiner.offer(Instant{}, self, "10.0.1.5:7601", 10);
-  CHECK(!joiner.active());  // we have not been told to join
+  CHECK(!joiner.active());  // no join was requested
   joiner.set_seeds(Instant{}, self, hosts(1));
   joiner.take_group(rng);
   joiner.on_answer(Instant{}, rng, "10.0.1.0:7601", "no");

@@ -1,5 +1,5 @@
-// The parts of Lifeguard, each by itself: how long a suspect has, who counts as an accuser, how a slow member
-// stretches its own times, and what it means to have slept.
+// The parts of Lifeguard, one at a time: the suspect timeout, the counting of accusers, how a slow member
+// stretches its own timeouts, and the detection of pauses.
 #include "daemon/swim/local_health.hpp"
 #include "daemon/swim/transitions.hpp"
 #include "node_support.hpp"
@@ -24,7 +24,7 @@ Result<ringpop::Response> says(bool reached) {
   return ringpop::Response(ringpop::PingReqResponse{{}, reached, target});
 }
 
-// How long the target is suspect from the first accusation on, when these others join in.
+// Returns how long the target stays suspect after the first accusation, given these accusers.
 Duration time_as_suspect(const Config& config, const std::vector<std::string>& members,
                          const std::vector<std::string>& accusers) {
   Bench bench(config);
@@ -38,7 +38,7 @@ Duration time_as_suspect(const Config& config, const std::vector<std::string>& m
 
 }  // namespace
 
-TEST_CASE("the time of a suspect falls with the logarithm of its confirmations") {
+TEST_CASE("the suspect timeout falls with the logarithm of the confirmations") {
   struct Case {
     int confirmations, wanted;
     Duration time;
@@ -100,7 +100,7 @@ TEST_CASE("a pause is detected once, if an input comes well after it was due") {
   CHECK(pauses.late(Instant{} + 90s, never) == 0s);
 }
 
-TEST_CASE("a suspect has six times as long with one accuser, and the plain time with three") {
+TEST_CASE("the suspect timeout is six times as long with one accuser, and the plain one with three") {
   struct Case {
     std::vector<std::string> members, accusers;
     Duration time;
@@ -108,8 +108,8 @@ TEST_CASE("a suspect has six times as long with one accuser, and the plain time 
   const std::vector<std::string> two{target, five[1]};
   for (const Case& c : {Case{five, {five[1]}, 30s}, Case{five, {five[1], five[1], five[1]}, 30s},
                         Case{five, {five[1], five[2]}, 14300ms}, Case{five, {five[1], five[2], five[3]}, 5s},
-                        Case{two, {five[1]}, 30s},            // we could confirm it, and do not
-                        Case{{target}, {"10.0.0.9:1"}, 5s}})  // nobody could
+                        Case{two, {five[1]}, 30s},            // this node could confirm it, but does not
+                        Case{{target}, {"10.0.0.9:1"}, 5s}})  // no member could confirm it
     CHECK(std::chrono::abs(time_as_suspect(quiet(), c.members, c.accusers) - c.time) <= 100ms);
 
   Config plain = quiet();
@@ -127,7 +127,7 @@ TEST_CASE("each new accuser is passed on, under its own name; the same one again
   }
   bench.ping({accuse(five[2]), accuse(five[4])});
   CHECK(find_change(bench.ping({}).changes, target)->source == five[3]);
-  bench.ping({accuse(five[4], born - 1)});  // of an earlier life
+  bench.ping({accuse(five[4], born - 1)});  // of an earlier incarnation
   CHECK(find_change(bench.ping({}).changes, target)->source == five[3]);
 }
 
@@ -164,7 +164,7 @@ TEST_CASE("every ping to a suspect tells it that it is suspected") {
     Bench bench(config);
     bench.join_cluster(five);
     bench.ping({accuse(five[1])});
-    for (int i = 0; i < 20; ++i) bench.ping({});  // everything has been told
+    for (int i = 0; i < 20; ++i) bench.ping({});  // all changes have been sent
     bench.pass(3s);
     const auto told = std::get<ringpop::Ping>(bench.next_ping(target).body).changes;
     const Change* news = find_change(told, target);
@@ -176,7 +176,7 @@ TEST_CASE("every ping to a suspect tells it that it is suspected") {
   }
 }
 
-TEST_CASE("a member whose helpers are silent too waits longer, and is quick again after good answers") {
+TEST_CASE("a member whose helpers are silent too stretches its timeouts, and recovers after responses") {
   struct Case {
     int health_max;
     Duration ping_timeout, period;
@@ -200,7 +200,7 @@ TEST_CASE("a member whose helpers are silent too waits longer, and is quick agai
   }
 }
 
-TEST_CASE("a failed probe that all helpers confirm is the target's fault, a refutation of ours is our own") {
+TEST_CASE("a failed probe that all helpers confirm keeps the health score, and a refutation raises it") {
   Bench bench;
   bench.join_cluster(five);
   bench.fail(bench.next_ping(target));
@@ -220,21 +220,21 @@ TEST_CASE("a paused process accuses nobody for answers that it missed") {
     Bench bench(config);
     bench.join_cluster(five);
 
-    SECTION("of a ping: no helper is asked") {
+    SECTION("a ping missed during the pause starts no indirect probe") {
       const Send ping = bench.next_ping(target);
       bench.sleep(10s);
       bench.fail(ping);
       CHECK(bench.sends<ringpop::PingReq>().empty() == on);
       CHECK(bench.notices<Overslept>().size() == (on ? 1 : 0));
     }
-    SECTION("of the helpers: what they said before does not count") {
+    SECTION("responses of helpers from before the pause are ignored") {
       bench.fail(bench.next_ping(target));
       const auto helpers = bench.sends<ringpop::PingReq>();
       bench.sleep(10s);
       for (const Send& helper : helpers) bench.answer(helper, says(false));
       CHECK((bench.status(target) == Status::alive) == on);
     }
-    SECTION("of a suspect: the sleep is not part of its time") {
+    SECTION("the pause does not count towards the suspect timeout") {
       bench.ping({accuse(five[1]), accuse(five[2])});
       bench.ping({accuse(five[2])});
       bench.ping({accuse(five[3])});
@@ -243,12 +243,12 @@ TEST_CASE("a paused process accuses nobody for answers that it missed") {
       bench.pass(0s);
       CHECK((bench.status(target) == Status::suspect) == on);
       if (!on) continue;
-      bench.pass(3700ms);  // up to a period of the sleep counts: only then something was due
+      bench.pass(3700ms);  // up to one period of the pause counts: nothing was due earlier
       CHECK(bench.status(target) == Status::suspect);
       bench.pass(400ms);
       CHECK(bench.status(target) == Status::faulty);
     }
-    SECTION("of a suspect whose time was all but over: it has two periods more") {
+    SECTION("a suspect whose timeout had almost expired can still refute after the pause") {
       bench.ping({accuse(five[1])});
       bench.ping({accuse(five[2])});
       bench.ping({accuse(five[3])});
@@ -260,7 +260,7 @@ TEST_CASE("a paused process accuses nobody for answers that it missed") {
       bench.ping({say(target, Status::alive, today_ms)});
       CHECK(bench.status(target) == Status::alive);
     }
-    SECTION("as a helper: no witness at all") {
+    SECTION("a paused helper rejects the request instead of reporting a failure") {
       bench.node.on_request(bench.now, ReplyId{77}, ringpop::PingReq{five[1], born, target, 0, {}},
                             bench.fresh());
       const auto pings = bench.sends<ringpop::Ping>();

@@ -34,8 +34,8 @@ Change random_change(Rng& rng, std::uint64_t addresses) {
   return change;
 }
 
-// What the state of one member should be, in the words of the spec: the greatest of all that was said, and
-// nothing at all as long as only tombstones were said.
+// The expected state of one member, as the spec defines it: the greatest of all changes, and
+// no state while only tombstones were received.
 using Rank = std::tuple<std::int64_t, int, std::int32_t>;
 Rank rank_of(const Change& change) {
   return {change.incarnation, static_cast<int>(change.status), label_checksum(change.labels)};
@@ -43,8 +43,7 @@ Rank rank_of(const Change& change) {
 
 }  // namespace
 
-TEST_CASE(
-    "an app that comes up for the first time is no return to the ring, and one that comes up again is") {
+TEST_CASE("the first start of an app does not count as a return to the ring, but a later one does") {
   Membership members = fresh();
   std::int64_t incarnation = 1;
   const auto returned = [&](Status status, const ringpop::Labels& labels) {
@@ -102,7 +101,7 @@ TEST_CASE("changes give the same list in every order, alone or in one batch, onc
     INFO("seed " << seed);
     Rng rng(seed);
     std::vector<Change> changes;
-    // A tombstone says nothing of a member never seen, so it alone depends on the order; the members are
+    // A tombstone of an unknown member is ignored, so only tombstones depend on the order. The members are
     // known here.
     std::vector<Change> known;
     for (int i = 1; i <= 2; ++i)
@@ -127,7 +126,8 @@ TEST_CASE("changes give the same list in every order, alone or in one batch, onc
   }
 }
 
-TEST_CASE("gossip about ourselves never changes our row; what would win is reported for refutation") {
+TEST_CASE(
+    "gossip about this node never changes its row; a change that would win is reported for refutation") {
   struct Case {
     Status status;
     std::int64_t incarnation;
@@ -169,7 +169,7 @@ TEST_CASE(
   CHECK(members.apply(many, 2000).updates.size() == 1);
 }
 
-TEST_CASE("the ring is said to have changed whenever its servers have") {
+TEST_CASE("ring_changed is set whenever the servers of the ring change") {
   for (std::uint64_t seed = 0; seed < 60; ++seed) {
     INFO("seed " << seed);
     Rng rng(seed);
@@ -184,14 +184,14 @@ TEST_CASE("the ring is said to have changed whenever its servers have") {
       auto before = ring_servers(members.as_rows());
       const bool said = members.apply(std::span(&change, 1), no_limit).ring_changed;
       auto after = ring_servers(members.as_rows());
-      // It may be said once too often (of two members with one name the lower one moved), never once too
-      // little.
+      // A false positive is allowed (the lower of two members with one name moved), but a false negative is
+      // not.
       if (before != after) CHECK(said);
     }
   }
 }
 
-TEST_CASE("one name stands in the ring once, held by the highest incarnation") {
+TEST_CASE("a name is in the ring once, held by the highest incarnation") {
   const std::vector<MemberRow> rows{
       {"10.0.0.1:1", "a", Status::alive, 5, {}}, {"10.0.0.2:1", "a", Status::suspect, 9, {}},
       {"10.0.0.7:1", "a", Status::alive, 8, {}}, {"10.0.0.3:1", "a", Status::faulty, 99, {}},
@@ -200,7 +200,7 @@ TEST_CASE("one name stands in the ring once, held by the highest incarnation") {
   CHECK(servers == std::vector<ring::Server>{{"10.0.0.5:1", "10.0.0.5:1"}, {"a", "10.0.0.2:1"}});
 }
 
-TEST_CASE("an address has one spelling, and no port that nobody can dial") {
+TEST_CASE("a dialable address has the canonical spelling and a valid port") {
   for (const char* good : {"10.0.0.1:1", "10.0.0.1:65535", "[2001:db8::1]:7601"}) CHECK(dialable(good));
   for (const char* bad : {"10.0.0.1", "10.0.0.1:0", "10.0.0.1:01", "10.0.0.1:65536", "10.0.0.1:+1",
                           "[10.0.0.1]:1", "0.0.0.0:1", "host:1", "unix:/x", "2001:db8::1:1", "[2001:db8::1]",
@@ -224,7 +224,7 @@ TEST_CASE(
   told.clear();
   for (int i = 8; i <= 20; ++i) told.push_back(about(i, Status::faulty));
   const Applied applied = list.apply(told, no_limit);
-  CHECK(list.rows().size() == 14);  // an eighth is kept for the living
+  CHECK(list.rows().size() == 14);  // an eighth is reserved for live members
   CHECK(applied.refused.above_cap == 7);
   const Change gone = about(8, Status::tombstone);
   list.apply(std::span(&gone, 1), no_limit);
@@ -238,7 +238,7 @@ TEST_CASE(
   CHECK(in_the_way(2).empty());
   CHECK(in_the_way(3) == std::vector<std::string>{"10.0.1.8:1"});
   CHECK(in_the_way(4) == std::vector<std::string>{"10.0.1.8:1", "10.0.1.7:1"});
-  CHECK(in_the_way(100).size() == 7);  // all that are dead; the living stay
+  CHECK(in_the_way(100).size() == 7);  // all dead members; live ones stay
   for (const std::string& address : in_the_way(4)) list.evict(address);
   CHECK(list.apply(living, no_limit).newcomers == 4);
   CHECK(list.rows().size() == 16);

@@ -45,7 +45,7 @@ TEST_CASE("a tick runs one period, even when stopped, and is done when the perio
   CHECK(bench.out.done.empty());
   const auto pings = bench.sends<ringpop::Ping>();
   REQUIRE(pings.size() == 1);
-  bench.node.tick(bench.now, TicketId{6}, bench.fresh());  // joins the one under way
+  bench.node.tick(bench.now, TicketId{6}, bench.fresh());  // joins the period in progress
   CHECK(bench.out.sends.empty());
   bench.answer(pings[0], ringpop::PingResponse{});
   REQUIRE(bench.out.done.size() == 2);
@@ -131,7 +131,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("a second eviction during the first is refused; alone it is over at once") {
+TEST_CASE("a second self-eviction during the first is refused, and a lone node finishes at once") {
   Bench bench;
   bench.join_cluster(others(1));
   bench.node.evict_self(bench.now, TicketId{1}, bench.fresh());
@@ -147,7 +147,7 @@ TEST_CASE("a second eviction during the first is refused; alone it is over at on
   CHECK(alone.out.done.size() == 1);
 }
 
-TEST_CASE("a list with a checksum of the other dialect is reported, once a peer; none, or our own, is not") {
+TEST_CASE("a join list with a checksum of the other dialect is reported, and any other checksum is not") {
   const std::string seed = "10.0.0.2:7601";
   const std::vector<Change> list{say(seed, Status::alive, 7), say("10.0.0.3:7601", Status::suspect, 8)};
   std::vector<MemberRow> rows;
@@ -176,7 +176,7 @@ TEST_CASE("a list with a checksum of the other dialect is reported, once a peer;
   }
 }
 
-TEST_CASE("changes against a rule are counted by the rule, and the others of the message are taken") {
+TEST_CASE("refused changes are counted by rule, and the other changes of the message are applied") {
   Config config = quiet();
   config.members_max = 3;
   Bench bench(config);
@@ -211,10 +211,10 @@ TEST_CASE("a full list removes dead members for live ones") {
     CHECK(bench.node.member_count() == std::min<std::size_t>(14 + static_cast<std::size_t>(i), 16));
   }
   CHECK(bench.status("10.0.0.2:7601") == Status::alive);
-  bench.pass(10s);  // whoever was forgotten has no timer left
+  bench.pass(10s);  // removed members have no timers left
 }
 
-TEST_CASE("what is counted and timed is reported in Ringpop's terms") {
+TEST_CASE("a ping reports its counts and times as Ringpop's statistics") {
   Bench bench;
   bench.join_cluster(others(2));
   const auto has = [&](Stat stat) {

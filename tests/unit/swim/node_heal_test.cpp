@@ -1,4 +1,4 @@
-// Partitions that come together again (spec H), told from one node.
+// The healing of partitions (spec H), as one node sees it.
 #include "daemon/swim/healer.hpp"
 #include "node_support.hpp"
 
@@ -14,14 +14,14 @@ const std::string lost = "10.0.0.3:7601";      // in the other one
 const std::string lost_too = "10.0.0.4:7601";
 const std::int64_t then = today_ms - 1000;  // the incarnation that join_cluster() gives everybody
 
-// We know three others and hold the last two for faulty.
+// A node that knows three others and considers the last two faulty.
 struct Halves : Bench {
   Halves() {
     join_cluster({friendly, lost, lost_too});
     ping({say(lost, Status::faulty, then), say(lost_too, Status::faulty, then)});
     drain();
   }
-  // What we had to say has been said.
+  // Sends all pending changes.
   void drain() {
     for (int i = 0; i < 100 && node.pending_changes() > 0; ++i)
       ask(ringpop::Ping{"ringside", "10.0.0.98:7601", 1, node.checksum(), {}});
@@ -46,7 +46,7 @@ TEST_CASE("members that the other side considers faulty are suspected first, so 
   bench.answer_join(joins[0], {say(me, Status::faulty, then + 500), say(friendly, Status::faulty, then + 600),
                                say(lost, Status::alive, then), say(lost_too, Status::alive, then)});
 
-  // For them: both they know alive, at the incarnation we hold against them, from nobody.
+  // Sent to the other side: both of its live members, at the incarnation known here, without a source.
   const auto pings = bench.sends<ringpop::Ping>();
   REQUIRE(pings.size() == 1);
   CHECK(pings[0].to == target);
@@ -60,7 +60,7 @@ TEST_CASE("members that the other side considers faulty are suspected first, so 
     CHECK(change->source.empty());
     CHECK(change->source_incarnation == 0);
   }
-  // For us: the friend, at the incarnation they hold against it. Our own is newer than what they say.
+  // Applied here: the friend, at the incarnation that they report. This node's own incarnation is newer.
   CHECK(bench.status(friendly) == Status::suspect);
   CHECK(bench.row(friendly)->incarnation == then + 600);
   CHECK(bench.node.pending_changes() == 1);
@@ -88,10 +88,10 @@ TEST_CASE("lists that do not contradict each other are merged, both ways") {
   const auto& told = std::get<ringpop::Ping>(pings[0].body).changes;
   CHECK(told.size() == 5);
   CHECK(find_change(told, me)->source == me);
-  CHECK(bench.node.pending_changes() == 3);  // the heal's ping uses up nobody's turn
+  CHECK(bench.node.pending_changes() == 3);  // the heal's ping does not count as dissemination
 }
 
-TEST_CASE("a member of a lost partition that says we are dead makes us refute") {
+TEST_CASE("a node refutes when a member of a lost partition reports it as faulty") {
   Halves bench;
   const std::int64_t mine = bench.node.incarnation();
   bench.heal({lost});
@@ -101,7 +101,7 @@ TEST_CASE("a member of a lost partition that says we are dead makes us refute") 
   CHECK(bench.node.status() == Status::alive);
 }
 
-TEST_CASE("targets that cannot be reached are tried up to the limit, and the look ends with what failed") {
+TEST_CASE("unreachable heal targets are tried up to the limit, and the heal reports the failures") {
   Config config = quiet();
   config.heal_failures_max = 3;
   Bench bench(config);
@@ -148,7 +148,7 @@ TEST_CASE("only an operator's heal joins a node whose seeds have not answered") 
   CHECK(joining.node.ready());
 }
 
-TEST_CASE("looks are due with the probability that makes a cluster of any size look equally often") {
+TEST_CASE("heal checks have a probability that gives clusters of any size the same rate") {
   for (const std::size_t members : {1U, 3U, 10U, 100U}) {
     Config config = quiet();
     config.heal.period = Millis(1000);
@@ -169,7 +169,7 @@ TEST_CASE("looks are due with the probability that makes a cluster of any size l
   }
 }
 
-TEST_CASE("a member that has lost half of the cluster looks for it at once, then less and less often") {
+TEST_CASE("a member that has lost half of the cluster starts heal checks at once, then less and less often") {
   Config config = quiet();
   config.heal.lonely_period = Millis(1000);
   HealClock clock(config);
@@ -187,7 +187,7 @@ TEST_CASE("a member that has lost half of the cluster looks for it at once, then
   now += 90s;
   CHECK(clock.take(now, 100, rng));
   CHECK(clock.next_deadline() == now + 10s);
-  clock.repaired(now);  // whoever was wronged refutes now
+  clock.repaired(now);  // wrongly accused members refute now
   CHECK(clock.next_deadline() == now + 300ms);
   now += 600s;
   CHECK(clock.take(now, 100, rng));
@@ -197,7 +197,7 @@ TEST_CASE("a member that has lost half of the cluster looks for it at once, then
   CHECK(clock.next_deadline() == now + 30s);
 }
 
-TEST_CASE("this search includes faulty members that are no seeds") {
+TEST_CASE("a heal after the loss of half the cluster includes faulty members that are not seeds") {
   Config config = quiet();
   config.heal.lonely_period = Millis(1000);
   Bench bench(config);
@@ -205,7 +205,7 @@ TEST_CASE("this search includes faulty members that are no seeds") {
   bench.ping({say(lost, Status::faulty, then)});
   const Instant cut = bench.now.steady;
   CHECK(bench.node.next_deadline() < cut + 1s);
-  bench.ping({say(lost_too, Status::faulty, then)});  // two are gone, and two left with ourselves
+  bench.ping({say(lost_too, Status::faulty, then)});  // two are gone; two remain, with this node
   bool asked = false;
   while (bench.now.steady < cut + 1100ms) {
     bench.tick();
@@ -233,7 +233,7 @@ TEST_CASE("after joining a node asks for a heal now and then") {
     for (const Send& send : pings)
       bench.answer(send, ringpop::PingResponse{{}, bench.node.checksum(), send.to, 1});
   }
-  CHECK(due == 10);  // of two members each looks every time
+  CHECK(due == 10);  // with two members each one checks every time
 }
 
 }  // namespace node_heal_test

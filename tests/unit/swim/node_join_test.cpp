@@ -26,7 +26,7 @@ Config with_name(const std::string& name) {
 
 }  // namespace
 
-TEST_CASE("what a join brings fills the list and starts timers, but is not spread on") {
+TEST_CASE("a join response fills the list and starts timers, but is not disseminated") {
   Config config = quiet();
   config.lifeguard = plain_swim;
   Bench bench(config);
@@ -36,20 +36,20 @@ TEST_CASE("what a join brings fills the list and starts timers, but is not sprea
   REQUIRE(joins.size() == 1);
   CHECK(joins[0].deadline == bench.now.steady + 1s);
   CHECK(std::get<ringpop::Join>(joins[0].body).incarnation == bench.node.incarnation());
-  // As the test nodes of ringpop's suite answer: ourselves without an incarnation.
+  // The test nodes of ringpop's suite respond like this: this node without an incarnation.
   bench.answer(joins[0], list({say(seed, Status::alive, 1), say("10.0.0.3:7601", Status::suspect, 1),
                                say(me, Status::alive, 0), say("10.0.0.4:7601", Status::tombstone, 1)}));
   CHECK(bench.node.ready());
   CHECK(bench.notices<JoinComplete>().at(0).joined == 1);
   CHECK(bench.notices<RingInputChanged>().size() == 1);
   CHECK(!bench.status("10.0.0.4:7601"));
-  CHECK(bench.node.pending_changes() == 1);  // ourselves
+  CHECK(bench.node.pending_changes() == 1);  // this node's own change
   CHECK(bench.notices<Refuted>().empty());
   bench.pass(5100ms);
   CHECK(bench.status("10.0.0.3:7601") == Status::faulty);
 }
 
-TEST_CASE("news of ourselves in a join list is refuted and spread") {
+TEST_CASE("an accusation of this node in a join list is refuted, and the refutation is spread") {
   Bench bench;
   bench.join({seed});
   bench.answer(bench.sends<ringpop::Join>().at(0),
@@ -79,7 +79,7 @@ TEST_CASE("a seed that cannot be reached is named with its reason, every round, 
   CHECK(bench.node.ready());
 }
 
-TEST_CASE("a refusal is a failed join with the peer's own words; a wrong kind of answer is one too") {
+TEST_CASE("a rejection fails the join with the peer's message, and a wrong response type fails it too") {
   for (const auto& [answer, words] :
        {std::pair<ringpop::Response, std::string>{
             ringpop::Rejection{"ringpop.invalid-join.app", "different app"}, seed + ": different app"},
@@ -92,7 +92,7 @@ TEST_CASE("a refusal is a failed join with the peer's own words; a wrong kind of
   }
 }
 
-TEST_CASE("alone: with no seed, with our own address, or when the only seed turns out to be us") {
+TEST_CASE("a node is ready alone with no seeds, with its own address, or with a seed that is itself") {
   for (const auto& seeds : {std::vector<std::string>{}, std::vector<std::string>{me}}) {
     Bench bench;
     bench.join(seeds);
@@ -106,7 +106,7 @@ TEST_CASE("alone: with no seed, with our own address, or when the only seed turn
   CHECK(bench.node.ready());
 }
 
-TEST_CASE("alone and ready, a list with others in it makes us join them; among others it changes nothing") {
+TEST_CASE("a lone ready node joins new seeds, and a node with other members ignores them") {
   Bench bench;
   bench.join({me});
   bench.join({me, seed});
@@ -118,7 +118,7 @@ TEST_CASE("alone and ready, a list with others in it makes us join them; among o
   CHECK(bench.out.sends.empty());
 }
 
-TEST_CASE("two that start together: the join of the other ends our wait") {
+TEST_CASE("a join request from a seed ends the back-off of a joining node") {
   Bench bench;
   bench.join({seed});
   bench.fail(bench.sends<ringpop::Join>().at(0), Errc::refused);
@@ -128,7 +128,7 @@ TEST_CASE("two that start together: the join of the other ends our wait") {
   CHECK(bench.sends<ringpop::Join>().at(0).to == seed);
 }
 
-TEST_CASE("a member that pings us while our seeds are dead is as good as a seed; nonsense is not") {
+TEST_CASE("a member that pings a joining node is used as a seed, unless its address is invalid") {
   Bench bench;
   bench.join({seed});
   bench.fail(bench.sends<ringpop::Join>().at(0), Errc::refused);
@@ -145,7 +145,7 @@ TEST_CASE("a member that pings us while our seeds are dead is as good as a seed;
   CHECK(bench.node.ready());
 }
 
-TEST_CASE("back under our name at another address, we take the old entry's place") {
+TEST_CASE("a node that returns under its name at another address replaces its old entry") {
   Bench bench(with_name("alpha"));
   bench.join({seed});
   bench.answer(bench.sends<ringpop::Join>().at(0),
@@ -158,7 +158,7 @@ TEST_CASE("back under our name at another address, we take the old entry's place
   REQUIRE(find_change(changes, "10.0.0.8:7601") != nullptr);
   CHECK(find_change(changes, "10.0.0.8:7601")->source == me);
 
-  // The old one lives after all, and it is the later one now: both say so, we go, and come back when it is
+  // The old member is alive and now has the higher incarnation: this node leaves, and returns when it is
   // gone.
   bench.ping({say("10.0.0.8:7601", Status::alive, today_ms + 500, named("alpha"))});
   REQUIRE(bench.notices<NameConflict>().size() == 1);
@@ -170,7 +170,7 @@ TEST_CASE("back under our name at another address, we take the old entry's place
   CHECK(bench.node.yielded_to().empty());
 }
 
-TEST_CASE("seeds that know different incarnations of our old self are no reason to think that it lives") {
+TEST_CASE("different incarnations of this node's old entry in join lists cause no name conflict") {
   Bench bench(with_name("alpha"));
   bench.join({seed, "10.0.0.3:7601"});
   const auto joins = bench.sends<ringpop::Join>();
@@ -185,7 +185,7 @@ TEST_CASE("seeds that know different incarnations of our old self are no reason 
   CHECK(bench.row("10.0.0.8:7601")->incarnation == 9);
 }
 
-TEST_CASE("a newcomer under our name is told that we live; it goes, we stay") {
+TEST_CASE("a node refutes a newcomer with its name and stays in the ring") {
   Bench bench(with_name("alpha"));
   bench.join_cluster({seed});
   bench.pass(1s);
@@ -198,8 +198,7 @@ TEST_CASE("a newcomer under our name is told that we live; it goes, we stay") {
   CHECK(bench.status(me) == Status::alive);
 }
 
-TEST_CASE(
-    "a newcomer under our name that holds us for its own past goes, also when we refute before we meet it") {
+TEST_CASE("a node stays when a newcomer with its name declares it faulty, in one message or in two") {
   for (const bool together : {true, false}) {
     Bench bench(with_name("alpha"));
     bench.join_cluster({seed});
@@ -221,7 +220,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("after leave() we do not come back on our own") {
+TEST_CASE("a node does not return to the ring by itself after leave()") {
   Bench bench(with_name("alpha"));
   bench.join_cluster({seed});
   bench.node.leave(bench.now, bench.fresh());
@@ -264,14 +263,14 @@ TEST_CASE(
   CHECK(lists == 8);
 }
 
-TEST_CASE("a young member whose list grows no more asks now and then while others have another one") {
+TEST_CASE("a young member whose list is stable fetches lists periodically while checksums differ") {
   Config config = quiet();
   config.catch_up = true;
   Bench bench(config);
   bench.join_cluster({"10.0.0.2:7601", "10.0.0.3:7601"});
   const Instant joined = bench.now.steady;
   const auto lists_until = [&](Instant end, bool others_differ) {
-    std::vector<Duration> lists;  // when
+    std::vector<Duration> lists;  // times since the join
     while (bench.node.next_deadline() <= end) {
       bench.tick();
       const auto joins = bench.sends<ringpop::Join>();
@@ -294,7 +293,7 @@ TEST_CASE("a young member whose list grows no more asks now and then while other
   CHECK(lists_until(joined + 60s, true).empty());      // an old one waits for a full sync
 }
 
-TEST_CASE("a list that has not grown, or a member that is no longer young, asks nobody") {
+TEST_CASE("a member fetches no list if its own has not grown or it is no longer young") {
   Config config = quiet();
   config.catch_up = true;
   Bench bench(config);

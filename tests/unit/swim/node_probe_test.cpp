@@ -1,4 +1,4 @@
-// Failure detection as a whole: pings, helpers, verdicts and what time makes of them (spec C.6, D.2, E).
+// Failure detection as a whole: pings, helpers, verdicts and their timeouts (spec C.6, D.2, E).
 #include <map>
 
 #include "node_support.hpp"
@@ -20,7 +20,7 @@ Result<ringpop::Response> says(bool reached) {
 
 }  // namespace
 
-TEST_CASE("the first ping carries exactly one change: ourselves, alive") {
+TEST_CASE("the first ping carries exactly one change: this node, alive") {
   Bench bench;
   bench.join_cluster(five);
   const Send send = bench.next_ping();
@@ -34,7 +34,7 @@ TEST_CASE("the first ping carries exactly one change: ourselves, alive") {
   CHECK(send.deadline == bench.now.steady + 1500ms);
 }
 
-TEST_CASE("where answers are quick a ping waits for ten times what they take, within its bounds") {
+TEST_CASE("the ping timeout is ten times the usual response time, within its bounds") {
   struct Row {
     Duration answer_after;
     Duration waits;
@@ -87,7 +87,7 @@ TEST_CASE("a member that hears nobody pings somebody every second and accuses no
   CHECK(longest <= 1100ms);
 }
 
-TEST_CASE("changes are told 15 times and then no more; pings without an answer do not count") {
+TEST_CASE("a change is sent 15 times, and pings without a response do not count") {
   Bench bench;
   bench.join_cluster(five);
   for (int i = 0; i < 5; ++i) {
@@ -102,7 +102,7 @@ TEST_CASE("changes are told 15 times and then no more; pings without an answer d
   CHECK(std::get<ringpop::Ping>(bench.next_ping().body).changes.empty());
 }
 
-TEST_CASE("30 pings in 6 seconds, to everybody equally often") {
+TEST_CASE("a node sends 30 pings in 6 seconds, evenly spread over the members") {
   Bench bench;
   bench.join_cluster(five);
   std::map<std::string, int> pings;
@@ -124,7 +124,7 @@ TEST_CASE("30 pings in 6 seconds, to everybody equally often") {
   CHECK(sum <= 31);
 }
 
-TEST_CASE("a failed ping asks three others; what they say decides") {
+TEST_CASE("a failed ping asks three helpers, whose responses decide the status") {
   struct Case {
     std::vector<std::optional<bool>> helpers;  // empty: the helper failed
     Status status;
@@ -160,7 +160,7 @@ TEST_CASE("a failed ping asks three others; what they say decides") {
   }
 }
 
-TEST_CASE("with nobody to ask a failed ping is enough") {
+TEST_CASE("a failed ping makes the target suspect when there are no helpers") {
   Bench bench;
   bench.join_cluster({target});
   bench.fail(bench.next_ping(target));
@@ -186,7 +186,7 @@ TEST_CASE("a refutation that arrives while helpers are asked wins over their ver
   CHECK(bench.status(target) == Status::alive);
 }
 
-TEST_CASE("suspect, faulty after 5 s, tombstone, gone; each is gossiped but the last") {
+TEST_CASE("a suspect becomes faulty, then a tombstone, then is removed; both statuses are gossiped") {
   Config config = quiet();
   config.lifeguard = plain_swim;
   config.reap.faulty = 10s;
@@ -209,9 +209,9 @@ TEST_CASE("suspect, faulty after 5 s, tombstone, gone; each is gossiped but the 
   bench.pass(200ms);
   CHECK(!bench.status(target));
   bench.ping({say(target, Status::tombstone, today_ms - 1000)});
-  CHECK(!bench.status(target));  // a tombstone brings nobody back
+  CHECK(!bench.status(target));  // a tombstone does not re-add the member
 
-  bench.ping({say(target, Status::alive, today_ms)});  // a new life does, with one turn a round as before
+  bench.ping({say(target, Status::alive, today_ms)});  // a new incarnation does, with one probe a round
   bench.pass(5s);
   int turns = 0;
   for (int i = 0; i < 50; ++i) {
@@ -237,7 +237,7 @@ TEST_CASE("a suspicion at a newer incarnation has its own full time") {
   CHECK(bench.status(target) == Status::faulty);
 }
 
-TEST_CASE("answers nobody waits for are ignored") {
+TEST_CASE("responses to unknown or finished calls are ignored") {
   Bench bench;
   bench.join_cluster({target});
   const Send send = bench.next_ping(target);
@@ -263,7 +263,7 @@ TEST_CASE("a member alone probes nobody and still has a later deadline each time
   }
 }
 
-TEST_CASE("what direct pings take is kept for each member, smoothed as TCP does") {
+TEST_CASE("the round-trip time of direct pings is kept for each member, smoothed as in TCP") {
   Bench bench;
   bench.join_cluster(five);
   CHECK_FALSE(bench.node.rtt(target));
@@ -276,9 +276,9 @@ TEST_CASE("what direct pings take is kept for each member, smoothed as TCP does"
   CHECK(bench.node.rtt(target) == 8ms);
   answer_after(16ms);
   CHECK(bench.node.rtt(target) == 9ms);  // an eighth of the difference
-  bench.fail(bench.next_ping(target));   // says nothing of the time
+  bench.fail(bench.next_ping(target));   // a failure gives no sample
   CHECK(bench.node.rtt(target) == 9ms);
-  bench.ping({say(target, Status::alive, today_ms + 5)});  // gossip of it does not forget the time
+  bench.ping({say(target, Status::alive, today_ms + 5)});  // gossip does not reset the time
   CHECK(bench.node.rtt(target) == 9ms);
   CHECK_FALSE(bench.node.rtt(me));
   CHECK_FALSE(bench.node.rtt("10.0.0.77:7601"));

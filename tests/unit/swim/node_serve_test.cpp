@@ -84,7 +84,7 @@ TEST_CASE("a refutation is above what was gossiped even when the clock is behind
   CHECK(bench.node.incarnation() == ahead + 1);
 }
 
-TEST_CASE("older news of ourselves, or the same, is no reason to refute") {
+TEST_CASE("an older or equal change about this node causes no refutation") {
   Bench bench;
   bench.join_cluster({"10.0.0.2:7601"});
   const std::int64_t before = bench.node.incarnation();
@@ -93,10 +93,10 @@ TEST_CASE("older news of ourselves, or the same, is no reason to refute") {
   CHECK(bench.notices<Refuted>().empty());
 }
 
-TEST_CASE("other checksums and nothing pending: the whole list, and one join back") {
+TEST_CASE("a different checksum with no pending changes causes a full sync and one reverse join") {
   Bench bench;
   bench.join_cluster({"10.0.0.2:7601", "10.0.0.3:7601"});
-  bench.pass(20s);  // the self change has been told often enough
+  bench.pass(20s);  // the self change has reached its dissemination limit
   REQUIRE(bench.node.pending_changes() == 0);
 
   CHECK(bench.ping({}, bench.node.checksum()).changes.empty());
@@ -111,7 +111,7 @@ TEST_CASE("other checksums and nothing pending: the whole list, and one join bac
   REQUIRE(joins.size() == 1);
   CHECK(joins[0].to == "10.0.0.99:7601");
 
-  // What comes back is news, and spread on.
+  // The changes in the response are applied and disseminated.
   bench.answer(joins[0],
                ringpop::JoinResponse{
                    "ringside", "10.0.0.99:7601", {say("10.0.0.3:7601", Status::faulty, today_ms - 1000)}, 0});
@@ -134,14 +134,14 @@ TEST_CASE("at most five reverse full syncs run at once, whomever they are for") 
   CHECK(bench.sends<ringpop::Join>().size() == 1);
 }
 
-TEST_CASE("of full syncs there are five without a pause, then one a pause, which grows with the list") {
+TEST_CASE("full syncs are limited to a burst of five, then one per pause, which grows with the list") {
   for (const bool pauses : {true, false}) {
     CAPTURE(pauses);
     Config config = quiet();
     if (pauses) config.full_sync_pause = 100ms;
     Bench bench(config);
     bench.join_cluster({"10.0.0.2:7601", "10.0.0.3:7601", "10.0.0.4:7601"});
-    bench.pass(20s);  // nothing is left to tell
+    bench.pass(20s);  // no changes are pending
     const auto full_syncs = [&](int pings) {
       int found = 0;
       for (int i = 0; i < pings; ++i)
@@ -201,7 +201,7 @@ TEST_CASE("a helper reports the result of its ping and does not change the targe
   }
 }
 
-TEST_CASE("asked to ping ourselves we say yes; changes on a ping-req are taken in") {
+TEST_CASE("a ping-req that targets this node succeeds, and its changes are applied") {
   Bench bench;
   bench.join_cluster({"10.0.0.2:7601"});
   const auto response = bench.ask(
@@ -211,7 +211,7 @@ TEST_CASE("asked to ping ourselves we say yes; changes on a ping-req are taken i
   CHECK(bench.out.sends.empty());
 }
 
-TEST_CASE("answers carry what is pending, but nothing the asker declared itself") {
+TEST_CASE("responses carry the pending changes, except those that the requester declared") {
   Bench bench;
   bench.join_cluster({"10.0.0.2:7601"});
   bench.ping({{"10.0.0.5:7601", Status::alive, today_ms, "10.0.0.99:7601", 1, {}},
@@ -222,8 +222,7 @@ TEST_CASE("answers carry what is pending, but nothing the asker declared itself"
   CHECK(find_change(answer.changes, "10.0.0.6:7601")->source == "10.0.0.98:7601");
 }
 
-TEST_CASE(
-    "clocks: an incarnation a day ahead is refused, a node born in 1970 believes the cluster it joins") {
+TEST_CASE("an incarnation over a day ahead is refused, but a node with a 1970 clock accepts its cluster's") {
   const std::int64_t day = 24 * 3600 * 1000;
   Bench bench;
   bench.join_cluster({"10.0.0.2:7601"});
@@ -238,7 +237,7 @@ TEST_CASE(
 
   Bench old(quiet(), WallTime{});
   old.join({"10.0.0.2:7601"});
-  // Its own past life is in the list, declared faulty since.
+  // Its previous incarnation is in the list as faulty.
   old.answer(old.sends<ringpop::Join>().at(0),
              ringpop::JoinResponse{
                  "ringside",
@@ -251,7 +250,7 @@ TEST_CASE(
   CHECK(old.status("10.0.0.8:7601") == Status::alive);
 }
 
-TEST_CASE("leave is spread and takes us out of the ring; rejoin brings us back above it") {
+TEST_CASE("leave is spread and removes this node from the ring; rejoin uses a higher incarnation") {
   Bench bench;
   bench.join_cluster({"10.0.0.2:7601"});
   bench.node.leave(bench.now, bench.fresh());

@@ -26,7 +26,7 @@ inline Change say(std::string address, Status status, std::int64_t incarnation, 
   return {std::move(address), status, incarnation, "10.0.0.99:7601", 1, std::move(labels)};
 }
 
-// Of a node that sends only what Ringpop's protocol has: a test can name each message.
+// Configures a node to send only Ringpop's messages, so that a test can name each message.
 inline Config quiet() {
   Config config;
   use_ringpop_messages(config);
@@ -73,7 +73,7 @@ class Bench {
     node.on_deadline(now, fresh());
     CHECK(node.next_deadline() > now.steady);
   }
-  // The process is stopped for so long: the clock goes on, the node does not run.
+  // Simulates a stopped process: the clock advances, but the node does not run.
   void sleep(Duration time) { advance_to(now.steady + time); }
   // Lets `time` pass; all pings meanwhile are answered with nothing new.
   void pass(Duration time) {
@@ -85,7 +85,7 @@ class Bench {
     }
     advance_to(end);
   }
-  // Until it pings `target` (anybody, when empty); the ones before get an empty answer.
+  // Runs until the node pings `target` (any member, if empty); earlier pings get an empty response.
   Send next_ping(const std::string& target = "") {
     for (int i = 0; i < 1000; ++i) {
       tick();

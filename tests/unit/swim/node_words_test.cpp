@@ -1,4 +1,4 @@
-// What a member says of itself, changed while it runs: labels and weight.
+// Changes of a member's own labels and weight at run time.
 #include "daemon/swim/member.hpp"
 #include "daemon/swim/ring_input.hpp"
 #include "tests/unit/swim/node_support.hpp"
@@ -19,7 +19,7 @@ std::string labels_of(const MemberRow& row) {
   return all;
 }
 
-TEST_CASE("other labels are told by a higher incarnation, and the same ones not at all") {
+TEST_CASE("changed labels are announced with a higher incarnation, and unchanged ones are not announced") {
   Bench bench(named("a"));
   bench.join_cluster({"10.0.0.2:7601"});
   const auto before = bench.node.incarnation();
@@ -39,7 +39,7 @@ TEST_CASE("other labels are told by a higher incarnation, and the same ones not 
   CHECK(bench.out.empty());
 }
 
-TEST_CASE("another weight moves the ring, ours and that of those who hear of it") {
+TEST_CASE("a changed weight changes the ring on this node and on the nodes that receive it") {
   Bench bench(named("a"));
   bench.join_cluster({"10.0.0.2:7601"});
   bench.node.set_words(bench.now, {}, 3, bench.fresh());
@@ -60,7 +60,7 @@ TEST_CASE("another weight moves the ring, ours and that of those who hear of it"
   CHECK(labels_of(*bench.row(me)) == "__identity=a");
 }
 
-TEST_CASE("words changed while the member is out of the ring count when it is back") {
+TEST_CASE("labels and weight that change while a member is out of the ring apply when it returns") {
   Bench bench(named("a"));
   bench.join_cluster({"10.0.0.2:7601"});
   bench.node.set_app(bench.now, App::down, bench.fresh());

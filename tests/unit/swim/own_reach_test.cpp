@@ -1,4 +1,4 @@
-// A member that nobody can connect to finds out by itself, and owns no keys; and one whose address changes.
+// A member detects that nobody can connect to it and then owns no keys. Also changes of a member's address.
 #include "daemon/swim/own_reach.hpp"
 
 #include "daemon/swim/ring_input.hpp"
@@ -26,7 +26,7 @@ Config checking(const std::string& name = "a") {
 
 struct Member : Bench {
   explicit Member(Config config = checking()) : Bench(std::move(config)) { join_cluster({second, third}); }
-  // The next exam: whom it asks to ping us. Other calls are answered.
+  // Runs until the next reachability check and returns its ping-reqs. Other calls are answered.
   std::vector<Send> exam() {
     for (int i = 0; i < 1000; ++i) {
       tick();
@@ -44,7 +44,7 @@ struct Member : Bench {
     FAIL("nobody was asked");
     return {};
   }
-  // What the node told of it.
+  // Answers the ping-reqs and returns the node's verdicts.
   std::vector<OwnAddressJudged> all_say(const std::vector<Send>& asked, bool reached, bool refused = false) {
     std::vector<OwnAddressJudged> told;
     for (const Send& send : asked) {
@@ -58,14 +58,14 @@ struct Member : Bench {
 
 }  // namespace
 
-TEST_CASE("a refusal is a verdict at once, and so is any helper that has reached us") {
+TEST_CASE("one refusal or one successful helper decides the reachability at once") {
   const Instant start{};
   OwnReach reach(true);
   CHECK(reach.next_deadline() == never);
   reach.request(start + 1s);
   REQUIRE(reach.next_deadline() == start + 1s);
 
-  SECTION("refused, and later reached") {
+  SECTION("a refusal is followed by a success") {
     const auto exam = reach.begin(start + 1s, 1);
     CHECK(reach.on_helper(start + 1s, exam, Says::refused) == Verdict::unreachable);
     CHECK(reach.next_deadline() == start + 1s + OwnReach::pause);  // it goes on asking
@@ -76,13 +76,13 @@ TEST_CASE("a refusal is a verdict at once, and so is any helper that has reached
     CHECK(reach.next_deadline() == never);
     CHECK(!reach.on_helper(start + 3s, last, Says::refused));  // too late
   }
-  SECTION("one reached us, two did not") {
+  SECTION("one helper succeeds and two fail") {
     const auto exam = reach.begin(start + 1s, 3);
     CHECK(!reach.on_helper(start + 1s, exam, Says::refused));
     CHECK(!reach.on_helper(start + 1s, exam, Says::unreachable));
     CHECK(reach.on_helper(start + 1s, exam, Says::reachable) == Verdict::reachable);
   }
-  SECTION("helpers that fail themselves say nothing") {
+  SECTION("helpers that fail themselves give no verdict") {
     for (int i = 0; i < 9; ++i) CHECK(!reach.on_helper(start, reach.begin(start, 1), Says::nothing));
     CHECK(!reach.unreachable());
     CHECK(reach.next_deadline() == start + OwnReach::pause);
@@ -158,7 +158,7 @@ TEST_CASE("others learn that a member cannot be reached, once") {
   CHECK(bench.notices<MemberUnreachable>().empty());
 }
 
-TEST_CASE("a member that moves tells of both addresses in one message, and keeps its place by its name") {
+TEST_CASE("a member that moves announces both addresses in one message, and keeps its place by its name") {
   Member bench;
   bench.all_say(bench.exam(), true);
   const std::string moved = "10.0.9.9:7601";

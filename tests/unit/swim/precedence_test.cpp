@@ -1,4 +1,4 @@
-// Who wins, case by case (spec C.2).
+// The precedence of changes, case by case (spec C.2).
 #include "daemon/swim/precedence.hpp"
 
 #include <catch2/catch.hpp>
@@ -14,7 +14,7 @@ namespace {
 constexpr Status all_statuses[] = {Status::alive, Status::suspect, Status::faulty, Status::leave,
                                    Status::tombstone};
 
-// Rows: what we know. Columns: what is said, at the same incarnation and with the same labels. Written out,
+// Rows: the known status. Columns: the incoming one, with the same incarnation and labels. Written out,
 // so that a change of the enum's order cannot change the protocol unseen.
 //                                alive  suspect faulty leave  tombstone
 constexpr bool wins_at_equal[5][5] = {{false, true, true, true, true},       // alive
@@ -25,7 +25,7 @@ constexpr bool wins_at_equal[5][5] = {{false, true, true, true, true},       // 
 
 }  // namespace
 
-TEST_CASE("every known state against every incoming one, at every relation of incarnations and labels") {
+TEST_CASE("the precedence table holds for all pairs of states, incarnations and labels") {
   for (const Status known : all_statuses) {
     for (const Status incoming : all_statuses) {
       for (const int newer : {-1, 0, 1}) {
@@ -47,7 +47,7 @@ TEST_CASE("every known state against every incoming one, at every relation of in
   }
 }
 
-TEST_CASE("a member never seen is taken in, but not by its tombstone") {
+TEST_CASE("an unknown member is added, unless the change is a tombstone") {
   for (const Status incoming : all_statuses) {
     CHECK(judge(nullptr, {incoming, 5, 0}, false) ==
           (incoming == Status::tombstone ? Verdict::ignore : Verdict::apply));

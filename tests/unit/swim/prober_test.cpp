@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 using Says = swim::HelperSays;
 using Outcome = Prober::Outcome;
 
-TEST_CASE("the verdict of the helpers: one yes is enough, one no decides, errors alone say nothing") {
+TEST_CASE("one successful helper means reachable, else a failed ping unreachable; errors are inconclusive") {
   struct Case {
     std::vector<Says> answers;
     Outcome outcome;
@@ -39,7 +39,7 @@ TEST_CASE("the verdict of the helpers: one yes is enough, one no decides, errors
   }
 }
 
-TEST_CASE("a yes ends the wait for the other helpers") {
+TEST_CASE("a successful helper ends the wait for the other helpers") {
   Prober prober(200ms);
   prober.start(Instant{});
   prober.begin(Instant{}, {"a:1", 5}, never);
@@ -81,7 +81,7 @@ TEST_CASE("on a quick network periods follow each other 200 ms after the last on
 
 namespace {
 
-// Periods one after the other, each as long as is said.
+// Runs consecutive periods of given lengths.
 struct Periods {
   Periods() { prober.start(now); }
   Duration delay_after(Duration took, bool reached = true) {
@@ -136,7 +136,7 @@ const auto anybody = [](const std::string&) { return true; };
 
 }  // namespace
 
-TEST_CASE("each round probes everybody once, and no two rounds are in the same order") {
+TEST_CASE("each round probes every member once, and no two rounds have the same order") {
   Rng rng(3);
   Rotation rotation;
   for (int i = 0; i < 20; ++i) rotation.add("m" + std::to_string(i), rng);
@@ -150,7 +150,7 @@ TEST_CASE("each round probes everybody once, and no two rounds are in the same o
   CHECK(orders.size() == 20);
 }
 
-TEST_CASE("newcomers and leavers neither cost nor double anybody else's turn") {
+TEST_CASE("adding and removing members does not skip the turn of another member") {
   for (std::uint64_t seed = 0; seed < 50; ++seed) {
     INFO("seed " << seed);
     Rng rng(seed);
@@ -160,7 +160,7 @@ TEST_CASE("newcomers and leavers neither cost nor double anybody else's turn") {
     for (int i = 0; i < 4; ++i) ++turns[*rotation.next(rng, anybody)];
     for (int i = 0; i < 5; ++i) rotation.add("late" + std::to_string(i), rng);
     rotation.remove("m7");
-    while (true) {  // to the end of the round: the first that has its second turn begins the next
+    while (true) {  // to the end of the round: the first member with a second turn begins the next
       const std::string who = *rotation.next(rng, anybody);
       if (++turns[who] == 2) break;
     }
@@ -170,7 +170,7 @@ TEST_CASE("newcomers and leavers neither cost nor double anybody else's turn") {
   }
 }
 
-TEST_CASE("a newcomer's turn comes in this round or the next with the odds of its place") {
+TEST_CASE("a new member is probed in the current round with the probability of its random position") {
   int in_this_round = 0;
   for (std::uint64_t seed = 0; seed < 400; ++seed) {
     Rng rng(seed);
@@ -184,7 +184,7 @@ TEST_CASE("a newcomer's turn comes in this round or the next with the odds of it
   CHECK(in_this_round < 400 * 5 / 10);
 }
 
-TEST_CASE("when nobody is wanted it looks at everybody once and gives up") {
+TEST_CASE("next() checks every member once and returns null if none is wanted") {
   Rng rng(1);
   Rotation rotation;
   CHECK(rotation.next(rng, anybody) == nullptr);

@@ -1,4 +1,4 @@
-// What time does to a member (spec C.6).
+// The timed status transitions of a member (spec C.6).
 #include "daemon/swim/transitions.hpp"
 
 #include <catch2/catch.hpp>
@@ -22,7 +22,7 @@ Settings plain() {
 
 }  // namespace
 
-TEST_CASE("suspect, faulty and tombstone wait for their own times; alive and leave for nothing") {
+TEST_CASE("suspect, faulty and tombstone each have their own timeout; alive and leave have none") {
   const Settings config = plain();
   struct Case {
     Status status;
@@ -43,7 +43,7 @@ TEST_CASE("suspect, faulty and tombstone wait for their own times; alive and lea
   }
 }
 
-TEST_CASE("the same news again does not restart the timer, a higher incarnation does, alive stops it") {
+TEST_CASE("a repeated change does not restart the timer, a higher incarnation does, and alive stops it") {
   Transitions transitions(plain());
   transitions.on_status(start, "a:1", Status::suspect, 1, {});
   transitions.on_status(start + 2s, "a:1", Status::suspect, 1, {});

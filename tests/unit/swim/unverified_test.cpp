@@ -1,4 +1,4 @@
-// Newcomers of whom gossip alone has told: in the list at once, in the ring when a ping has reached them.
+// New members known only by gossip: in the list at once, in the ring after a ping has reached them.
 #include <functional>
 
 #include "daemon/base/limits.hpp"
@@ -34,8 +34,8 @@ struct Among : Bench {
     for (const ring::Server& server : ring_servers(rows)) addresses.insert(server.address);
     return addresses;
   }
-  // The next deadline; nobody is at the addresses that `dead` names, everybody else answers. Stops before a
-  // ping to `stop_at` is answered, and gives that. `most`: pings of one deadline.
+  // Runs the next deadline. Addresses for which `dead` is true refuse; all others respond. Returns a
+  // ping to `stop_at` without answering it. `most` records the most pings of one deadline.
   std::optional<Send> step(const std::function<bool(const std::string&)>& dead,
                            const std::string& stop_at = "") {
     tick();
@@ -94,7 +94,7 @@ TEST_CASE("a newcomer is pinged at once, and ever more rarely when it does not a
   CHECK(unverified.next_deadline() == never);
 }
 
-TEST_CASE("so many are pinged at once, and nobody was due before there was room") {
+TEST_CASE("concurrent pings of new members are limited, and a waiting one is due when a slot is free") {
   Unverified unverified(2);
   const Instant start{};
   for (const char* address : {"a", "b", "c"}) unverified.add(start, address);
@@ -135,7 +135,7 @@ TEST_CASE("a member known by gossip is in the list at once, and in the ring afte
   CHECK(bench.node.checksum() == trusting.node.checksum());
 }
 
-TEST_CASE("silence on that ping accuses nobody, and the answer to a later one counts as well") {
+TEST_CASE("a failed verification ping accuses nobody, and a response to a later ping verifies the member") {
   Among bench;
   bench.ping({say(newcomer, Status::alive, today_ms)});
   bench.fail(bench.next_ping(newcomer));
@@ -143,7 +143,7 @@ TEST_CASE("silence on that ping accuses nobody, and the answer to a later one co
   CHECK(bench.status(newcomer) == Status::alive);
   CHECK(!bench.owns_keys(newcomer));
   const Send again = bench.next_ping(newcomer);
-  // Ringpop's "I have just started" is the word of one who lives.
+  // Ringpop's "not ready" rejection proves that the member is alive.
   bench.answer(again, ringpop::Rejection{"ringpop.not-ready", "node is not ready"});
   CHECK(bench.owns_keys(newcomer));
 }
@@ -151,7 +151,7 @@ TEST_CASE("silence on that ping accuses nobody, and the answer to a later one co
 TEST_CASE("the answer of another member at an address does not count") {
   Among bench;
   bench.ping({say(newcomer, Status::alive, today_ms)});
-  // Out of turn, and when the rotation gets there, whose helpers meet the same.
+  // Covers the verification ping and the probe of the rotation, whose helpers get the same result.
   for (int i = 0; i < 1000 && bench.status(newcomer) != Status::suspect; ++i) {
     bench.tick();
     for (std::vector<Send> sends = bench.out.sends; !sends.empty();) {
@@ -237,7 +237,7 @@ Change flagged(Change change) {
   return change;
 }
 
-TEST_CASE("the list of a seed vouches for its members; of other lists it takes two") {
+TEST_CASE("a seed's list verifies its members; other members need two lists") {
   Young bench;
   CHECK(bench.node.unverified_count() == 0);
   const std::string heard = "10.0.0.8:7601";
@@ -274,7 +274,7 @@ TEST_CASE("lists do not vouch for members that their sender knows by gossip only
     CHECK(change.unverified == bench.row(change.address)->unverified);
 }
 
-// One that came back elsewhere tells of both in one message: its old address is dead, its new one lives.
+// A member that returned at another address announces both in one message: the old is dead, the new alive.
 struct MovedOn : Among {
   MovedOn() {
     ping({say(old, Status::alive, today_ms, named)});
@@ -282,7 +282,7 @@ struct MovedOn : Among {
   }
   [[nodiscard]] Change old_is_dead() const { return say(old, Status::faulty, today_ms, named); }
   [[nodiscard]] Change new_lives() const { return say(newcomer, Status::alive, today_ms + 1, named); }
-  // Who owns the keys of the name; empty: nobody.
+  // Returns the address that owns the keys of the name; empty: none.
   [[nodiscard]] std::string owner() const {
     const auto rows = node.members();
     for (const ring::Server& server : ring_servers(rows))
@@ -307,13 +307,13 @@ TEST_CASE("a dead member keeps its place until its successor has answered, so no
   CHECK(bench.owner() == bench.old);
   const Send ping = bench.next_ping(newcomer);
   CHECK(bench.owner() == bench.old);
-  SECTION("it answers") {
+  SECTION("the successor responds") {
     bench.answer(ping, ringpop::PingResponse{{}, 1, newcomer, 1});
     CHECK(bench.notices<RingInputChanged>().size() >= 1);
     CHECK(bench.owner() == newcomer);
     CHECK(!bench.row(bench.old)->holds_place);
   }
-  SECTION("it does not: then nobody holds a place for it, now or later") {
+  SECTION("the successor does not respond, so the place is not held now or later") {
     bench.fail(ping);
     CHECK(bench.notices<RingInputChanged>().size() == 1);
     CHECK(bench.owner().empty());
@@ -323,13 +323,13 @@ TEST_CASE("a dead member keeps its place until its successor has answered, so no
     CHECK(bench.notices<RingInputChanged>().size() == 1);
     CHECK(bench.owner().empty());
   }
-  SECTION("it turns out to be somebody else: then too") {
+  SECTION("the successor has another name, so the place is not held") {
     bench.ping({say(newcomer, Status::alive, today_ms + 3, {{"__identity", "z"}})});
     bench.answer(ping, ringpop::PingResponse{{}, 1, newcomer, 1});
     CHECK(bench.owner().empty());
     CHECK(!bench.row(bench.old)->holds_place);
   }
-  SECTION("what is said of the old one meanwhile ends it") {
+  SECTION("a new status of the old member releases the place") {
     bench.ping({say(bench.old, Status::leave, today_ms, bench.named)});
     CHECK(bench.status(bench.old) == Status::leave);
     CHECK(bench.notices<RingInputChanged>().size() == 1);

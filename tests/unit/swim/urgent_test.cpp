@@ -1,4 +1,4 @@
-// News that cannot wait for the next ping: a death is told at once, by whoever declares it or hears of it.
+// Changes that cannot wait for the next ping: a node that declares or learns of a death sends it at once.
 #include "node_support.hpp"
 
 namespace urgent_test {
@@ -27,7 +27,7 @@ std::vector<Send> told_of(const Bench& bench, const std::string& address, Status
   return found;
 }
 
-// Who is told, when something is due at once.
+// Returns the pings that report the death, if something is due at once.
 std::vector<Send> told_now(Bench& bench, const std::string& address) {
   if (bench.node.next_deadline() > bench.now.steady) return {};
   bench.tick();
@@ -74,7 +74,7 @@ TEST_CASE("a member that declares a death tells it at once") {
   CHECK(told_of(bench, dead, Status::faulty).size() >= 3);
 }
 
-TEST_CASE("what comes within a period of the last telling goes with the next one") {
+TEST_CASE("deaths within a period of the last urgent ping are sent together after that period") {
   Bench bench(told_at_once());
   bench.join_cluster(six);
   bench.pass(1s);
@@ -91,7 +91,7 @@ TEST_CASE("what comes within a period of the last telling goes with the next one
   CHECK(told_of(bench, six[2], Status::faulty).size() >= 3);
 }
 
-TEST_CASE("only a death is told at once: not what is known, what can wait, or what was gone") {
+TEST_CASE("only a new death of a ring member is sent at once") {
   const auto told_after = [](Config config, std::vector<Change> changes) {
     Bench bench(std::move(config));
     bench.join_cluster(six);

@@ -32,7 +32,7 @@ std::string line(const AccessRecord& record, Format format,
 
 }  // namespace
 
-TEST_CASE("a forwarded request in both formats") {
+TEST_CASE("a forwarded request is logged in both formats") {
   AccessRecord record(request(), {worker::Listener::ingress, {}, "10.0.0.1"}, begun);
   record.request_body(3);
   record.request_body(4);
@@ -51,7 +51,7 @@ TEST_CASE("a forwarded request in both formats") {
         R"(10.0.0.1 - - [09/Oct/2026:13:05:06 +0000] "POST /cart?x=1 HTTP/1.1" 201 512)");
 }
 
-TEST_CASE("an answer of our own is named, and one that was cut off is said to be") {
+TEST_CASE("the access log names ringside's own errors and marks responses that were cut off") {
   AccessRecord record(request("/x"), {worker::Listener::api, {}, "unix"}, begun);
   http::ResponseHead reply;
   reply.status = 503;
@@ -64,7 +64,7 @@ TEST_CASE("an answer of our own is named, and one that was cut off is said to be
   CHECK(text.find("owner") == std::string::npos);
 }
 
-TEST_CASE("a head that could not be read has no method") {
+TEST_CASE("the access log has no method for a head that could not be read") {
   AccessRecord record({}, {worker::Listener::api, {}, "::1"}, begun);
   http::ResponseHead reply;
   reply.status = 400;
@@ -75,7 +75,7 @@ TEST_CASE("a head that could not be read has no method") {
   CHECK(line(record, Format::common) == R"(::1 - - [09/Oct/2026:13:05:06 +0000] "-" 400 -)");
 }
 
-TEST_CASE("nobody can forge a line or end a quoted part of one") {
+TEST_CASE("the access log escapes the target, so that a client cannot forge fields") {
   const AccessRecord record(request("/\"\\\x7f\x80 200"), {}, begun);
   const auto common = line(record, Format::common);
   CHECK_THAT(common, Catch::Contains(R"("POST /\x22\x5c\x7f\x80 200 HTTP/1.1" 0 -)"));

@@ -1,4 +1,4 @@
-// Limits of what a worker takes on, reached from socket to socket.
+// The admission limits of a worker, tested over real sockets.
 #include <catch2/catch.hpp>
 #include <semaphore>
 
@@ -15,7 +15,7 @@ namespace {
 
 constexpr Millis minute{60'000};
 
-// Answers each request when it is told to; what it was asked for is kept in order.
+// Responds to each request when the test allows it. Records the paths in order.
 struct HoldingApp {
   ~HoldingApp() { allow(1000); }  // a test that fails must end too
   void allow(int requests) { allowed.release(requests); }
@@ -44,7 +44,7 @@ void wait_for(const obs::Gauge& gauge, std::int64_t value) {
   while (gauge.value() != value) std::this_thread::yield();
 }
 
-// Sends a request and is there for the answer.
+// Sends a request and returns the connection for its response.
 Peer asking(const Host& host, std::string_view path, std::string_view key = "k") {
   Peer client = Peer::connect(host.port());
   client.send(get("/v1/route/" + std::string(key) + std::string(path)));
@@ -67,9 +67,7 @@ struct OneAtATime {
 
 }  // namespace
 
-TEST_CASE(
-    "an app gets no more requests at once than it takes; the others wait in their order, over kept "
-    "connections") {
+TEST_CASE("requests over the app's concurrency wait in order, and reuse its connection") {
   OneAtATime one(10);
   const auto& counters = one.host.counters();
   std::vector<Peer> clients;
@@ -88,7 +86,7 @@ TEST_CASE(
   CHECK(counters.app_queue.value() == 0);
 }
 
-TEST_CASE("who goes away leaves the queue, wherever it stands, and the app hears nothing of it") {
+TEST_CASE("a request whose client disconnects leaves the queue at any position, and never reaches the app") {
   OneAtATime one(10);
   const auto& counters = one.host.counters();
   std::vector<Peer> stay;
@@ -98,7 +96,7 @@ TEST_CASE("who goes away leaves the queue, wherever it stands, and the app hears
   for (int i = 1; i <= 4; ++i) {
     if (i == 3) {
       stay.push_back(asking(one.host, "/3"));
-    } else {  // never to be whole
+    } else {  // its body never arrives
       go.push_back(std::make_unique<Peer>(Peer::connect(one.host.port())));
       go.back()->send("PUT /v1/route/k/" + std::to_string(i) +
                       " HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\n");
@@ -133,7 +131,7 @@ TEST_CASE("a full queue refuses at once") {
   CHECK(one.app.asked().size() == 2);
 }
 
-TEST_CASE("who has waited for long enough is refused, and the app never sees it") {
+TEST_CASE("a request that exceeds forward.queue_wait is refused, and never reaches the app") {
   OneAtATime one(10, Millis(20));
   Peer first = asking(one.host, "/1");
   wait_for(one.host.counters().at_app, 1);
@@ -184,7 +182,7 @@ TEST_CASE("a key has its share of its owner and gets no more, the other keys do 
   CHECK_THAT(asking(host, "/5").read_all(), StartsWith("HTTP/1.1 200"));
 }
 
-TEST_CASE("a slow owner has its share of its entry and gets no more, the other owners do not notice") {
+TEST_CASE("forward.in_flight_per_owner limits a slow owner and does not affect other owners") {
   HoldingApp app_b;
   ScriptedApp app_a(answering(ok_reply("from a")));
   Host a("a", app_a.address()), b("b", app_b.app.address());
@@ -208,8 +206,7 @@ TEST_CASE("a slow owner has its share of its entry and gets no more, the other o
   CHECK_THAT(asking(a, "/", far).read_all(), StartsWith("HTTP/1.1 200"));
 }
 
-TEST_CASE(
-    "an answer that goes on for over a second is a stream: it leaves its place to others, up to a number") {
+TEST_CASE("a response that lasts over a second becomes a stream and frees its slot, up to forward.streams") {
   std::promise<void> end_first, end_second;
   ScriptedApp app([&](Peer& peer, int) {
     const std::string head = peer.read_until("\r\n\r\n");

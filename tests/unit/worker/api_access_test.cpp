@@ -1,4 +1,4 @@
-// Who may do what on an API listener: the table of roles against the way somebody comes in.
+// Authorization on an API listener: the table of roles for each kind of caller.
 #include "daemon/worker/downstream/api_access.hpp"
 
 #include <catch2/catch.hpp>
@@ -31,7 +31,7 @@ http::RequestHead asking(std::string_view method, std::string_view target,
   return head;
 }
 
-// 0: it may.
+// 0: allowed.
 int refusal(const ApiAccess& access, const ApiAccess::Caller& caller, const http::RequestHead& head) {
   worker::Client client;
   client.access = &access;
@@ -43,7 +43,7 @@ int refusal(const ApiAccess& access, const ApiAccess::Caller& caller, const http
 
 }  // namespace
 
-TEST_CASE("each way in may what the table says, with and without a token") {
+TEST_CASE("each kind of caller has the permissions of its role, with and without a token") {
   struct Way {
     const char* name;
     ApiAccess::Caller caller;
@@ -54,14 +54,14 @@ TEST_CASE("each way in may what the table says, with and without a token") {
       local{.is_local = true, .is_operator = false}, owner{.is_local = true, .is_operator = true};
   const auto way = GENERATE_COPY(values<Way>({
       {"from outside", outside, "", 401, 401, 401},
-      {"from outside, another's token", outside, std::string(20, 'x'), 401, 401, 401},
+      {"from outside, an unknown token", outside, std::string(20, 'x'), 401, 401, 401},
       {"from outside, read", outside, read_token, 0, 403, 403},
       {"from outside, app", outside, app_token, 0, 0, 403},
       {"from outside, ops", outside, ops_token, 0, 0, 0},
       {"on this machine", local, "", 0, 0, 403},
       {"on this machine, read", local, read_token, 0, 0, 403},
       {"on this machine, ops", local, ops_token, 0, 0, 0},
-      {"our own user", owner, "", 0, 0, 0},
+      {"the daemon's own user", owner, "", 0, 0, 0},
   }));
   CAPTURE(way.name);
   ApiAccess access(loopback);
@@ -80,7 +80,7 @@ TEST_CASE("each way in may what the table says, with and without a token") {
     CHECK(refusal(access, way.caller, head) == way.ops);
 }
 
-TEST_CASE("a secret is taken from this machine only, whoever brings it") {
+TEST_CASE("a keyring secret is accepted only from this machine, whatever the token") {
   ApiAccess access(anywhere);
   access.set_tokens(tokens());
   const ApiAccess::Caller outside{.is_local = false, .is_operator = false},
@@ -94,12 +94,12 @@ TEST_CASE("a secret is taken from this machine only, whoever brings it") {
   CHECK(refusal(ApiAccess(anywhere), outside, asking("POST", "/v1/keyring")) == 403);   // without tokens, too
 }
 
-TEST_CASE("without tokens nobody is asked for one") {
+TEST_CASE("no token is required if none is configured") {
   const ApiAccess access(anywhere);
   CHECK(refusal(access, {.is_local = false, .is_operator = false}, asking("DELETE", "/v1/self")) == 0);
 }
 
-TEST_CASE("a bearer token counts like Ringside-Token, whatever the scheme's case") {
+TEST_CASE("a bearer token is equivalent to Ringside-Token, whatever the scheme's case") {
   ApiAccess access(anywhere);
   access.set_tokens(tokens());
   const ApiAccess::Caller outside{.is_local = false, .is_operator = false};
@@ -115,9 +115,7 @@ TEST_CASE("a bearer token counts like Ringside-Token, whatever the scheme's case
   }
 }
 
-TEST_CASE(
-    "an Authorization of the app's own is let alone, a wrong Ringside-Token is refused even where none is "
-    "needed") {
+TEST_CASE("the app's own Authorization is ignored, but a wrong Ringside-Token is always refused") {
   ApiAccess access(loopback);
   access.set_tokens(tokens());
   const ApiAccess::Caller local{.is_local = true, .is_operator = false};

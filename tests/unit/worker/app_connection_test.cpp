@@ -1,4 +1,4 @@
-// What becomes of connections to an HTTP/1 app: which requests share one, and what apps do to those that are
+// Connections to an HTTP/1 app: which requests share one, and how apps may treat connections that are
 // kept.
 #include <catch2/catch.hpp>
 
@@ -57,7 +57,7 @@ TEST_CASE("only a request that may run twice goes over a kept connection") {
   CHECK(fresh(request("GET", "Ringside-Retry: 0\r\n")) == 1);
 }
 
-TEST_CASE("every POST is answered by an app that closes its connections without having said so") {
+TEST_CASE("every POST succeeds at an app that closes its connections unannounced") {
   std::atomic<int> served = 0;
   ScriptedApp app([&served](Peer& peer, int) {
     const std::string head = peer.read_until("\r\n\r\n");
@@ -80,7 +80,7 @@ TEST_CASE("a GET that finds its kept connection closed goes over a new one, what
     (void)peer.read_until("\r\n\r\n");
     ++served;
     peer.send(ok_reply("ok"));
-    (void)peer.read_until("\r\n\r\n");  // and goes, instead of answering
+    (void)peer.read_until("\r\n\r\n");  // and closes without a response
   });
   Host host("a", app.address());
   host.config.forward.retry.budget.value = 0;
@@ -90,10 +90,10 @@ TEST_CASE("a GET that finds its kept connection closed goes over a new one, what
   for (int i = 1; i < 60; ++i) all += " 200";
   CHECK(statuses(host.port(), std::vector<std::string>(60, request("GET"))) == all);
   CHECK(served == 60);
-  CHECK(app.connections() == 60);  // kept ones do harm here: soon none is kept any more
+  CHECK(app.connections() == 60);  // kept connections fail here, so soon none is kept
 }
 
-TEST_CASE("what an app sends behind the answer to a HEAD, a 204 or a 304 reaches nobody") {
+TEST_CASE("bytes that an app sends after the response to a HEAD, a 204 or a 304 reach no client") {
   const std::string evil = "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil";
   const auto [method, answer] = GENERATE_REF(
       std::pair<std::string, std::string>{"HEAD", "HTTP/1.1 200 OK\r\nContent-Length: 44\r\n\r\n"},
@@ -123,7 +123,7 @@ TEST_CASE("what an app sends behind the answer to a HEAD, a 204 or a 304 reaches
   CHECK_THAT(client.read_all(), StartsWith("HTTP/1.1 200") && EndsWith("mine"));
 }
 
-TEST_CASE("bytes that an app sends too late cost the next request nothing") {
+TEST_CASE("bytes that an app sends too late do not fail the next request") {
   std::atomic<int> connections = 0;
   ScriptedApp app([&connections](Peer& peer, int connection) {
     connections = connection;
@@ -139,7 +139,7 @@ TEST_CASE("bytes that an app sends too late cost the next request nothing") {
   CHECK(connections == 2);
 }
 
-TEST_CASE("an app's farewell to an idle connection is no answer to the request that crosses it") {
+TEST_CASE("an app's 408 for an idle connection is not taken as the response to the next request") {
   ScriptedApp app([](Peer& peer, int connection) {
     (void)peer.read_until("\r\n\r\n");
     peer.send(ok_reply("ok"));
@@ -150,7 +150,7 @@ TEST_CASE("an app's farewell to an idle connection is no answer to the request t
   CHECK(statuses(alone.host.port(), {request("GET"), request("GET")}) == "200 200");
 }
 
-TEST_CASE("an idle connection is given up before the app's limit, which it has announced or not") {
+TEST_CASE("an idle app connection is closed early, with or without a Keep-Alive timeout") {
   const std::string keep_alive =
       GENERATE("", "Keep-Alive: timeout=1, max=100\r\n", "Keep-Alive: max=7,timeout=0\r\n");
   std::promise<Instant> ended;
@@ -171,7 +171,7 @@ TEST_CASE("an idle connection is given up before the app's limit, which it has a
   CHECK(idle < 5s);
 }
 
-TEST_CASE("a body that is complete soon reaches the app with its length, whatever the client says") {
+TEST_CASE("a chunked body that completes quickly reaches the app with a Content-Length") {
   std::promise<std::string> asked;
   ScriptedApp app([&asked](Peer& peer, int) {
     const std::string head = peer.read_until("\r\n\r\n");
@@ -187,14 +187,14 @@ TEST_CASE("a body that is complete soon reaches the app with its length, whateve
     CHECK_THAT(asked.get_future().get(), Contains("\r\nContent-Length: 10\r\n") && !Contains("chunked") &&
                                              EndsWith("\r\n\r\nhelloworld"));
   }
-  SECTION("with trailers, which have no place behind a length") {
+  SECTION("a body with trailers stays chunked") {
     client.send("0\r\nX-Sum: 1\r\n\r\n");
     CHECK_THAT(asked.get_future().get(),
                Contains("\r\nTransfer-Encoding: chunked\r\n") && EndsWith("5\r\nhello\r\n0\r\nX-Sum"));
   }
 }
 
-TEST_CASE("the app is not kept waiting for the end of a body that comes in its own time") {
+TEST_CASE("a slow chunked body is streamed to the app before it ends") {
   std::promise<std::string> asked;
   ScriptedApp app([&asked](Peer& peer, int) {
     asked.set_value(peer.read_until("hello\r\n"));
@@ -223,8 +223,7 @@ TEST_CASE("a body that is too long to be held goes to the app in chunks at once"
   CHECK_THAT(asked.get_future().get(), Contains("chunked"));
 }
 
-TEST_CASE(
-    "a request waits while the app's accept queue is full, and was not executed when it waits in vain") {
+TEST_CASE("a request waits while the app's accept queue is full, and is unexecuted if it times out") {
   const int listener = ::socket(AF_INET, SOCK_STREAM, 0);
   sockaddr_in at{};
   at.sin_family = AF_INET;
@@ -293,8 +292,7 @@ TEST_CASE("the app decides whether a client that expects 100-continue sends its 
   }
 }
 
-TEST_CASE(
-    "a client that does not wait for the app's 100 any longer gets its long body through, over a hop too") {
+TEST_CASE("a long body sent without waiting for 100 Continue reaches the app, over a hop too") {
   ScriptedApp app([](Peer& peer, int) {  // knows nothing of Expect
     (void)peer.read_until("\r\n\r\n");
     if (peer.read_bytes(300'000).size() == 300'000) peer.send(ok_reply("all"));
@@ -310,7 +308,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("interim answers of an app reach clients of HTTP/2, over a hop too, and none of HTTP/1.1") {
+TEST_CASE("interim responses of an app reach HTTP/2 clients, over a hop too, but not HTTP/1.1 clients") {
   ScriptedApp app([](Peer& peer, int) {
     while (!peer.read_until("\r\n\r\n").empty())
       peer.send(

@@ -1,5 +1,5 @@
-// What an app is told besides who asked: since when its node owns the key, until when an answer is wanted,
-// and the token that proves the request came by ringside.
+// Fields that an app gets besides the client's identity: since when its node owns the key, the deadline,
+// and the token that proves that the request came through ringside.
 #include <catch2/catch.hpp>
 
 #include "daemon/base/text.hpp"
@@ -15,7 +15,7 @@ using Catch::Matchers::StartsWith;
 
 namespace {
 
-// An app that answers with the head that it was asked with.
+// An app that responds with the request head that it got.
 ScriptedApp::Script echoing() {
   return [](Peer& peer, int) {
     for (std::string head = peer.read_until("\r\n\r\n"); !head.empty(); head = peer.read_until("\r\n\r\n"))
@@ -41,7 +41,7 @@ std::string rfc3339_now(Millis later) {
 
 }  // namespace
 
-TEST_CASE("an app is told since when its node owns the key; what it keeps over a change keeps its time") {
+TEST_CASE("an app is told since when its node owns the key, and a ring change keeps the time of kept keys") {
   ScriptedApp app(echoing());
   Host a("a", app.address()), b("b", app.address());
   a.open();
@@ -67,7 +67,7 @@ TEST_CASE("an app is told since when its node owns the key; what it keeps over a
   CHECK(since("/v1/nodes/a/x").empty());
 }
 
-TEST_CASE("who does not own the key is not told that it does") {
+TEST_CASE("an app whose node does not own the key gets no Ringside-Owner-Since") {
   ScriptedApp app(echoing());
   Pair pair(app, app);
   pair.a.app_state = api::AppState::up;
@@ -78,7 +78,7 @@ TEST_CASE("who does not own the key is not told that it does") {
   CHECK(field(answer, "Ringside-Owner-Since").empty());
 }
 
-TEST_CASE("an app is told until when an answer is wanted, as a time of day") {
+TEST_CASE("an app gets the deadline of a request as a wall-clock time") {
   ScriptedApp app(echoing());
   Pair pair(app, app);
   const bool far = GENERATE(false, true);
@@ -96,7 +96,7 @@ TEST_CASE("an app is told until when an answer is wanted, as a time of day") {
   }
 }
 
-TEST_CASE("while a body is to come there is a deadline only if the caller has set one") {
+TEST_CASE("a request with a pending body has a deadline only if the caller has set a timeout") {
   ScriptedApp app(echoing());
   Alone alone(app.address());
   const auto ask = [&](const std::string& fields) {
@@ -109,7 +109,7 @@ TEST_CASE("while a body is to come there is a deadline only if the caller has se
   CHECK(field(ask("Ringside-Timeout: 2s\r\n"), "Ringside-Deadline").size() == 24);
 }
 
-TEST_CASE("an app is sent its token and no other, and from the next request on another one") {
+TEST_CASE("an app gets only its own token, and a new token applies from the next request") {
   ScriptedApp app(echoing());
   Pair pair(app, app);
   const std::string path = "/v1/route/" + pair.key_of(pair.b) + "/x";
@@ -124,7 +124,7 @@ TEST_CASE("an app is sent its token and no other, and from the next request on a
   CHECK_THAT(later, !Contains("evil") && !Contains("another app"));
 }
 
-TEST_CASE("what an app says in these fields goes no further") {
+TEST_CASE("token, deadline and ownership fields in an app's response do not reach the client") {
   ScriptedApp app(
       answering("HTTP/1.1 200 OK\r\nContent-Length: 2\r\nRingside-App-Token: secret\r\n"
                 "Ringside-Owner-Since: 1\r\nRingside-Deadline: x\r\n\r\nok"));
@@ -134,7 +134,7 @@ TEST_CASE("what an app says in these fields goes no further") {
              Contains("\r\n\r\nok") && !Contains("secret") && !Contains("Since") && !Contains("Deadline"));
 }
 
-TEST_CASE("moments are times of day, and to the millisecond apart what they are apart") {
+TEST_CASE("instants are formatted as wall-clock times that keep their distance to the millisecond") {
   worker::Times times;
   const auto base = Clock::now();
   const auto millis_of = [](const std::string& text) { return std::stoi(text.substr(20, 3)); };

@@ -20,7 +20,7 @@ struct Room : AppRoom {
 
 }  // namespace
 
-TEST_CASE("a claim is told to a worker that has idle connections, and taken once") {
+TEST_CASE("a claim notifies a worker that has idle connections, and is taken once") {
   Room room;
   room.count(0, 5, 0);
   room.count(1, 2, 2);
@@ -32,7 +32,7 @@ TEST_CASE("a claim is told to a worker that has idle connections, and taken once
   CHECK_FALSE(room.take_claim());
 }
 
-TEST_CASE("while nobody has an idle connection a claim waits for the next one") {
+TEST_CASE("a claim stays pending while no worker has an idle connection") {
   Room room;
   room.count(0, 5, 0);
   CHECK_FALSE(room.any_idle());
@@ -41,7 +41,7 @@ TEST_CASE("while nobody has an idle connection a claim waits for the next one") 
   CHECK(room.take_claim());
 }
 
-TEST_CASE("an app that takes so many connections has an idle one closed for each one more") {
+TEST_CASE("each connection over the app's connection limit closes an idle one") {
   Room room(4);
   room.count(0, 2, 1);
   room.count(1, 2, 0);
@@ -56,7 +56,7 @@ TEST_CASE("an app that takes so many connections has an idle one closed for each
   CHECK_FALSE(room.take_claim());
 }
 
-TEST_CASE("a pause holds for all workers, and ends") {
+TEST_CASE("a keep-alive pause applies to all workers, and expires") {
   Room room;
   CHECK_FALSE(room.paused());
   room.pause(Clock::now() + std::chrono::hours(1));

@@ -1,4 +1,4 @@
-// The slots at the app that workers share, hammered by threads that play the workers.
+// The slots at the app that workers share, stressed by threads that act as the workers.
 #include "daemon/worker/upstream/app_slots.hpp"
 
 #include <atomic>
@@ -11,7 +11,7 @@ namespace app_slots_test {
 
 using namespace ringside::worker;
 
-TEST_CASE("a slot that is given back goes to the next worker that waits, else it lies free") {
+TEST_CASE("a released slot goes to the next waiting worker, or else becomes free") {
   AppSlots slots(1, 3);
   std::vector<int> handed(3);
   for (std::size_t i = 0; i < 3; ++i) slots.connect(i, [&handed, i] { ++handed[i]; });
@@ -29,10 +29,10 @@ TEST_CASE("a slot that is given back goes to the next worker that waits, else it
   slots.wait_no_more(2);
   CHECK_FALSE(slots.give_back(0));
   CHECK(handed == std::vector<int>{1, 1, 0});
-  CHECK(slots.wait(2));  // it lay free
+  CHECK(slots.wait(2));  // the slot was free
 }
 
-TEST_CASE("many workers never hold more slots than there are, none is lost and nobody waits for ever") {
+TEST_CASE("concurrent workers never exceed the slots, lose none, and never wait for ever") {
   constexpr int places_in_all = 2, jobs = 5000;
   constexpr std::size_t workers = 4;
   AppSlots slots(places_in_all, workers);
@@ -57,7 +57,7 @@ TEST_CASE("many workers never hold more slots than there are, none is lost and n
         --held;
         if (slots.give_back(worker)) ++kept;
         while (handed[worker]->try_acquire())
-          (void)slots.give_back(worker);  // came although we had one by then
+          (void)slots.give_back(worker);  // handed over after this worker had got one
       }
     });
   for (auto& thread : threads) thread.join();

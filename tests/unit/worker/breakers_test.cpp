@@ -15,7 +15,7 @@ using Catch::Matchers::StartsWith;
 
 namespace {
 
-enum class Gossip { slow, done };  // whether the members may still find out that one is dead
+enum class Gossip { slow, done };  // whether gossip may still declare a member dead
 
 // `a`, which believes that `b` owns everything.
 struct Entry {
@@ -46,8 +46,7 @@ const std::string brief = "Ringside-Timeout: 50ms\r\n";
 
 }  // namespace
 
-TEST_CASE(
-    "a member that only this node cannot reach is asked a few times; then its requests are refused at once") {
+TEST_CASE("a member that only this node cannot reach is tried a few times, then its requests fail at once") {
   Entry entry(nobody(), 2, minute, Gossip::done);
   for (int i = 0; i < 2; ++i)
     CHECK_THAT(entry.ask(brief), StartsWith("HTTP/1.1 503") && Contains("Ringside-Error: peer_unreachable"));
@@ -58,16 +57,16 @@ TEST_CASE(
   CHECK(entry.a.counters().breakers_open.value() == 1);
   CHECK(entry.a.counters().breakers_opened.value() == 1);
 
-  SECTION("another incarnation of it starts anew") {
+  SECTION("a new incarnation of the member resets the breaker") {
     auto view = std::make_shared<api::View>(*entry.a.view({entry.b}));
     view->members.front().incarnation = 2;
     entry.a.set_view(view);
   }
-  SECTION("so does one that had left") {
+  SECTION("a member that leaves and returns resets the breaker") {
     entry.a.set_ring({});
     entry.a.set_ring({entry.b});
   }
-  SECTION("and one that has another address") {
+  SECTION("a new address of the member resets the breaker") {
     entry.b.address = nobody();
     entry.a.set_ring({entry.b});
   }
@@ -75,7 +74,7 @@ TEST_CASE(
   CHECK(entry.a.counters().breakers_open.value() == 0);
 }
 
-TEST_CASE("while its death may still be found out, requests for such a member wait for the next owner") {
+TEST_CASE("requests for an unreachable member wait for the next owner while gossip may declare it dead") {
   const ScriptedApp app(answering(ok_reply("from a")));
   Entry entry(nobody(), 1, minute, Gossip::slow, app.address());
   CHECK_THAT(entry.ask(brief), Contains("Ringside-Error: peer_unreachable"));
@@ -119,11 +118,11 @@ TEST_CASE("a member that only this node cannot reach is served by way of another
   CHECK(served_c == 0);
   CHECK(a.counters().detours.value() == 2);
   CHECK(a.counters().breakers_open.value() == 1);
-  // A request for b alone is passed on by nobody.
+  // A request that names b takes no detour.
   CHECK_THAT(exchange(a.port(), get("/v1/nodes/b/x", "")), StartsWith("HTTP/1.1 503"));
 }
 
-TEST_CASE("an answer to a probe closes the breaker") {
+TEST_CASE("a response to a probe closes the breaker") {
   ScriptedApp b([](Peer& peer, int connection) {
     if (connection <= 2) return take_one_request(peer);  // and dies
     http2_answering([](Side& side, http2::StreamId id, const Seen&) {

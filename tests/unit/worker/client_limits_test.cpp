@@ -1,4 +1,4 @@
-// How long a client may take, and how many there may be: with short limits in place of the real ones.
+// Time and connection limits for clients, with short limits in place of the real ones.
 #include <catch2/catch.hpp>
 
 #include "tests/unit/worker/host.hpp"
@@ -24,7 +24,7 @@ struct Alone {
   Host host;
 };
 
-// Says something every now and then until the other side has had enough.
+// Sends one byte every 5 ms until it is destroyed.
 class Drip {
  public:
   Drip(Peer& peer, std::string_view bytes)
@@ -57,7 +57,7 @@ TEST_CASE("a head that comes drop by drop is a 408 when its time is over, and th
   CHECK_THAT(answer, StartsWith("HTTP/1.1 408 Request Timeout\r\n") && Contains("Connection: close\r\n"));
 }
 
-TEST_CASE("a body that comes drop by drop is a 408 behind the time of grace, and the app is told nothing") {
+TEST_CASE("a body that trickles in gets a 408 after the grace period") {
   const std::string type = GENERATE("text/plain", "application/grpc");  // gRPC needs HTTP/2
   INFO(type);
   Alone alone({.body_grace = 100ms});
@@ -72,7 +72,7 @@ TEST_CASE("a body that comes drop by drop is a 408 behind the time of grace, and
   CHECK_THAT(answer, StartsWith("HTTP/1.1 408 Request Timeout\r\n") && Contains("240 bytes a second"));
 }
 
-TEST_CASE("a connection that says nothing is closed without a word, new or after an answer") {
+TEST_CASE("an idle connection is closed without a response, whether new or reused") {
   const bool asked = GENERATE(false, true);
   Alone alone({.head_time = 100ms, .idle_time = 100ms});
   Peer client = Peer::connect(alone.host.port());
@@ -84,7 +84,7 @@ TEST_CASE("a connection that says nothing is closed without a word, new or after
   CHECK_FALSE(client.was_reset());
 }
 
-TEST_CASE("beyond the cap of connections a client is turned away, and the others are served on") {
+TEST_CASE("a client over the connection limit is refused, and the others are still served") {
   Alone alone({.connections = 3});
   std::vector<Peer> clients;
   for (int i = 0; i < 3; ++i) {

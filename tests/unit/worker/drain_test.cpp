@@ -1,5 +1,5 @@
-// A member that drains, as its requests see it: what is served on, what is cut when the time is over, and the
-// pages of the API that command it.
+// A draining member as its requests see it: what is still served, what is cut at the timeout, and the
+// API endpoints that control the drain.
 #include <catch2/catch.hpp>
 #include <future>
 
@@ -38,7 +38,7 @@ bool soon(Condition condition) {
   return true;
 }
 
-TEST_CASE("a request that nobody takes while views differ is served by who owned its key lately") {
+TEST_CASE("a request that no member accepts while views differ is served by the key's recent owner") {
   ScriptedApp app_a(answering(ok_reply("from a"))), app_b(answering(ok_reply("from b")));
   Pair pair(app_a, app_b);
   const std::string path = "/v1/route/" + pair.key_of(pair.b) + "/x";
@@ -48,16 +48,16 @@ TEST_CASE("a request that nobody takes while views differ is served by who owned
     pair.b.set_ring({pair.a.server()});
     const std::string reply = exchange(pair.a.port(), get_text(path));
     CHECK_THAT(reply, StartsWith("HTTP/1.1 200") && EndsWith("from b") && Contains("Ringside-Attempts: 1"));
-    CHECK(pair.a.counters().errors_executed_no.value() == 1);  // what a answered b at the hop limit
+    CHECK(pair.a.counters().errors_executed_no.value() == 1);  // a's response to b at the hop limit
   }
-  SECTION("not without an app") {
+  SECTION("a recent owner without an app does not serve it") {
     pair.b.app_state = api::AppState::down;
     pair.b.set_ring({pair.a.server()});
     CHECK_THAT(exchange(pair.a.port(), get_text(path)), StartsWith("HTTP/1.1 503"));
   }
 }
 
-TEST_CASE("what a drain waits for is counted until the end of the answer, tunnels through the node are not") {
+TEST_CASE("a drain counts and cuts open responses of its own app, not those that pass through the node") {
   ScriptedApp app(beginning("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n"));
   ScriptedApp nobody(answering(ok_reply("")));
   Pair pair(nobody, app);
@@ -67,7 +67,7 @@ TEST_CASE("what a drain waits for is counted until the end of the answer, tunnel
   CHECK(pair.b.counters().app_open.value() == 1);
   CHECK(pair.a.counters().app_open.value() == 0);
   CHECK(soon([&] { return pair.b.counters().app_streams.value() == 1; }));
-  pair.a.cut(false);  // nothing of its own app's
+  pair.a.cut(false);  // a's own app has no open request
   pair.b.cut(false);
   (void)client.read_all();
   CHECK(pair.b.counters().drain_cut.value() == 1);
@@ -76,8 +76,8 @@ TEST_CASE("what a drain waits for is counted until the end of the answer, tunnel
   CHECK(pair.b.counters().app_streams.value() == 0);
 }
 
-TEST_CASE("when the time to drain is over each request ends as its protocol allows") {
-  SECTION("an event stream ends as if it had been whole: its reader comes back") {
+TEST_CASE("each request ends as its protocol allows when the drain times out") {
+  SECTION("an event stream ends cleanly, so that its reader reconnects") {
     ScriptedApp app(
         beginning("HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: "
                   "chunked\r\n\r\n9\r\ndata: 1\n\n\r\n"));
@@ -88,7 +88,7 @@ TEST_CASE("when the time to drain is over each request ends as its protocol allo
     alone.host.cut(true);
     CHECK_THAT(client.read_all(), EndsWith("0\r\n\r\n"));
   }
-  SECTION("half a body is not taken for the whole") {
+  SECTION("a partial body is not terminated as if it were complete") {
     ScriptedApp app(beginning("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n"));
     Alone alone(app.address());
     Peer client = Peer::connect(alone.host.port());
@@ -107,7 +107,7 @@ TEST_CASE("when the time to drain is over each request ends as its protocol allo
     CHECK_THAT(client.read_all(), StartsWith("HTTP/1.1 504") && Contains("Ringside-Executed: maybe") &&
                                       Contains("drain.timeout"));
   }
-  SECTION("one that waits for the ring surely has not") {
+  SECTION("a request that waits for the ring ends with an error") {
     Host host("a", "127.0.0.1:1");
     host.open();
     host.start({{"gone", "127.0.0.1:1"}});
@@ -121,7 +121,7 @@ TEST_CASE("when the time to drain is over each request ends as its protocol allo
   }
 }
 
-TEST_CASE("a member on its way out lets its clients go one by one") {
+TEST_CASE("a leaving member closes each client connection after its response") {
   ScriptedApp app(answering(ok_reply("yes")));
   Alone alone(app.address());
   alone.host.drain_view = {
@@ -152,7 +152,7 @@ TEST_CASE("an admin command of the API is run by the control thread, and its rep
   };
   host.open();
   host.start({host.server()});
-  SECTION("over HTTP/1, in order with what comes behind it") {
+  SECTION("HTTP/1 responses stay in order with pipelined requests") {
     Peer client = Peer::connect(host.port());
     client.send("POST /v1/drain HTTP/1.1\r\nHost: a\r\nContent-Length: 17\r\n\r\n{\"timeout\":\"12s\"}" +
                 get_text("/v1/livez"));
@@ -162,7 +162,7 @@ TEST_CASE("an admin command of the API is run by the control thread, and its rep
     CHECK(commands[0].asked == "start_drain");
     CHECK(commands[0].timeout == Millis(12'000));
   }
-  SECTION("whoever has gone before the answer gets none") {
+  SECTION("a reply to a client that has disconnected is dropped") {
     {
       Peer client = Peer::connect(host.port());
       client.send("POST /v1/leave HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n");
@@ -174,7 +174,7 @@ TEST_CASE("an admin command of the API is run by the control thread, and its rep
     kept(api::no_content());
     CHECK_THAT(exchange(host.port(), get_text("/v1/livez")), StartsWith("HTTP/1.1 204"));
   }
-  SECTION("a page of others cannot give one") {
+  SECTION("a cross-origin page cannot send a command") {
     CHECK_THAT(exchange(host.port(), post("/v1/drain", "", "Origin: http://evil.example\r\n")),
                StartsWith("HTTP/1.1 403"));
     CHECK(commands.empty());

@@ -1,4 +1,4 @@
-// Faults on the way to another member, and an app that moves while requests are under way.
+// Faults on the way to another member, and an app that moves while requests are in flight.
 #include <catch2/catch.hpp>
 
 #include "tests/unit/worker/usual_hosts.hpp"
@@ -21,7 +21,7 @@ api::ViewPtr with_fault(Host& host, const std::vector<ring::Server>& ring, const
 
 }  // namespace
 
-TEST_CASE("what is lost on purpose reaches no app, and is refused as what cannot be reached") {
+TEST_CASE("a request dropped by an injected fault reaches no app, and fails as unreachable or timed out") {
   std::atomic<int> served = 0;
   const ScriptedApp app(answering(ok_reply("here"), &served));
   const ScriptedApp other(answering(ok_reply("there"), &served));
@@ -32,14 +32,14 @@ TEST_CASE("what is lost on purpose reaches no app, and is refused as what cannot
   CHECK_THAT(refused, Contains("lost on purpose (/v1/faults)") || Contains("late on purpose"));
   CHECK_THAT(refused, Contains("\"executed\":\"no\"") || Contains("\"code\":\"timeout\""));
   CHECK(served == 0);
-  // Its own keys are served as ever, and so are those of the other one from there.
+  // a still serves its own keys, and b still serves requests that enter at b.
   CHECK_THAT(exchange(pair.a.port(), get("/v1/route/" + pair.key_of(pair.a) + "/x")), Contains("here"));
   CHECK_THAT(exchange(pair.b.port(), get(path)), Contains("there"));
   pair.a.set_view(pair.a.view(pair.both));
   CHECK_THAT(exchange(pair.a.port(), get(path)), StartsWith("HTTP/1.1 200") && Contains("there"));
 }
 
-TEST_CASE("what is late on purpose arrives whole, so much later") {
+TEST_CASE("a request delayed by an injected fault succeeds after the delay") {
   const ScriptedApp app(answering(ok_reply("here")));
   const ScriptedApp other(answering(ok_reply("there")));
   Pair pair(app, other);
@@ -51,7 +51,7 @@ TEST_CASE("what is late on purpose arrives whole, so much later") {
   CHECK(Clock::now() - began >= std::chrono::milliseconds(150));
 }
 
-TEST_CASE("an app that has moved gets all that comes from then on, and the old one no more") {
+TEST_CASE("all requests go to the app's new address after it has moved") {
   std::atomic<int> first = 0, second = 0;
   const ScriptedApp old_app(answering(ok_reply("old"), &first));
   const ScriptedApp new_app(answering(ok_reply("new"), &second));

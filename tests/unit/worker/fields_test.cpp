@@ -1,4 +1,4 @@
-// The header rules of a hop: what is believed, what is dropped, what goes on.
+// The header rules of a hop: which fields are trusted, dropped or forwarded.
 #include "daemon/worker/request/fields.hpp"
 
 #include <catch2/catch.hpp>
@@ -36,7 +36,7 @@ Passport take_passport(http::RequestHead& head, bool from_peer) {
 
 }  // namespace
 
-TEST_CASE("nothing a client says in Ringside-* is passed on or believed, but its time limit") {
+TEST_CASE("a client's Ringside-* fields are dropped and not trusted, except for its timeout") {
   auto head = request({{"Ringside-Hops", "7"},
                        {"ringside_hops", "7"},
                        {"Ringside-From", "evil"},
@@ -51,7 +51,7 @@ TEST_CASE("nothing a client says in Ringside-* is passed on or believed, but its
   CHECK(names(head) == std::vector<std::string>{"Accept", "Ringsidey"});
 }
 
-TEST_CASE("a peer's passport is read and taken out of the head") {
+TEST_CASE("a peer's forwarding metadata is read and removed from the head") {
   auto head = request({{"ringside-passport", "1 1.1 a 10.0.0.1 id of two words"},
                        {"ringside-key", "k"},
                        {"ringside-timeout", "1.5s"},
@@ -63,11 +63,11 @@ TEST_CASE("a peer's passport is read and taken out of the head") {
   CHECK(passport.timeout == Millis(1500));
   CHECK(passport.client == "10.0.0.1");
   CHECK(passport.request_id == "id of two words");
-  CHECK(passport.via == "1.1 a");  // as it goes without saying
+  CHECK(passport.via == "1.1 a");  // implied by the forwarding metadata
   CHECK(names(head) == std::vector<std::string>{"x-forwarded-for", "accept"});
 }
 
-TEST_CASE("what is written into a passport is read out of it") {
+TEST_CASE("forwarding metadata is read as it was written") {
   for (const bool http2 : {false, true}) {
     for (const int hops : {1, 2, 8}) {
       Passport passport;
@@ -88,7 +88,7 @@ TEST_CASE("what is written into a passport is read out of it") {
   }
 }
 
-TEST_CASE("a peer without a usable passport has sent the request on all the same") {
+TEST_CASE("a peer's request without valid forwarding metadata counts as one hop") {
   for (const std::string_view text : {"", "0 1.1 a - id", "x", "-3 1.1 a - id", " 1"}) {
     INFO(text);
     auto head = request({{"ringside-passport", text}});
@@ -98,7 +98,7 @@ TEST_CASE("a peer without a usable passport has sent the request on all the same
   CHECK(take_passport(head, true).hops == 1);
 }
 
-TEST_CASE("a client has no passport") {
+TEST_CASE("forwarding metadata from a client is ignored") {
   auto head = request({{"Ringside-Passport", "2 1.1 evil 6.6.6.6 id"}});
   const Passport passport = take_passport(head, false);
   CHECK(passport.hops == 0);
@@ -108,14 +108,14 @@ TEST_CASE("a client has no passport") {
   CHECK(head.fields.empty());
 }
 
-TEST_CASE("a client's word about forwarding is dropped: the app may believe what it reads") {
+TEST_CASE("a client's forwarding headers are dropped, so that the app can trust them") {
   auto head =
       request({{"X-Forwarded-For", "1.2.3.4"}, {"x-forwarded-host", "evil"}, {"Forwarded", "for=1.2.3.4"}});
   (void)take_passport(head, false);
   CHECK(head.fields.empty());
 }
 
-TEST_CASE("fields of one connection stay on it") {
+TEST_CASE("hop-by-hop fields are not forwarded") {
   auto head = request({{"Connection", "close, X-Drop"},
                        {"X-Drop", "1"},
                        {"Keep-Alive", "5"},
@@ -127,9 +127,7 @@ TEST_CASE("fields of one connection stay on it") {
   CHECK(names(head) == std::vector<std::string>{"X-Keep"});
 }
 
-TEST_CASE(
-    "what may be repeated: idempotent methods, and anything with an Idempotency-Key, which goes on to the "
-    "app") {
+TEST_CASE("a request is repeatable if its method is idempotent or it has an Idempotency-Key, which is kept") {
   for (const auto& [method, repeatable] : std::vector<std::pair<std::string, bool>>{{"GET", true},
                                                                                     {"HEAD", true},
                                                                                     {"PUT", true},
@@ -151,7 +149,7 @@ TEST_CASE(
   CHECK(take_passport(head, false).repeatable);
 }
 
-TEST_CASE("nonsense in a field that only helps is as if it were not there") {
+TEST_CASE("an invalid Ringside-Timeout leaves the timeout of the forwarding metadata unset") {
   auto head = request({{"Ringside-Timeout", "soon"}, {"X-Request-Id", std::string_view("x").data()}});
   const Passport passport = take_passport(head, false);
   CHECK(passport.timeout == Millis::zero());
@@ -174,7 +172,7 @@ TEST_CASE("a caller limits the repeats by a number; anything else allows none") 
   CHECK(take_passport(head, false).retries == -1);
 }
 
-TEST_CASE("a gRPC caller's time limit counts when there is none of ours") {
+TEST_CASE("grpc-timeout applies when there is no Ringside-Timeout") {
   auto head = request({{"grpc-timeout", "2S"}});
   CHECK(take_passport(head, false).timeout == Millis(2000));
   CHECK(names(head) == std::vector<std::string>{"grpc-timeout"});
@@ -192,7 +190,7 @@ TEST_CASE("the app's own Ringside-* and connection fields do not reach the calle
   REQUIRE(reply.fields.size() == 1);
   CHECK(reply.fields[0].name == "Content-Type");
   CHECK(notes.content_type == "text/plain");
-  CHECK(notes.error == "not_owner");  // for who knows whether a ringside said it
+  CHECK(notes.error == "not_owner");  // for a caller that knows whether a ringside sent it
   CHECK_FALSE(notes.has_request_id);
 }
 
@@ -215,9 +213,7 @@ TEST_CASE("an owned head outlives the buffer it was parsed from") {
   }
 }
 
-TEST_CASE(
-    "Max-Forwards counts for OPTIONS of a client: one less behind us, and none left means that it ends "
-    "here") {
+TEST_CASE("Max-Forwards of a client's OPTIONS is decremented, and at zero the request ends at this node") {
   auto head = request({{"Max-Forwards", "3"}});
   head.method = "OPTIONS";
   CHECK_FALSE(ends_here(head));
@@ -237,7 +233,7 @@ TEST_CASE(
   CHECK(names(odd) == std::vector<std::string>{"Max-Forwards"});
 }
 
-TEST_CASE("a request id is kept if it is a token") {
+TEST_CASE("a request id that is not a token is not used") {
   auto head = request({{"X-Request-Id", "a b"}});
   CHECK(take_passport(head, false).request_id.empty());
 }
@@ -264,10 +260,10 @@ TEST_CASE("a caller's overrides are read, and taken out of the head") {
   CHECK(wishes_of({{"RINGSIDE-CHECK", "view"}}).check == config::ForwardCheck::view);
   CHECK(wishes_of({{"Ringside-Check", "none"}}).check == config::ForwardCheck::none);
   CHECK(wishes_of({{"Ringside-App", "shop"}}).app == "shop");
-  CHECK(wishes_of({{"ringside_route", "local-only"}}).fault.empty());  // a twin is another field, and dropped
+  CHECK(wishes_of({{"ringside_route", "local-only"}}).fault.empty());  // another field, so dropped
 }
 
-TEST_CASE("a wish that cannot be names the field and what it may hold") {
+TEST_CASE("the error for an invalid override names the field and its allowed values") {
   struct Row {
     std::vector<http::Field> fields;
     std::string fault;
@@ -286,7 +282,7 @@ TEST_CASE("a wish that cannot be names the field and what it may hold") {
   for (const auto& row : rows) CHECK(wishes_of(row.fields).fault == row.fault);
 }
 
-TEST_CASE("what an entry asks of a receiver is read back, and a word of the future checks the key") {
+TEST_CASE("the check that an entry requests is read back, and an unknown value means the key check") {
   for (const auto check : {config::ForwardCheck::none, config::ForwardCheck::view}) {
     std::string text;
     worker::write_check(check, 0x1a2b3c4d, text);

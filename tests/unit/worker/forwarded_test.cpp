@@ -1,4 +1,4 @@
-// What an app is told of the way a request came, by who sent it and what the operator wants.
+// The forwarding headers that an app gets, by sender and configuration.
 #include "daemon/worker/request/forwarded.hpp"
 
 #include <catch2/catch.hpp>
@@ -12,7 +12,7 @@ using config::ForwardedFields;
 
 namespace {
 
-// "Name: value" lines of what is left of the way, in their order.
+// The resulting fields as "Name: value", in their order.
 std::string told(ForwardedFields what, std::string address, std::vector<http::Field> fields,
                  std::string_view authority = "shop", bool secured = false) {
   http::RequestHead head;
@@ -40,13 +40,13 @@ const std::vector<http::Field> behind_proxy = {
 
 }  // namespace
 
-TEST_CASE("replace: what a client says of proxies is dropped, and its own address told") {
+TEST_CASE("replace mode drops a client's forwarding headers and sets the client's address") {
   CHECK(told(ForwardedFields::replace, "10.0.0.1", behind_proxy) ==
         "X-Forwarded-For: 10.0.0.1; X-Forwarded-Proto: http; X-Forwarded-Host: shop");
   CHECK(told(ForwardedFields::replace, "::1", {}, "") == "X-Forwarded-For: ::1; X-Forwarded-Proto: http");
 }
 
-TEST_CASE("append: what came stays, one address more, and only what is missing is added") {
+TEST_CASE("append mode keeps the forwarding headers, appends the address, and adds only missing fields") {
   CHECK(told(ForwardedFields::append, "10.0.0.1", behind_proxy) ==
         "X-Forwarded-Proto: https; X-Forwarded-Host: outside; X-Forwarded-Prefix: /app; "
         "X-Forwarded-For: 192.0.2.1, 192.0.2.2, 192.0.2.3, 10.0.0.1; "
@@ -61,7 +61,7 @@ TEST_CASE("append: what came stays, one address more, and only what is missing i
         "X-Forwarded-For: unix; Forwarded: for=a, for=unknown;proto=http; X-Forwarded-Proto: http");
 }
 
-TEST_CASE("of a client that spoke TLS the app hears https, unless a proxy knows better") {
+TEST_CASE("the app is told https for a TLS client, unless a proxy has set the protocol") {
   CHECK(told(ForwardedFields::replace, "10.0.0.1", behind_proxy, "shop", true) ==
         "X-Forwarded-For: 10.0.0.1; X-Forwarded-Proto: https; X-Forwarded-Host: shop");
   CHECK(told(ForwardedFields::append, "10.0.0.1", {{"Forwarded", "for=a"}}, "", true) ==
@@ -70,7 +70,7 @@ TEST_CASE("of a client that spoke TLS the app hears https, unless a proxy knows 
         "X-Forwarded-Proto: http; X-Forwarded-For: 10.0.0.1");
 }
 
-TEST_CASE("off: the way is left as it came") {
+TEST_CASE("off mode leaves the forwarding headers unchanged") {
   CHECK(told(ForwardedFields::off, "10.0.0.1", {{"X-Forwarded-For", "a"}, {"Forwarded", "b"}, {"X", "c"}}) ==
         "X-Forwarded-For: a; Forwarded: b; X: c");
   CHECK(told(ForwardedFields::off, "10.0.0.1", {}).empty());
@@ -85,7 +85,7 @@ TEST_CASE("a PROXY header is expected of trusted load balancers alone, and only 
   CHECK_FALSE(worker::client_of_ingress(config, "11.1.2.3").announced);
 }
 
-TEST_CASE("a trusted proxy is believed by its address, everybody else is replaced") {
+TEST_CASE("forwarding headers are kept for the addresses of trusted proxies, and replaced for others") {
   config::Config config;
   config.ingress.trusted = {"10.0.0.0/8", "::1", "unix"};
   const auto what = [&](const char* address) { return worker::client_of_ingress(config, address).forwarded; };

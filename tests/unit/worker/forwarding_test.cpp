@@ -52,7 +52,7 @@ TEST_CASE("replies of an app reach the client framed anew") {
   CHECK_THAT(answer, Contains(row.must_contain));
 }
 
-TEST_CASE("a reply that ends too early is never taken for whole: the client's connection is cut") {
+TEST_CASE("a truncated reply resets the client's connection, so that it does not look complete") {
   const auto reply = GENERATE(as<std::string>{}, "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nok",
                               "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n");
   INFO(reply);
@@ -68,7 +68,7 @@ TEST_CASE("a reply that ends too early is never taken for whole: the client's co
   CHECK(client.was_reset());
 }
 
-TEST_CASE("trailers pass both ways over any number of hops; those that may not stand there do not") {
+TEST_CASE("trailers pass both ways, locally and over a hop, and forbidden trailers are dropped") {
   const bool far = GENERATE(false, true);
   INFO(far);
   std::promise<std::string> asked;
@@ -105,7 +105,7 @@ TEST_CASE("trailers pass both ways over any number of hops; those that may not s
   CHECK(old.ends_with("\r\n\r\nok"));  // HTTP/1.0 has no place for trailers
 }
 
-TEST_CASE("bytes behind a reply are given to nobody") {
+TEST_CASE("bytes after a reply reach no client") {
   ScriptedApp app([](Peer& peer, int) {
     (void)peer.read_until("\r\n\r\n");
     peer.send(ok_reply("ok") + ok_reply("evil"));
@@ -120,14 +120,14 @@ TEST_CASE("bytes behind a reply are given to nobody") {
   CHECK(app.connections() == 3);
 }
 
-TEST_CASE("a kept connection that ends costs a GET nothing, a new one that ends a POST a 502") {
+TEST_CASE("a GET survives a closed kept connection, but a POST whose new connection closes gets a 502") {
   std::atomic<int> served = 0;
   ScriptedApp app([&served](Peer& peer, int number) {
     if (peer.read_until("\r\n\r\n").empty()) return;
-    if (number == 2) return;  // takes the request and goes without a word
+    if (number == 2) return;  // reads the request and closes without a response
     ++served;
     peer.send(ok_reply("ok"));
-    (void)peer.read_until("\r\n\r\n");  // on the kept connection: takes the next request and goes as well
+    (void)peer.read_until("\r\n\r\n");  // on the kept connection: reads the next request and closes too
   });
   Alone alone(app.address());
   CHECK_THAT(exchange(alone.host.port(), get("/v1/route/k/1")), StartsWith("HTTP/1.1 200"));
@@ -139,7 +139,7 @@ TEST_CASE("a kept connection that ends costs a GET nothing, a new one that ends 
   CHECK(alone.host.counters().retries.value() == 0);
 }
 
-TEST_CASE("an app that does not listen is said to be down, at once and by name") {
+TEST_CASE("an app that does not listen is reported as down, with its address") {
   const ReservedPort nobody;
   const std::string address = nobody.address();
   Alone alone(address);
@@ -149,7 +149,7 @@ TEST_CASE("an app that does not listen is said to be down, at once and by name")
                          Contains("\"executed\":\"no\"") && Contains("Retry-After:"));
 }
 
-TEST_CASE("a caller's time limit ends the waiting") {
+TEST_CASE("a caller's timeout ends the wait for the app") {
   ScriptedApp app([](Peer& peer, int) { (void)peer.read_all(); });
   Alone alone(app.address());
   const std::string answer = exchange(alone.host.port(), get("/v1/route/k/x", "Ringside-Timeout: 50ms\r\n"));
@@ -161,7 +161,7 @@ TEST_CASE("a caller's time limit ends the waiting") {
                          Contains("Ringside-Version: "));
 }
 
-TEST_CASE("a HEAD that is refused on sight gets no body") {
+TEST_CASE("a HEAD that is refused for its head gets no body") {
   ScriptedApp app([](Peer& peer, int) { (void)peer.read_all(); });
   Alone alone(app.address());
   for (const char* fields : {"Expect: z\r\n", "Bad Name: 1\r\n", "Host: b\r\n"}) {
@@ -172,7 +172,7 @@ TEST_CASE("a HEAD that is refused on sight gets no body") {
   }
 }
 
-TEST_CASE("over the cap of requests under way the next one is refused, unexecuted") {
+TEST_CASE("a request over forward.in_flight is refused as overloaded") {
   ScriptedApp app([](Peer& peer, int) { (void)peer.read_all(); });
   Host host("a", app.address());
   host.config.forward.in_flight = 2;
@@ -187,7 +187,7 @@ TEST_CASE("over the cap of requests under way the next one is refused, unexecute
   CHECK_THAT(answer, Contains("Ringside-Error: overloaded") && Contains("Retry-After:"));
 }
 
-TEST_CASE("before the first join round nothing is promised but to this node's own app") {
+TEST_CASE("only /v1/local requests are served before the first join round") {
   ScriptedApp app(answering(ok_reply("ok")));
   Alone alone(app.address());
   alone.host.set_view(alone.host.view({alone.host.server()}, api::Phase::joining));
@@ -196,7 +196,7 @@ TEST_CASE("before the first join round nothing is promised but to this node's ow
   CHECK_THAT(exchange(alone.host.port(), get("/v1/local/x")), StartsWith("HTTP/1.1 200"));
 }
 
-TEST_CASE("a refused request closes its connection and what was sent behind it reaches nobody") {
+TEST_CASE("a refused request closes its connection, and pipelined requests reach no app") {
   std::atomic<int> served = 0;
   ScriptedApp app(answering(ok_reply("ok"), &served));
   Alone alone(app.address());
@@ -207,7 +207,7 @@ TEST_CASE("a refused request closes its connection and what was sent behind it r
   CHECK(served == 0);
 }
 
-TEST_CASE("two hosts: each key is served by its owner, from both entries") {
+TEST_CASE("each key is served by its owner, whichever of two hosts is the entry") {
   ScriptedApp app_a(answering(ok_reply("from a"))), app_b(answering(ok_reply("from b")));
   Pair pair(app_a, app_b);
   Host &a = pair.a, &b = pair.b;
@@ -240,7 +240,7 @@ TEST_CASE("large bodies cross two hops whole, both ways") {
   CHECK(client.read_all() == big);
 }
 
-TEST_CASE("a request whose owner says 'not me' waits for the ring to move and is then served, once") {
+TEST_CASE("a request that its owner refuses waits for the ring to change and is then served once") {
   std::atomic<int> served_a = 0, served_b = 0;
   ScriptedApp app_a(answering(ok_reply("from a"), &served_a)),
       app_b(answering(ok_reply("from b"), &served_b));
@@ -262,7 +262,7 @@ TEST_CASE("a request whose owner says 'not me' waits for the ring to move and is
   CHECK(a.counters().reroutes.value() == 1);
 }
 
-TEST_CASE("a node that is not the owner passes a request on, and at the hop limit it says so") {
+TEST_CASE("a node that is not the owner forwards a request, and refuses it at the hop limit") {
   std::atomic<int> served_c = 0;
   ScriptedApp app(answering(ok_reply("wrong"))), app_c(answering(ok_reply("from c"), &served_c));
   Host a("a", app.address()), b("b", app.address()), c("c", app_c.address());
@@ -280,8 +280,7 @@ TEST_CASE("a node that is not the owner passes a request on, and at the hop limi
   CHECK(served_c == 1);
 }
 
-TEST_CASE(
-    "a node in the middle whose owner refuses tells the entry, which asks again until the rings agree") {
+TEST_CASE("an intermediate node reports the owner's refusal to the entry, which retries until rings agree") {
   std::atomic<int> served_c = 0;
   ScriptedApp app(answering(ok_reply("wrong"))), app_c(answering(ok_reply("from c"), &served_c));
   Host a("a", app.address()), b("b", app.address()), c("c", app_c.address());
@@ -299,7 +298,7 @@ TEST_CASE(
   CHECK(served_c == 1);
 }
 
-TEST_CASE("an owner that cannot be reached: 503, unexecuted, with the cause") {
+TEST_CASE("an unreachable owner gives a 503 that is unexecuted and names the cause") {
   ScriptedApp app(answering(ok_reply("ok")));
   Alone alone(app.address());
   std::string dead;
@@ -315,7 +314,7 @@ TEST_CASE("an owner that cannot be reached: 503, unexecuted, with the cause") {
                          Contains("refused") && Contains("\"executed\":\"no\""));
 }
 
-TEST_CASE("100 clients at once, pipelining, through two hops: every answer belongs to its request") {
+TEST_CASE("100 pipelining clients of two hosts each get the responses to their own requests") {
   const auto echo = [](Peer& peer, int) {
     for (;;) {
       const std::string head = peer.read_until("\r\n\r\n");
@@ -353,7 +352,7 @@ TEST_CASE("100 clients at once, pipelining, through two hops: every answer belon
   CHECK(wrong == 0);
 }
 
-TEST_CASE("a body that turns bad while the app is being connected to is a 400, not the end of the daemon") {
+TEST_CASE("a body that turns malformed while the app is being dialled gets a 400, and the daemon survives") {
   ScriptedApp app([](Peer& peer, int) {
     if (peer.read_until("\r\n\r\n").starts_with("GET")) peer.send(ok_reply("ok"));
     (void)peer.read_all();
@@ -387,7 +386,7 @@ TEST_CASE("replies that come before the request's body has ended leave nothing o
     CHECK_THAT(client.read_until("big"), StartsWith("HTTP/1.1 413"));
   }
   std::promise<void> drained;
-  b.drain([&drained] { drained.set_value(); });  // ends only when every stream has
+  b.drain([&drained] { drained.set_value(); });  // ends only when every stream has ended
   CHECK(drained.get_future().wait_for(std::chrono::seconds(10)) == std::future_status::ready);
 }
 
@@ -398,13 +397,12 @@ TEST_CASE("a slow reader gets the whole of a last reply") {
   Peer client = Peer::connect(alone.host.port());
   client.send(get("/v1/route/k/x"));
   (void)client.read_until("\r\n\r\n");
-  const auto start =
-      Clock::now();  // reads nothing for longer than the moment that is given to read last words
+  const auto start = Clock::now();  // reads nothing for longer than the linger time of a closing connection
   while (Clock::now() - start < std::chrono::milliseconds(1500)) std::this_thread::yield();
   CHECK(client.read_all() == big);
 }
 
-TEST_CASE("an app that speaks before it is asked is not believed") {
+TEST_CASE("a response that an app sends unasked never answers a later request") {
   std::atomic<int> rounds = 0;
   ScriptedApp app([&rounds](Peer& peer, int) {
     if (++rounds == 1) peer.send(ok_reply("nobody asked"));
@@ -419,7 +417,7 @@ TEST_CASE("an app that speaks before it is asked is not believed") {
   CHECK_THAT(exchange(alone.host.port(), get("/v1/route/k/2")), Contains("\r\n\r\nok"));
 }
 
-TEST_CASE("a client that asks without reading gets no further: its answers do not pile up") {
+TEST_CASE("a client that pipelines without reading is paused, so its responses do not pile up") {
   ScriptedApp app(answering(ok_reply("ok")));
   Alone alone(app.address());
   Peer client = Peer::connect(alone.host.port());
@@ -430,8 +428,8 @@ TEST_CASE("a client that asks without reading gets no further: its answers do no
     client.end_output();
   });
   while (alone.host.counters().bytes_out.value() == 0) std::this_thread::yield();
-  // Others are served meanwhile; once their requests pass without a byte more for the one, it has been
-  // stopped.
+  // Other clients are served meanwhile. Once their requests pass with no more bytes for this client, it is
+  // paused.
   std::uint64_t before = 0;
   for (int quiet = 0; quiet < 100;) {
     const auto written = alone.host.counters().bytes_out.value();
@@ -439,7 +437,7 @@ TEST_CASE("a client that asks without reading gets no further: its answers do no
     before = written;
     CHECK_THAT(exchange(alone.host.port(), get("/v1/local/x")), StartsWith("HTTP/1.1 200"));
   }
-  CHECK(before < 16 * 1024 * 1024);  // what the kernel holds, and our window; all answers have twice that
+  CHECK(before < 16 * 1024 * 1024);  // kernel buffers and window; all responses are twice that
   int answers = 0;
   while (client.read_until("HTTP/1.1 200 OK\r\n").ends_with("HTTP/1.1 200 OK\r\n")) ++answers;
   sender.join();
@@ -468,8 +466,8 @@ TEST_CASE("a retry of an empty chunked request is whole") {
   CHECK_THAT(answer, Contains("\r\n\r\nok") && Contains("Ringside-Attempts: 2"));
 }
 
-TEST_CASE("once a try may have run, no later failure says that nothing did") {
-  ScriptedApp app([](Peer& peer, int) { (void)peer.read_until("\r\n\r\n"); });  // takes the request and goes
+TEST_CASE("a failure after an attempt that may have run reports executed: maybe") {
+  ScriptedApp app([](Peer& peer, int) { (void)peer.read_until("\r\n\r\n"); });  // reads the request, closes
   Host host("a", app.address());
   host.open();
   host.start({host.server()});

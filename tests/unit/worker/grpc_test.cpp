@@ -1,4 +1,4 @@
-// gRPC: what it asks of a proxy beyond HTTP/2.
+// What gRPC requires of a proxy beyond HTTP/2.
 #include "daemon/worker/request/grpc.hpp"
 
 #include <catch2/catch.hpp>
@@ -12,7 +12,7 @@ using namespace ringside::test;
 using Catch::Matchers::Contains;
 using namespace std::chrono_literals;
 
-TEST_CASE("a content type tells gRPC from what only looks like it") {
+TEST_CASE("only gRPC content types are recognized as gRPC, not gRPC-Web") {
   const auto is = [](std::string_view type) { return worker::is_grpc({{"content-type", type}}); };
   for (const char* type :
        {"application/grpc", "application/grpc+proto", "Application/gRPC+json", "application/grpc;x=y"})
@@ -22,7 +22,7 @@ TEST_CASE("a content type tells gRPC from what only looks like it") {
   CHECK_FALSE(worker::is_grpc({}));
 }
 
-TEST_CASE("grpc-timeout in all its units") {
+TEST_CASE("grpc-timeout is parsed in all its units") {
   const auto parse = worker::parse_grpc_timeout;
   CHECK(parse("1H") == 1h);
   CHECK(parse("2M") == 2min);
@@ -30,7 +30,7 @@ TEST_CASE("grpc-timeout in all its units") {
   CHECK(parse("4m") == 4ms);
   CHECK(parse("5000u") == 5ms);
   CHECK(parse("6000000n") == 6ms);
-  CHECK(parse("1n") == 1ms);  // never none at all
+  CHECK(parse("1n") == 1ms);  // rounded up, never zero
   CHECK(parse("99999999H") == Millis(99999999h));
   for (const char* bad : {"", "S", "1", "1x", "-1S", " 1S", "1 S", "123456789S", "1.5S"}) {
     INFO(bad);
@@ -38,7 +38,7 @@ TEST_CASE("grpc-timeout in all its units") {
   }
 }
 
-TEST_CASE("errors of our own are trailers-only answers to a gRPC call, with the status that fits") {
+TEST_CASE("ringside's own errors for a gRPC call are trailers-only responses with the matching status") {
   struct Row {
     const char* what;
     std::function<void(Host&)> prepare;
@@ -63,21 +63,16 @@ TEST_CASE("errors of our own are trailers-only answers to a gRPC call, with the 
        {key},
        "2",
        "app_error"},
-      {"no answer in the caller's time", nothing, silent, {key, {"grpc-timeout", "50m"}}, "4", "timeout"},
-      {"our own time limit wins",
+      {"grpc-timeout expires", nothing, silent, {key, {"grpc-timeout", "50m"}}, "4", "timeout"},
+      {"Ringside-Timeout overrides grpc-timeout",
        nothing,
        silent,
        {key, {"grpc-timeout", "1H"}, {"ringside-timeout", "50ms"}},
        "4",
        "timeout"},
-      {"too much to do",
-       [](Host& host) { host.config.forward.in_flight = 0; },
-       silent,
-       {key},
-       "8",
-       "overloaded"},
+      {"overloaded", [](Host& host) { host.config.forward.in_flight = 0; }, silent, {key}, "8", "overloaded"},
       {"no key", nothing, silent, {}, "3", "missing_key"},
-      {"a key that is none", nothing, silent, {{"ringside-key-bin", "?"}}, "3", "bad_key"},
+      {"an invalid key", nothing, silent, {{"ringside-key-bin", "?"}}, "3", "bad_key"},
   };
   for (const Row& row : rows) {
     INFO(row.what);

@@ -22,16 +22,16 @@ TEST_CASE("a key is held while a request is open, and for a while after it") {
   CHECK(keys.find("room", start + 2h).here);
   keys.leave("room", start + 3h);
   const Instant idle = start + 3h + limits::stay_idle;
-  SECTION("then it is not") {
+  SECTION("the hold expires after the idle time") {
     CHECK(keys.held_here(idle - 1ms, any) == std::vector<std::string>{"room"});
     CHECK(keys.held_here(idle, any).empty());
     CHECK_FALSE(keys.find("room", idle).here);
   }
-  SECTION("who looks for it uses it") {
+  SECTION("a lookup restarts the idle time") {
     CHECK(keys.find("room", idle - 1ms).here);
     CHECK(keys.find("room", idle + 1s).here);
   }
-  SECTION("it can be given up before") {
+  SECTION("the key can be released earlier") {
     keys.forget("room");
     CHECK_FALSE(keys.find("room", start + 3h).here);
   }
@@ -52,7 +52,7 @@ TEST_CASE("a visit neither begins a stay nor restarts its idle time") {
   CHECK_FALSE(keys.begin_visit("room", idle));
 }
 
-TEST_CASE("what a response has shown is forgotten when it is not used") {
+TEST_CASE("a holder that was learned from a response is forgotten when it is not used") {
   HeldKeys keys;
   keys.learn("room", "b", start);
   CHECK(keys.find("room", start + limits::stay_idle - 1ms).member == "b");
@@ -61,7 +61,7 @@ TEST_CASE("what a response has shown is forgotten when it is not used") {
   CHECK(keys.find("room", start + 3 * limits::stay_idle).member.empty());
 }
 
-TEST_CASE("what members say of this node's keys holds until they are asked again") {
+TEST_CASE("the holders that members report are valid until the next query") {
   HeldKeys keys;
   keys.enter("mine", start);
   keys.leave("mine", start);
@@ -117,7 +117,7 @@ TEST_CASE("a key that is given up is not held, although a request is still open"
   CHECK(keys.find("room", start).here);
 }
 
-TEST_CASE("keys that are over take no memory for long") {
+TEST_CASE("expired held keys do not accumulate in memory") {
   HeldKeys keys;
   for (int i = 0; i < 100'000; ++i) {
     const Instant now = start + i * 1s;

@@ -1,5 +1,5 @@
 // A whole data plane in one process: workers with hand-made views, apps that follow a script, and a blocking
-// client. What gossip would do (tell each worker its ring) the test does itself, so that it can make nodes
+// client. The test gives each worker its ring in place of gossip, so that it can make nodes
 // disagree on purpose.
 #pragma once
 
@@ -55,7 +55,7 @@ class Peer {
     if (fd_ >= 0) ::close(fd_);
   }
   void send(std::string_view bytes) { (void)try_send(bytes); }
-  // False: the other side takes nothing any more.
+  // False: the other side accepts no more data.
   bool try_send(std::string_view bytes) {
     while (!bytes.empty()) {
       const ssize_t count = TEMP_FAILURE_RETRY(::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL));
@@ -64,7 +64,7 @@ class Peer {
     }
     return true;
   }
-  // Up to and with `end`; what there is when the connection ends first.
+  // Reads through `end`. Returns the rest if the connection ends first.
   std::string read_until(std::string_view end) {
     for (;;) {
       const auto at = buffer_.find(end);
@@ -82,7 +82,7 @@ class Peer {
     }
     return take(buffer_.size());
   }
-  // What has come, or comes next; nothing at the end of the connection.
+  // Returns the buffered or next bytes; empty at the end of the connection.
   std::string read_some() {
     if (buffer_.empty()) (void)receive();
     return take(buffer_.size());
@@ -188,7 +188,7 @@ class ScriptedApp {
   std::vector<std::thread> threads_;
 };
 
-// Reads one request (head and counted body) and answers; until the connection ends.
+// Reads each request (head and counted body) and responds, until the connection ends.
 inline ScriptedApp::Script answering(std::string reply, std::atomic<int>* served = nullptr) {
   return [reply = std::move(reply), served](Peer& peer, int) {
     for (;;) {
@@ -223,7 +223,7 @@ class Host {
  public:
   Host(std::string name, std::string app_address) : name_(std::move(name)) {
     config.node.name = name_;
-    config.security.api_hosts = {"a"};  // what get() and post() ask for, of any host
+    config.security.api_hosts = {"a"};  // the Host that get() and post() send
     config.app.address = std::move(app_address);
     metrics_.workers.push_back(std::make_unique<obs::WorkerMetrics>());
   }
@@ -291,7 +291,7 @@ class Host {
 
   void serve_proxied(net::ProxiedRequest request) { worker_->serve_proxied(std::move(request)); }
 
-  // The first ring comes a millisecond behind it, each further one another millisecond.
+  // The first ring is dated one millisecond after this, and each further ring one millisecond later.
   static constexpr std::int64_t first_moment = 1'700'000'000'000;
 
   config::Config config;
@@ -335,7 +335,7 @@ class Host {
   ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();
 };
 
-// One request on a connection of its own; everything until the connection ends.
+// Sends one request on a new connection, and reads until the connection ends.
 inline std::string exchange(std::uint16_t port, std::string_view request) {
   Peer client = Peer::connect(port);
   client.send(request);

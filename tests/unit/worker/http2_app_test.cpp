@@ -66,7 +66,7 @@ TEST_CASE("large bodies go through an h2c app both ways") {
   CHECK_THAT(client.answer(client.ask(post_head("/v1/route/k/x"), body)).body, Contains("\n\n" + body));
 }
 
-TEST_CASE("how a try at an h2c app ends that brings no reply") {
+TEST_CASE("a reset or truncated stream of an h2c app is retried or reported according to its cause") {
   struct Row {
     const char* what;
     std::function<void(Side&, http2::StreamId, int tries)> act;  // on each request
@@ -82,7 +82,7 @@ TEST_CASE("how a try at an h2c app ends that brings no reply") {
          tries == 1 ? side.session.reset(id, http2::Code::refused_stream) : reply_with(side, id, "ok");
        },
        200, 2, "ok"},
-      {"refused for good", reset(http2::Code::refused_stream), 503, 2, "\"executed\":\"no\""},
+      {"always refused", reset(http2::Code::refused_stream), 503, 2, "\"executed\":\"no\""},
       {"broken off", reset(http2::Code::internal_error), 502, 1, "\"executed\":\"maybe\""},
       {"a body that ends too early",
        [](Side& side, http2::StreamId id, int) {
@@ -141,9 +141,9 @@ TEST_CASE("a request that an app's GOAWAY leaves unprocessed is run once, over a
   CHECK(served == 1);
 }
 
-TEST_CASE("a request without an owner that may have run says so, whatever its repeat comes to") {
+TEST_CASE("a local request that may have run reports this, even if its repeat is refused") {
   ScriptedApp app([](Peer& peer, int connection) {
-    if (connection == 1) return (void)peer.read_some();  // takes the request and goes without a word
+    if (connection == 1) return (void)peer.read_some();  // reads the request and closes without a response
     http2_answering([](Side& side, http2::StreamId id, const Seen&) {
       side.session.reset(id, http2::Code::refused_stream);
     })(peer, connection);
@@ -153,7 +153,7 @@ TEST_CASE("a request without an owner that may have run says so, whatever its re
   CHECK_THAT(answer, StartsWith("HTTP/1.1 502") && Contains("\"executed\":\"maybe\""));
 }
 
-TEST_CASE("an h2c app that cannot be had is said to be down; one that speaks HTTP/1 is told apart") {
+TEST_CASE("an unreachable h2c app is reported as down, and an HTTP/1 app as the wrong protocol") {
   SECTION("nobody listens") {
     H2cHost h2c("127.0.0.1:1");
     CHECK_THAT(exchange(h2c.host.port(), post("/v1/route/k/x", "x")),
@@ -250,7 +250,7 @@ TEST_CASE("gRPC: both sides stream at the same time over two hops, and trailers 
   CHECK(owners.size() == 2);
 }
 
-TEST_CASE("gRPC: a key that is not text reaches the app in both dresses") {
+TEST_CASE("gRPC: a binary key reaches the app both percent-encoded and in base64") {
   ScriptedApp app(echo());
   H2cHost h2c(app.address());
   Http2Client client(h2c.host.port());

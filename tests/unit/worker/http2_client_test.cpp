@@ -87,7 +87,7 @@ TEST_CASE("an HTTP/2 client's requests reach the owner's app as HTTP/1, over one
   }
 }
 
-TEST_CASE("whether it is HTTP/2 is decided at the first byte that differs") {
+TEST_CASE("HTTP/2 is told from HTTP/1 at the first byte that differs from the preface") {
   ScriptedApp app(echo());
   Alone alone(app.address());
   SECTION("the preface, byte by byte") {
@@ -110,7 +110,7 @@ TEST_CASE("whether it is HTTP/2 is decided at the first byte that differs") {
   SECTION("nearly the preface is a bad HTTP/1 request") {
     CHECK_THAT(exchange(alone.host.port(), "PRI * HTTP/2.0\r\n\r\nSM\r\n\rx"), StartsWith("HTTP/1.1 "));
   }
-  SECTION("a request before it is HTTP/1 for good") {
+  SECTION("a connection that began with HTTP/1 stays HTTP/1") {
     Peer client = Peer::connect(alone.host.port());
     client.send("GET /v1/livez HTTP/1.1\r\nHost: a\r\n\r\n" + std::string(http2::client_preface));
     const std::string answers = client.read_all();
@@ -118,7 +118,7 @@ TEST_CASE("whether it is HTTP/2 is decided at the first byte that differs") {
   }
 }
 
-TEST_CASE("an HTTP/2 client is not trusted: its Ringside-* fields are its own words") {
+TEST_CASE("the Ringside-* fields of an HTTP/2 client are not trusted") {
   ScriptedApp app(echo());
   Alone alone(app.address());
   Http2Client client(alone.host.port());
@@ -132,7 +132,7 @@ TEST_CASE("an HTTP/2 client is not trusted: its Ringside-* fields are its own wo
   CHECK(seen.body.find("mallory") == std::string::npos);
 }
 
-TEST_CASE("keys over HTTP/2: literal, in the path, in base64, or refused") {
+TEST_CASE("a key over HTTP/2 may be literal, in the path or in base64, and an invalid one is refused") {
   struct Row {
     const char *what, *path;
     std::vector<http::Field> fields;
@@ -178,7 +178,7 @@ TEST_CASE("the API is served over HTTP/2 as well") {
 TEST_CASE("an HTTP/2 connection holds no memory for the large API bodies that it has answered") {
   Host host("a", "127.0.0.1:1");
   host.client_limits.head_time =
-      std::chrono::minutes(1);  // of API calls whole; the test has less of it on a busy machine
+      std::chrono::minutes(1);  // also limits whole API calls, which are slow on a busy machine
   host.open();
   host.start({host.server()});
   Http2Client client(host.port());
@@ -196,7 +196,7 @@ TEST_CASE("an HTTP/2 connection holds no memory for the large API bodies that it
   CHECK(used() < before + 5'000'000);
 }
 
-TEST_CASE("a hundred HTTP/2 requests at once on one connection: every answer belongs to its request") {
+TEST_CASE("a hundred concurrent HTTP/2 requests on one connection each get their own response") {
   ScriptedApp app_a(echo()), app_b(echo());
   Pair pair(app_a, app_b);
   Http2Client client(pair.a.port());
@@ -211,7 +211,7 @@ TEST_CASE("a hundred HTTP/2 requests at once on one connection: every answer bel
   for (const auto& [id, body] : asked) CHECK_THAT(client.answer(id).body, Contains(body));
 }
 
-TEST_CASE("a stream that is not read stalls nobody else on its HTTP/2 connection") {
+TEST_CASE("a stream that is not read does not stall other streams of its HTTP/2 connection") {
   const std::string large(4 * 1024 * 1024, 'x');
   ScriptedApp app([&large](Peer& peer, int) {
     for (;;) {
@@ -231,7 +231,7 @@ TEST_CASE("a stream that is not read stalls nobody else on its HTTP/2 connection
   CHECK(client.answer(stalled).body == large);
 }
 
-TEST_CASE("a client that cancels its HTTP/2 stream takes the request from the app") {
+TEST_CASE("a client that cancels its HTTP/2 stream ends the request at the app") {
   std::promise<void> asked, gone;
   ScriptedApp app([&](Peer& peer, int) {
     (void)peer.read_until("\r\n\r\n");
@@ -248,7 +248,7 @@ TEST_CASE("a client that cancels its HTTP/2 stream takes the request from the ap
   CHECK(gone.get_future().wait_for(std::chrono::seconds(10)) == std::future_status::ready);
 }
 
-TEST_CASE("an answer before the request has ended: the rest of it is not wanted") {
+TEST_CASE("an early response closes the HTTP/2 stream without an error") {
   ScriptedApp app(answering(ok_reply("early")));
   Alone alone(app.address());
   Http2Client client(alone.host.port());
@@ -260,7 +260,7 @@ TEST_CASE("an answer before the request has ended: the rest of it is not wanted"
   CHECK(client.get("/v1/livez").status == 204);
 }
 
-TEST_CASE("100-continue is for those who ask for it") {
+TEST_CASE("an HTTP/2 client gets 100 Continue only if it expects it") {
   ScriptedApp app(echo());
   Alone alone(app.address());
   Http2Client client(alone.host.port());

@@ -1,5 +1,5 @@
-// HTTP/2 for tests of the data plane: a client on a blocking socket, an app that follows a script, and what
-// it says frame by frame.
+// HTTP/2 for tests of the data plane: a client on a blocking socket, an app that follows a script, and a
+// reader of raw frames.
 #pragma once
 
 #include <map>
@@ -38,7 +38,7 @@ class Http2Client {
     side.session.take_output(out);
     peer_.send(out);
   }
-  // False: the connection ended before it was so.
+  // False: the connection ended before `done` was true.
   template <class Done>
   bool until(Done done) {
     flush();
@@ -64,7 +64,7 @@ class Http2Client {
   Peer peer_;
 };
 
-// An app that speaks HTTP/2: after whatever has come, `act` looks at what each stream has said so far.
+// An app that speaks HTTP/2. After each read, `act` inspects what each stream has received so far.
 inline ScriptedApp::Script http2_app(std::function<void(Side&, int connection)> act) {
   return [act = std::move(act)](Peer& peer, int connection) {
     Side side(http2::Role::server);
@@ -80,7 +80,7 @@ inline ScriptedApp::Script http2_app(std::function<void(Side&, int connection)> 
   };
 }
 
-// One that answers each whole request once.
+// An HTTP/2 app that responds once to each complete request.
 inline ScriptedApp::Script http2_answering(std::function<void(Side&, http2::StreamId, const Seen&)> answer) {
   return [answer = std::move(answer)](Peer& peer, int connection) {
     std::set<http2::StreamId> answered;
@@ -111,8 +111,8 @@ inline http::RequestHead grpc_call(std::string_view path, std::vector<http::Fiel
   return head;
 }
 
-// What a peer said in frames of its own, up to the answer to our ping or the end of the connection. That
-// answer overtakes all others: a second one comes behind them.
+// The frames that a peer sent, up to the ack of the test's ping or the end of the connection. That ack
+// overtakes all other frames, so a second ping is sent, whose ack follows them.
 struct Answered {
   int goaway = -1;  // the code
   int reset = -1;   // the code

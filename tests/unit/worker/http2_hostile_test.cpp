@@ -1,5 +1,5 @@
-// What an HTTP/2 client may do wrong, frame by frame (RFC 9113; the sections stand beside the rows). Nothing
-// of it reaches the app, and nobody else notices.
+// Protocol violations of an HTTP/2 client, frame by frame (RFC 9113; each row names its section). None
+// reaches the app or affects other clients.
 #include <catch2/catch.hpp>
 
 #include "tests/unit/worker/http2_end.hpp"
@@ -100,7 +100,7 @@ std::vector<Row> rows() {
       connection("6.6 PUSH_PROMISE from a client",
                  open + frame(Frame::push_promise, end_headers, 1, number(2) + block(good())),
                  protocol_error),
-      connection("6.10 CONTINUATION out of nowhere",
+      connection("6.10 CONTINUATION without HEADERS",
                  frame(Frame::continuation, end_headers, 1, block(good())), protocol_error),
       connection("6.2 another frame inside a head",
                  headers(1, good(), end_stream) + frame(Frame::ping, 0, 0, "12345678"), protocol_error),
@@ -152,12 +152,12 @@ std::vector<Row> rows() {
       stream("8.1.1 a body shorter than announced", open + frame(Frame::data, end_stream, 1, "1234")),
       stream("8.1.1 a body longer than announced", open + frame(Frame::data, end_stream, 1, "123456")),
       stream("8.3.1 Host and :authority that differ", headers(1, good({{"host", "b"}}))),
-      stream("more fields than we take", headers(1, many(101)), enhance_your_calm),
-      {"5.5 frames of a type unknown to us", frame(Frame::unknown, 0xff, 1, "what?"), Ends::nothing},
+      stream("more fields than the limit", headers(1, many(101)), enhance_your_calm),
+      {"5.5 frames of an unknown type", frame(Frame::unknown, 0xff, 1, "what?"), Ends::nothing},
       // It may be the late end of a stream that is long gone, so it is only dropped.
       {"5.1.1 a stream number below one that was used",
        headers(3, opened(), end_headers) + headers(1, good()), Ends::nothing},
-      {"6.5.2 settings unknown to us", setting(99, 1), Ends::nothing},
+      {"6.5.2 unknown settings", setting(99, 1), Ends::nothing},
       {"6.3 PRIORITY of a stream that is idle", frame(Frame::priority, 0, 5, number(1) + "x"), Ends::nothing},
       {"6.9 WINDOW_UPDATE within bounds", frame(Frame::window_update, 0, 0, number(1000)), Ends::nothing},
   };
@@ -165,7 +165,7 @@ std::vector<Row> rows() {
 
 }  // namespace
 
-TEST_CASE("what breaks HTTP/2 ends its stream or its connection, with the right code, and reaches no app") {
+TEST_CASE("an HTTP/2 violation ends its stream or connection with the right code, and reaches no app") {
   std::atomic<int> served = 0;
   ScriptedApp app([&served](Peer& peer, int) {
     for (;;) {

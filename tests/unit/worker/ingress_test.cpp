@@ -1,4 +1,4 @@
-// The listener for apps alone, with real sockets: the same data plane, none of the API.
+// The ingress listener with real sockets: the same data plane, without the API.
 #include <catch2/catch.hpp>
 
 #include "tests/unit/worker/http2_end.hpp"
@@ -54,7 +54,7 @@ TEST_CASE("OPTIONS * is answered where it arrives, on either listener") {
   CHECK(alone.app.connections() == 0);
 }
 
-TEST_CASE("on ingress HTTP/2 is taken too, its answers for gRPC are gRPC's") {
+TEST_CASE("ingress accepts HTTP/2, and reports errors of gRPC calls in gRPC's format") {
   Alone alone(echo());
   alone.host.config.ingress.hosts = {"a"};
   alone.start();
@@ -147,7 +147,7 @@ TEST_CASE("a route gives the key, and the request reaches the owner with its pat
   }
 }
 
-TEST_CASE("without a key a route's request goes to this node's app, or to any, and no app sees a key") {
+TEST_CASE("a route's request without a key goes to the local app or a random one, and no app sees a key") {
   Pair pair;
   pair.a.config.routes = {{.match = "/near", .missing = routes::Missing::local},
                           {.match = "/far", .missing = routes::Missing::random}};
@@ -205,7 +205,7 @@ TEST_CASE("retry: 0 of a route is kept by the node that runs the request") {
   CHECK(runs > 2);
 }
 
-TEST_CASE("a route has no more requests under way than its concurrency, counted until their replies end") {
+TEST_CASE("a route has no more requests in flight than its concurrency, counted until their replies end") {
   std::promise<void> go;
   const auto gone = go.get_future().share();
   Alone alone([gone](Peer& peer, int) {

@@ -1,4 +1,4 @@
-// Answers that repeated requests get: which requests have one, and the response as bytes.
+// Stored responses for repeated requests: which requests have one, and how a response is encoded.
 #include "daemon/worker/request/kept_answer.hpp"
 
 #include <catch2/catch.hpp>
@@ -31,7 +31,7 @@ TEST_CASE("a request is the same if key, Idempotency-Key, method and target are"
   CHECK_FALSE(repeat_id(request("GET", "/pay", "1"), "user:1"));
 }
 
-TEST_CASE("every field of a repeat is compared, but for those that change with each try") {
+TEST_CASE("every field of a repeat is compared, except those that change with each attempt") {
   for (const auto* name :
        {"traceparent", "X-B3-TraceId", "sentry-trace", "x-datadog-parent-id", "X-Amzn-Trace-Id",
         "X-Correlation-ID", "x-ms-client-request-id", "X-Stainless-Retry-Count", "x-envoy-attempt-count",

@@ -1,5 +1,5 @@
-// Clients that go away, or stop reading, while an app has their request: what the app and the limits see of
-// it.
+// Clients that disconnect or stop reading while an app has their request: the effect on the app and on the
+// limits.
 #include <atomic>
 #include <catch2/catch.hpp>
 
@@ -16,7 +16,7 @@ using Catch::Matchers::StartsWith;
 
 namespace {
 
-// Takes a request, says `reply` and then nothing more. Counts the requests that have come, and those whose
+// Reads a request, sends `reply` and then nothing more. Counts the requests that have come, and those whose
 // connection has ended.
 struct SilentApp {
   explicit SilentApp(std::string reply = {})
@@ -65,7 +65,7 @@ TEST_CASE("a client that closes its connection ends its request at the app, at t
   CHECK(pair.a.counters().requests_abandoned.value() == 2);
 }
 
-TEST_CASE("a long poll and an event stream end at once when the client ends its half") {
+TEST_CASE("a long poll and an event stream end at once when the client half-closes") {
   const bool poll = GENERATE(true, false);
   SilentApp silent(poll ? "" : event_stream);
   Host host("a", silent.app.address());
@@ -84,10 +84,10 @@ TEST_CASE("a long poll and an event stream end at once when the client ends its 
   CHECK(soon([&] { return silent.ended == 1; }));
 }
 
-TEST_CASE("a client that ends its half behind its requests still gets the answers") {
+TEST_CASE("a client that half-closes after its requests still gets the responses") {
   const ScriptedApp app([](Peer& peer, int) {
     for (std::string head; !(head = peer.read_until("\r\n\r\n")).empty();) {
-      std::this_thread::sleep_for(20ms);  // the end of the client's half has come by then
+      std::this_thread::sleep_for(20ms);  // the client's half-close has arrived by then
       const auto body = head.starts_with("POST") ? peer.read_bytes(4) : "none";
       peer.send(ok_reply(body));
     }
@@ -103,7 +103,7 @@ TEST_CASE("a client that ends its half behind its requests still gets the answer
   CHECK_THAT(all, Catch::Matchers::EndsWith("none"));
 }
 
-TEST_CASE("a client that has ended its half is told when the app takes too long to wait for") {
+TEST_CASE("a half-closed client gets a 408 when the app takes too long") {
   SilentApp silent;
   const Alone alone(silent.app.address());
   Peer client = Peer::connect(alone.host.port());
@@ -114,7 +114,7 @@ TEST_CASE("a client that has ended its half is told when the app takes too long 
   CHECK(soon([&] { return silent.ended == 1; }));
 }
 
-TEST_CASE("a download goes on for a client that has ended its half, as long as it moves") {
+TEST_CASE("a download continues for a half-closed client as long as it makes progress") {
   const std::string piece(100'000, 'x');
   const ScriptedApp app([&](Peer& peer, int) {
     if (peer.read_until("\r\n\r\n").empty()) return;
@@ -158,7 +158,7 @@ TEST_CASE("requests whose clients have gone do not count for their key any more,
   CHECK(soon([&] { return silent.ended == 10; }));
 }
 
-TEST_CASE("a client that resets its connection while its upload stands still is noticed") {
+TEST_CASE("a connection reset is detected while the client's upload is stalled") {
   std::atomic<bool> ended = false;
   std::promise<void> gone;
   const ScriptedApp app([&, left = gone.get_future().share()](Peer& peer, int) {
@@ -182,7 +182,7 @@ TEST_CASE("a client that resets its connection while its upload stands still is 
   CHECK(soon([&] { return ended.load(); }));
 }
 
-TEST_CASE("who stops reading an endless answer is closed, over HTTP/1 and HTTP/2, and one hop away") {
+TEST_CASE("a client that stops reading an endless response is closed, over HTTP/1, HTTP/2 and a hop") {
   std::atomic<int> ended = 0;
   const auto flood = [&](Peer& peer, int) {
     if (peer.read_until("\r\n\r\n").empty()) return;
@@ -214,7 +214,7 @@ TEST_CASE("who stops reading an endless answer is closed, over HTTP/1 and HTTP/2
   }
 }
 
-TEST_CASE("an event stream may be silent for as long as it likes while its reader takes what there is") {
+TEST_CASE("an event stream may be silent beyond the idle timeout if its reader has no backlog") {
   const ScriptedApp app([](Peer& peer, int) {
     if (peer.read_until("\r\n\r\n").empty()) return;
     peer.send(event_stream);

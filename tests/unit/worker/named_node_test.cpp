@@ -1,4 +1,4 @@
-// Requests for a named node's app, from socket to socket: that node or nobody.
+// Requests for a named node's app, over real sockets. No other node may serve them.
 #include <catch2/catch.hpp>
 
 #include "tests/unit/worker/usual_hosts.hpp"
@@ -12,7 +12,7 @@ using Catch::Matchers::StartsWith;
 
 namespace {
 
-// What the member at b's place is said to be, in a's next view.
+// Sets the status of member b in a's next view.
 void say_of_b(Pair& pair, ringpop::Status status, api::MemberApp app, bool silent = false) {
   auto view = std::make_shared<api::View>(*pair.a.view({pair.a.server()}));
   api::MemberView b{"b", pair.b.server().address, status, 1, {}, false};
@@ -66,7 +66,7 @@ TEST_CASE("a node is served by name though the ring of the receiver has no place
   CHECK(pair.b.counters().requests_forwarded.value() == 0);
 }
 
-TEST_CASE("who cannot be had is said to be so, with the code of /v1/route, and nothing was executed") {
+TEST_CASE("a named node that is unavailable gives the error code of /v1/route, and nothing is executed") {
   ScriptedApp app_a(answering(ok_reply("a"))), app_b(answering(ok_reply("b")));
   Pair pair(app_a, app_b);
   using api::MemberApp;
@@ -119,7 +119,7 @@ TEST_CASE("a member refuses a link that is meant for another name, so the named 
                  Contains("Ringside-Executed: no\r\n"));
 }
 
-TEST_CASE("a node that nobody can reach is tried for a second, and its app never twice") {
+TEST_CASE("an unreachable named node is retried for a second, and its app never gets a POST twice") {
   ScriptedApp app_a(answering(ok_reply("a")));
   SECTION("its ringside is gone") {
     Host a("a", app_a.address());
@@ -132,7 +132,7 @@ TEST_CASE("a node that nobody can reach is tried for a second, and its app never
     CHECK(Clock::now() - began >= std::chrono::milliseconds(990));
     CHECK(a.counters().retries.value() >= 2);
   }
-  SECTION("its app is lost with a request that nobody may repeat") {
+  SECTION("its app fails during a request that is not repeatable") {
     ScriptedApp silent([](Peer& peer, int) { (void)peer.read_until("\r\n\r\n"); });
     Pair pair(app_a, silent);
     const std::string answer = exchange(pair.a.port(), post("/v1/nodes/b/x", "x"));

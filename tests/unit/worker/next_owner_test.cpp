@@ -39,8 +39,8 @@ void Sent::count(std::string_view frames) {
   }
 }
 
-// A member as the others see it when its host has vanished: the first connection was open and stands, later
-// ones come about and say nothing, and no byte comes any more.
+// A member whose host has vanished: the first connection stays open, later ones are accepted but get no
+// greeting, and no further bytes arrive.
 ScriptedApp::Script vanished(Sent& sent) {
   return [&sent](Peer& peer, int connection) {
     Side side(http2::Role::server);
@@ -52,7 +52,7 @@ ScriptedApp::Script vanished(Sent& sent) {
   };
 }
 
-// One that answers pings, and its requests only after the second ping.
+// A member that acks pings, and responds to its requests only after the second ping.
 ScriptedApp::Script slow(Sent& sent) {
   return [&sent](Peer& peer, int) {
     Side side(http2::Role::server);
@@ -124,9 +124,9 @@ TEST_CASE("a member that has fallen silent gets no more requests: they wait for 
   CHECK(entry.waiting() == 0);
 }
 
-TEST_CASE("a refusal by the next owner does not take back that the one before may have run the request") {
+TEST_CASE("a refusal by the next owner still reports that the previous owner may have run the request") {
   std::promise<void> reached, ring_moved;
-  ScriptedApp peer_b([&](Peer& peer, int) {  // b's ringside: dies with the request under way
+  ScriptedApp peer_b([&](Peer& peer, int) {  // b's ringside: dies with the request in flight
     take_one_request(peer);
     reached.set_value();
     ring_moved.get_future().wait();
@@ -146,7 +146,7 @@ TEST_CASE("a refusal by the next owner does not take back that the one before ma
                                     Contains("\"attempts\":2"));
 }
 
-TEST_CASE("a member that is wrongly declared dead still answers what it has") {
+TEST_CASE("a member that is wrongly declared dead still responds to its requests in flight") {
   Sent sent;
   Entry entry(slow(sent));
   Peer posted = entry.send(post("/v1/route/k/x", "body"));
@@ -181,7 +181,7 @@ TEST_CASE(
   CHECK(a.counters().full_key.value() == 0);
 }
 
-TEST_CASE("an app that answers nobody keeps the request it may be busy with; reads behind it go on") {
+TEST_CASE("a hung app keeps the request that it may be running, and later reads go to the next owner") {
   std::atomic<int> asked = 0;
   std::promise<void> done;
   const auto is_done = done.get_future().share();
@@ -225,13 +225,13 @@ TEST_CASE("a request that comes before its node has joined, or before there is a
     a.set_ring({a.server()});
     CHECK_THAT(client.read_all(), StartsWith("HTTP/1.1 200") && EndsWith("from a"));
   }
-  // In vain: it says why, and that nothing was executed.
+  // If the wait times out, the error names the cause and says that nothing was executed.
   a.set_view(a.view({}, api::Phase::joining));
   CHECK_THAT(exchange(a.port(), post("/v1/route/k/x", "body", "Ringside-Timeout: 50ms\r\n")),
              StartsWith("HTTP/1.1 503") && Contains("not_joined") && Contains("\"executed\":\"no\""));
 }
 
-TEST_CASE("of members that all leave, the last one serves with its own app until it ends") {
+TEST_CASE("the last leaving member serves requests with its own app while that app is up") {
   const ScriptedApp app(answering(ok_reply("from a")));
   Host a("a", app.address());
   a.app_state = api::AppState::up;

@@ -1,5 +1,5 @@
-// What a caller may want done otherwise with one request: where it runs, what the receiver checks, whose app
-// it is.
+// A caller's overrides for one request: where it runs, what the receiver checks, and which app it is
+// for.
 #include <catch2/catch.hpp>
 
 #include "tests/unit/worker/usual_hosts.hpp"
@@ -26,7 +26,7 @@ struct Both {
 
 }  // namespace
 
-TEST_CASE("local-only is for the owner here, and else refused with the owner's name") {
+TEST_CASE("local-only is served if this node is the owner, and otherwise refused with the owner's name") {
   const Both both;
   CHECK_THAT(both.ask(both.ours, "Ringside-Route: local-only\r\n"), Contains("\r\n\r\nfrom a"));
   const std::string refused = both.ask(both.theirs, "Ringside-Route: local-only\r\n");
@@ -36,7 +36,7 @@ TEST_CASE("local-only is for the owner here, and else refused with the owner's n
   CHECK_THAT(both.ask(both.theirs, "Ringside-Route: owner\r\n"), Contains("\r\n\r\nfrom b"));
 }
 
-TEST_CASE("a time limit that is none is refused with what is wrong with it, on ingress too") {
+TEST_CASE("an invalid Ringside-Timeout is refused with the reason, on ingress too") {
   const Both both;
   for (const char* wrong : {"soon", "1:30", "5", "1s, 2s"}) {
     const std::string field = "Ringside-Timeout: " + std::string(wrong) + "\r\n";
@@ -50,7 +50,7 @@ TEST_CASE("a time limit that is none is refused with what is wrong with it, on i
   CHECK_THAT(both.ask(both.theirs, "Ringside-Timeout: 1.5s\r\n"), Contains("from b"));
 }
 
-TEST_CASE("methods that nobody has heard of reach the app as they are; TRACE does not") {
+TEST_CASE("unknown methods reach the app, but TRACE is refused") {
   const Both both;
   const auto with = [&](const std::string& method) {
     return exchange(both.pair.a.port(),
@@ -61,7 +61,7 @@ TEST_CASE("methods that nobody has heard of reach the app as they are; TRACE doe
                                 Contains("\r\nAllow: GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS\r\n"));
 }
 
-TEST_CASE("prefer-local is this node's app while it is up, whoever owns the key") {
+TEST_CASE("prefer-local goes to this node's app while it is up, whoever owns the key") {
   Both both;
   const std::string wish = "Ringside-Route: prefer-local\r\n";
   CHECK_THAT(both.ask(both.theirs, wish), Contains("\r\n\r\nfrom b"));  // no app of a is known to be up
@@ -73,10 +73,10 @@ TEST_CASE("prefer-local is this node's app while it is up, whoever owns the key"
   CHECK_THAT(both.ask(both.theirs, ""), Contains("\r\n\r\nfrom b"));
   both.pair.a.drain_view.state = api::DrainState::finishing;
   both.pair.a.set_ring(both.pair.both);
-  CHECK_THAT(both.ask(both.theirs, wish), Contains("\r\n\r\nfrom b"));  // it is on its way out
+  CHECK_THAT(both.ask(both.theirs, wish), Contains("\r\n\r\nfrom b"));  // a is leaving
 }
 
-TEST_CASE("who prefers an app that has just died gets the owner") {
+TEST_CASE("prefer-local falls back to the owner if this node's app has just died") {
   ScriptedApp app_b(answering(ok_reply("from b")));
   Host a("a", "127.0.0.1:1"), b("b", app_b.address());
   a.app_state = api::AppState::up;
@@ -100,7 +100,7 @@ TEST_CASE("the receiver checks what it is told to: the key, the whole ring, or n
   b.open();
   const std::vector<ring::Server> both = {a.server(), b.server()};
   a.start(both);
-  b.start({a.server()});  // in its own eyes it owns nothing, and passes back what a sends
+  b.start({a.server()});  // in b's ring b owns nothing, so it sends a's requests back
   const std::string path = "/v1/route/" + key_owned_by(both, b.server()) + "/x";
   const auto ask = [&](const std::string& fields) { return exchange(a.port(), get(path, fields)); };
   const std::string refused = "HTTP/1.1 503", served = "HTTP/1.1 200";
@@ -110,7 +110,7 @@ TEST_CASE("the receiver checks what it is told to: the key, the whole ring, or n
   CHECK_THAT(ask("Ringside-Check: none\r\n"), Contains("\r\n\r\nfrom b"));
 }
 
-TEST_CASE("with view a ring that differs is refused even for keys that have the same owner in both") {
+TEST_CASE("the view check refuses a differing ring, even for keys with the same owner in both") {
   Both both;
   auto heavier = both.pair.both;
   heavier.back().weight = 2;  // Ringpop's checksum is the same
@@ -130,7 +130,7 @@ TEST_CASE("with view a ring that differs is refused even for keys that have the 
   CHECK_THAT(both.ask(path, view), Contains("\r\n\r\nfrom b"));
 }
 
-TEST_CASE("an app is asked for by its name") {
+TEST_CASE("Ringside-App must match the name of the app") {
   Both both;
   const std::string shop = "Ringside-App: shop\r\n";
   CHECK_THAT(both.ask(both.ours, shop), StartsWith("HTTP/1.1 404") &&
@@ -147,7 +147,7 @@ TEST_CASE("an app is asked for by its name") {
   }
 }
 
-TEST_CASE("a wish that nobody knows is 400 and names what it may be; on the ingress listener none counts") {
+TEST_CASE("an invalid override gets a 400 that names the allowed values, and ingress ignores overrides") {
   Both both;
   for (const auto* wish : {"Ringside-Route: nearest\r\n", "Ringside-Check: maybe\r\n", "Ringside-App:\r\n"}) {
     const std::string answer = both.ask(both.ours, wish);

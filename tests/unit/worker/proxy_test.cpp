@@ -33,7 +33,7 @@ tchannel::CallResponse refusal_of(std::string_view type) {
   return response;
 }
 
-// Host a without a key of its own in what is asked here; the other member runs ringpop-node and is played by
+// Host a owns no key. The other member runs ringpop-node and is played by
 // `answer`, which gets the number of the call and the call.
 struct Outward {
   using Answer = std::function<net::CallResult(int, const net::ProxyCall&)>;
@@ -59,7 +59,7 @@ struct Outward {
   Host host;
 };
 
-// What comes of a request that a ringpop-node forwards to this host.
+// The result of a request that a ringpop-node forwards to this host.
 net::ProxyAnswer forwarded(Host& host, ringpop::ProxyRequest head, std::string body = {},
                            Duration ttl = std::chrono::seconds(5)) {
   std::promise<net::ProxyAnswer> promise;
@@ -116,7 +116,7 @@ TEST_CASE("a request for a ringpop-node's key goes as one call, and its reply co
   CHECK_FALSE(headers.contains("connection"));
 }
 
-TEST_CASE("a body is gathered whole, longer than what a try keeps and up to its cap") {
+TEST_CASE("a body for a ringpop-node is buffered whole, beyond the retry buffer and up to its limit") {
   Outward a([](int, const net::ProxyCall&) { return reply_of("{}", ""); });
   const std::string large(limits::proxy_body_bytes, 'x');
   CHECK_THAT(exchange(a.host.port(), post("/v1/route/k/", large)), StartsWith("HTTP/1.1 200"));
@@ -145,7 +145,7 @@ TEST_CASE("a large reply reaches a client that reads slowly") {
   CHECK(reply.ends_with(large));
 }
 
-TEST_CASE("replies without a body stay so") {
+TEST_CASE("a ringpop-node's reply to a HEAD, or with status 204, has no body") {
   Outward a([](int, const net::ProxyCall& call) {
     return reply_of(Json::parse(call.head)["method"] == "HEAD" ? R"({"headers":{"content-length":"42"}})"
                                                                : R"({"statusCode":204})",
@@ -160,7 +160,7 @@ TEST_CASE("replies without a body stay so") {
   CHECK(none.ends_with("\r\n\r\n"));
 }
 
-TEST_CASE("how a call ends that brings no reply") {
+TEST_CASE("a failed call to a ringpop-node gives the matching status, error code and retries") {
   struct Row {
     const char* what;
     net::CallResult result;
@@ -172,7 +172,7 @@ TEST_CASE("how a call ends that brings no reply") {
       {"nobody was reached", failure(false), "503", "peer_unreachable", "no", 0},
       {"lost on the way", failure(true), "502", "app_error", "maybe", 1},
       {"its app failed", refusal_of("error"), "502", "app_error", "maybe", 1},
-      {"a refusal that says nothing", refusal_of(""), "502", "app_error", "maybe", 1},
+      {"a refusal without a type", refusal_of(""), "502", "app_error", "maybe", 1},
       {"another ring", refusal_of(ringpop::invalid_checksum), "503", "peer_unreachable", "no", 0},
       {"another owner", refusal_of(ringpop::invalid_key), "503", "peer_unreachable", "no", 0},
       {"too many requests", reply_of(R"({"statusCode":429})", refusal_of(ringpop::too_many_requests).arg3),
@@ -220,7 +220,7 @@ TEST_CASE("a call that is never answered is a timeout") {
              StartsWith("HTTP/1.1 504") && Contains("\"timeout\""));
 }
 
-TEST_CASE("bodies that wait for ringpop-nodes are bounded together, and room comes back") {
+TEST_CASE("the total size of bodies that wait for ringpop-nodes is limited, and the space is released") {
   std::mutex mutex;
   std::vector<net::ProxyCall> waiting;
   const auto count = [&] {
@@ -263,7 +263,7 @@ TEST_CASE("a key that is not UTF-8 travels in its field and not among the keys")
   CHECK(head["headers"]["ringside-key"] == "%FF");
 }
 
-TEST_CASE("a ringpop-go takes no HTTP") {
+TEST_CASE("an HTTP request for a ringpop-go member is refused") {
   Outward a([](int, const net::ProxyCall&) { return reply_of("{}", ""); }, PeerKind::ringpop_go);
   CHECK_THAT(exchange(a.host.port(), get("/v1/route/k/")),
              StartsWith("HTTP/1.1 502") && Contains("peer_has_no_http") && Contains("\"executed\":\"no\""));
@@ -282,7 +282,7 @@ TEST_CASE("what a ringpop-node forwards reaches the app, and the app's reply goe
   });
   Host host("a", app.address());
   host.open();
-  host.start({host.server(), node});  // whose key it is, the control thread has checked
+  host.start({host.server(), node});  // the control thread has checked the key's owner
   const auto answer = forwarded(host,
                                 {.method = "POST",
                                  .url = "/cart?x=1",
@@ -333,7 +333,7 @@ TEST_CASE("a forwarded body of any size up to the call's reaches the app whole")
   CHECK(got == 3'000'000);
 }
 
-TEST_CASE("several keys are nobody's key") {
+TEST_CASE("a forwarded request with several keys reaches the app without Ringside-Key") {
   std::string seen;
   ScriptedApp app([&](Peer& peer, int) {
     seen = peer.read_until("\r\n\r\n");
@@ -348,7 +348,7 @@ TEST_CASE("several keys are nobody's key") {
   CHECK_THAT(seen, !Contains("Ringside-Key"));
 }
 
-TEST_CASE("what surely reached no app is a refusal that may be repeated, anything else is a reply") {
+TEST_CASE("a forwarded request that reached no app gets a refusal, and other failures an HTTP reply") {
   struct Row {
     const char* what;
     std::optional<ScriptedApp::Script> app{};
@@ -362,7 +362,7 @@ TEST_CASE("what surely reached no app is a refusal that may be repeated, anythin
   const std::string head = "HTTP/1.1 200 OK\r\nContent-Length: ";
   std::vector<Row> rows{
       {.what = "no app", .app = {}, .code = 1, .status = 0, .says = "ringside.app_down"},
-      {.what = "a host that is none",
+      {.what = "an invalid host",
        .app = answering(ok_reply("ok")),
        .authority = "a b",
        .code = 1,

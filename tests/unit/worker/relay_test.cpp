@@ -14,7 +14,7 @@ using Catch::Matchers::Contains;
 using Catch::Matchers::StartsWith;
 using tchannel::ErrorCode;
 
-TEST_CASE("a call goes to the owner of its sk, and the answer comes back as the app gave it") {
+TEST_CASE("a call goes to the owner of its sk, and the app's response comes back unchanged") {
   const ScriptedApp app_a(echoing("a")), app_b(echoing("b"));
   TchannelPair pair(app_a.address(), app_b.address());
   TchannelClient client(pair.a.tchannel_port());
@@ -49,7 +49,7 @@ TEST_CASE("a frame reaches the app byte for byte, but for the id and the ttl") {
   TchannelPair pair(app.address(), app.address());
   TchannelClient client(pair.a.tchannel_port());
   std::string sent;
-  // Checksum type 2 that nobody here could compute, and a header that nobody knows: all of it passes.
+  // All of the frame is forwarded, including a header that ringside does not know.
   auto call = call_for(pair.key_of(pair.b), "\x01\x02");
   call.headers.emplace_back("x", "y");
   tchannel::write(sent, 0x01020304, call);
@@ -73,7 +73,7 @@ class Holding {
     wanted_ = wanted;
     connections_.clear();
   }
-  std::size_t connections() {  // that calls came on
+  std::size_t connections() {  // those that carried calls
     const std::scoped_lock lock(mutex_);
     return connections_.size();
   }
@@ -102,7 +102,7 @@ class Holding {
   std::vector<Held> held_;
 };
 
-TEST_CASE("many calls are under way on one connection, and answers come in any order") {
+TEST_CASE("many calls are in flight on one connection, and responses come in any order") {
   Holding held;
   const ScriptedApp app([&](Peer& peer, int number) { held(peer, number); });
   TchannelPair pair("", app.address());
@@ -145,7 +145,7 @@ TEST_CASE("a call without sk is refused with a remedy, or goes to this node's ap
   CHECK_THAT(empty.error->message, StartsWith("ringside: bad_key: "));
 }
 
-TEST_CASE("what keeps a call from the app is an error frame that says so") {
+TEST_CASE("a call that cannot reach the app gets an error frame with the cause") {
   struct Row {
     const char* what;
     std::function<void(TchannelHost&)> configure;
@@ -250,7 +250,7 @@ TEST_CASE("the app may call over the connection that was dialled to it, while it
   CHECK(heard.get_future().get() == "b:from a");
 }
 
-TEST_CASE("a cancel is passed on and answered; the app's late answer goes to nobody") {
+TEST_CASE("a cancel is forwarded and answered, and the app's late response is dropped") {
   std::promise<std::string> cancelled;
   const ScriptedApp app([&](Peer& peer, int) {
     TchannelEnd end(peer);
@@ -280,7 +280,7 @@ TEST_CASE("a cancel is passed on and answered; the app's late answer goes to nob
   CHECK(pair.a.counters().calls_cancelled.value() == 1);
 }
 
-TEST_CASE("a client that goes away takes its calls with it") {
+TEST_CASE("the calls of a client that disconnects are cancelled") {
   std::promise<void> has_it;
   std::promise<FrameType> then;
   const ScriptedApp app([&](Peer& peer, int) {
@@ -300,7 +300,7 @@ TEST_CASE("a client that goes away takes its calls with it") {
   eventually([&] { return pair.a.counters().calls_in_flight.value() == 0; });
 }
 
-TEST_CASE("when the ttl is over the caller is told, the app is told, and nobody gets the late answer") {
+TEST_CASE("an expired ttl gives the caller a timeout and the app a cancel, and a late response is dropped") {
   std::promise<std::uint32_t> ttl;
   std::promise<FrameType> then;
   const ScriptedApp app([&](Peer& peer, int) {
@@ -325,10 +325,10 @@ TEST_CASE("when the ttl is over the caller is told, the app is told, and nobody 
   std::string ping;
   tchannel::write_ping(ping, FrameType::ping_req, 9);
   client.send(ping);
-  CHECK(client.read().type == FrameType::ping_res);  // and not the late answer
+  CHECK(client.read().type == FrameType::ping_res);  // and not the late response
 }
 
-TEST_CASE("five megabytes go through in many frames, however slowly they are read, in bounded memory") {
+TEST_CASE("a call of five megabytes is relayed in many frames, both ways") {
   constexpr std::size_t size = 5'000'000;
   const ScriptedApp app(echoing("b"));
   TchannelPair pair("", app.address());
@@ -392,7 +392,7 @@ TEST_CASE("an app that sends more than its caller reads is stopped, and goes on 
   CHECK(got == frames + 1);
 }
 
-TEST_CASE("a client that reads nothing for long is hung up on, and its calls end") {
+TEST_CASE("a client that reads nothing for too long is disconnected, and its calls end") {
   const ScriptedApp app(
       serving([](const tchannel::CallRequest&) { return said(std::string(6'000'000, 'x')); }));
   TchannelHost host("a", app.address());

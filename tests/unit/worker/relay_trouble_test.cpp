@@ -1,5 +1,5 @@
-// TChannel calls in trouble: owners that move or cannot be reached, apps that restart or break off, members
-// that drain, and whoever breaks the protocol.
+// Failures of TChannel calls: owners that move or cannot be reached, apps that restart or break off, members
+// that drain, and peers that violate the protocol.
 #include <catch2/catch.hpp>
 
 #include "tests/unit/worker/tchannel_end.hpp"
@@ -19,7 +19,7 @@ TEST_CASE("a call for an owner that has moved follows the ring") {
   TchannelClient client(pair.a.tchannel_port());
   const auto key = pair.key_of(pair.b);
 
-  SECTION("the receiver knows better and passes it on") {
+  SECTION("the receiver has a newer ring and forwards the call") {
     const ScriptedApp app_c(echoing("c"));
     TchannelHost c("c", app_c.address());
     c.start({c.server()});
@@ -30,7 +30,7 @@ TEST_CASE("a call for an owner that has moved follows the ring") {
     CHECK(pair.b.counters().requests_forwarded.value() == 1);
     CHECK(c.counters().requests_received.value() == 1);
   }
-  SECTION("the entry learns while it waits") {
+  SECTION("the entry gets the new ring while the call waits") {
     pair.b.set_ring({pair.a.server()});
     client.send(2, call_for(key));
     eventually(
@@ -41,7 +41,7 @@ TEST_CASE("a call for an owner that has moved follows the ring") {
     CHECK(answer.response->arg3 == "a:body");
     CHECK(pair.a.counters().reroutes.value() == 1);
   }
-  SECTION("nobody learns: it ends with a refusal after a second") {
+  SECTION("the call is refused if the rings keep differing") {
     pair.b.set_ring({pair.a.server()});
     const auto answer = client.ask(2, call_for(key));
     REQUIRE(answer.error);
@@ -86,7 +86,7 @@ TEST_CASE("an owner that cannot be reached is waited for, and the next one gets 
   CHECK(std::stol(answer.response->arg3) <= static_cast<long>(call.ttl_ms) - spent.count());
 }
 
-TEST_CASE("an app that restarts loses the calls under way, and has the next ones") {
+TEST_CASE("an app that restarts loses the calls in flight, and serves the next ones") {
   std::promise<void> has_it;
   const ScriptedApp app([&](Peer& peer, int connection) {
     TchannelEnd end(peer);
@@ -109,7 +109,7 @@ TEST_CASE("an app that restarts loses the calls under way, and has the next ones
   CHECK(next.response->arg3 == "again");
 }
 
-TEST_CASE("an answer that breaks off ends with an error, never as a whole answer") {
+TEST_CASE("a truncated response ends with an error, never as a complete response") {
   const ScriptedApp app([](Peer& peer, int) {
     TchannelEnd end(peer);
     end.be_greeted();
@@ -126,7 +126,7 @@ TEST_CASE("an answer that breaks off ends with an error, never as a whole answer
   CHECK(answer.error->code == ErrorCode::network);
 }
 
-TEST_CASE("a draining member lets its calls end, refuses new ones and says goodbye") {
+TEST_CASE("a draining member finishes its calls, refuses new ones and announces the drain") {
   std::promise<void> has_it, go;
   auto may_go = go.get_future().share();
   const ScriptedApp app([&](Peer& peer, int) {
@@ -190,7 +190,7 @@ TEST_CASE("calls for this node itself are answered by the control thread") {
   CHECK(error.error->tracing == call.tracing);
 }
 
-TEST_CASE("who breaks the protocol is told why and hung up on; the others never notice") {
+TEST_CASE("a client that violates TChannel gets a fatal error and is closed, and others are unaffected") {
   const auto frame = [](std::string_view type_and_rest, std::string_view payload) {
     std::string bytes(2, '\0');
     bytes += std::string(type_and_rest) + std::string(payload);
@@ -243,7 +243,7 @@ TEST_CASE("who breaks the protocol is told why and hung up on; the others never 
   CHECK(alone.host.counters().bad_requests.value() == 1);
 }
 
-TEST_CASE("an app that talks nonsense fails the calls it has, and is dialled anew") {
+TEST_CASE("an app that sends malformed frames fails its open calls, and is dialled again") {
   const auto nonsense =
       GENERATE(as<std::string>{}, "HTTP/1.1 400 Bad Request\r\n\r\n", std::string("\0\1", 2),
                std::string("\0\x11\x14\0\0\0\0\1\0\0\0\0\0\0\0\0\1", 17));
@@ -316,7 +316,7 @@ TEST_CASE(
     return bytes;
   };
   const std::string large(300'000, 'x');
-  std::size_t sent = tell(frames(1, call_for(std::nullopt, "own")));  // the peer has decided that it is ours
+  std::size_t sent = tell(frames(1, call_for(std::nullopt, "own")));  // the peer chose this node as owner
   sent += tell(frames(2, call_for(pair.key_of(pair.b), large)));
   CHECK(answer_to(1) == "a:own");
   CHECK(answer_to(2) == "b:" + large);

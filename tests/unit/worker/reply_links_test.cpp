@@ -8,7 +8,7 @@ using namespace ringside;
 
 namespace {
 
-// What becomes of the only field of a reply.
+// Applies `change` to a reply with one field, and returns the field's value.
 template <class Change>
 std::string changed(std::string_view name, std::string_view value, Change change) {
   http::ResponseHead head;
@@ -53,7 +53,7 @@ TEST_CASE("links of an app get the prefix of the path by which the client reache
   CHECK(prefixed(row.name, row.value) == row.expected);
 }
 
-TEST_CASE("links that lead elsewhere, or lead back already, stay as they are") {
+TEST_CASE("links that lead elsewhere, or already have a prefix, stay unchanged") {
   const auto [name, value] = GENERATE(table<std::string, std::string>({
       {"Location", "http://shop.example/items/"},
       {"Location", "http://localhost:7601/items/"},
@@ -85,7 +85,7 @@ TEST_CASE("links that lead elsewhere, or lead back already, stay as they are") {
   CHECK(prefixed(name, value) == value);
 }
 
-TEST_CASE("the default port of a scheme is the same host") {
+TEST_CASE("a link matches the host with or without the default port of its scheme") {
   const auto at = [](std::string_view authority, std::string_view value) {
     return changed("Location", value, [authority](auto& head, auto& store) {
       worker::add_path_prefix(head, "/p", authority, store);

@@ -1,5 +1,5 @@
-// Requests to an app that restarts: they wait, in order and within bounds, and go on when it is back or given
-// up.
+// Requests to an app that restarts: they wait, in order and within limits, and resume when the app is back or
+// declared down.
 #include "daemon/worker/request/restart_queue.hpp"
 
 #include <catch2/catch.hpp>
@@ -96,7 +96,7 @@ struct Alone {
     host.set_view(with_app(host.view(std::move(ring)), state, answers));
   }
   [[nodiscard]] std::int64_t waiting() const { return host.counters().app_waiting.value(); }
-  // Sends it and waits until the room has one more.
+  // Sends the request and waits until it is in the restart queue.
   Peer send_and_wait(const std::string& request) {
     const auto before = waiting();
     Peer client = Peer::connect(host.port());
@@ -110,8 +110,7 @@ struct Alone {
 
 }  // namespace
 
-TEST_CASE(
-    "while nobody listens at the app requests wait, control is told once, and all are served in order") {
+TEST_CASE("requests wait while the app does not listen, control is told once, and all are served in order") {
   LateApp app;
   Alone alone(app.address());
   std::vector<Peer> clients;
@@ -131,7 +130,7 @@ TEST_CASE(
   CHECK_THAT(exchange(alone.host.port(), get("/v1/route/k/after")), Catch::StartsWith("HTTP/1.1 200 "));
 }
 
-TEST_CASE("a view that has nothing to do with the app lets nobody out") {
+TEST_CASE("a view without news of the app resumes no waiting request") {
   LateApp app;
   Alone alone(app.address());
   Peer client = alone.send_and_wait(get("/v1/route/k/x"));
@@ -139,12 +138,12 @@ TEST_CASE("a view that has nothing to do with the app lets nobody out") {
   Peer second = alone.send_and_wait(get("/v1/route/k/y"));
   CHECK(alone.waiting() == 2);
   app.open();
-  alone.show(AppState::up, 2);  // it was only a blink
+  alone.show(AppState::up, 2);  // the outage was brief
   CHECK_THAT(client.read_all(), Catch::StartsWith("HTTP/1.1 200 "));
   CHECK_THAT(second.read_all(), Catch::StartsWith("HTTP/1.1 200 "));
 }
 
-TEST_CASE("let out too early, a request goes back to its place and control is asked again") {
+TEST_CASE("a request that resumes too early returns to its place in the queue, and control is told again") {
   LateApp app;
   Alone alone(app.address());
   Peer first = alone.send_and_wait(get("/v1/route/k/1"));
@@ -159,7 +158,7 @@ TEST_CASE("let out too early, a request goes back to its place and control is as
   CHECK(app.paths() == std::vector<std::string>{"GET /1", "GET /2"});
 }
 
-TEST_CASE("a wait ends before the request's time, with 503 and executed: no, and a caller may give up") {
+TEST_CASE("a wait for the app ends before the deadline with an unexecuted 503, or when the client leaves") {
   LateApp app;
   Alone alone(app.address());
   Peer client = alone.send_and_wait(get("/v1/route/k/x", "Ringside-Timeout: 2s\r\n"));
@@ -174,7 +173,7 @@ TEST_CASE("a wait ends before the request's time, with 503 and executed: no, and
   CHECK(app.paths().empty());
 }
 
-TEST_CASE("given up, the app's requests go to the next owner; alone they are answered that the app is down") {
+TEST_CASE("requests for an app that is declared down go to the next owner, or fail with app_down") {
   LateApp app;
   ScriptedApp other(answering(ok_reply("from b")));
   Alone alone(app.address());
@@ -209,8 +208,7 @@ TEST_CASE("when the ring gives the key to another member, its requests do not wa
   CHECK_THAT(client.read_all(), Catch::EndsWith("from b"));
 }
 
-TEST_CASE(
-    "the waiting room is bounded by number and by bytes, and what waits is let out in order, more and more") {
+TEST_CASE("the restart queue is limited in number and bytes, and resumes requests in order, gradually") {
   struct Request final : worker::AppWaiter {
     void app_is_back() override { out->push_back(this); }
     void app_is_gone() override { gone = true; }
@@ -258,7 +256,7 @@ TEST_CASE(
   CHECK(guests.front().moved);
   const std::size_t first = out.size();
   CHECK((first > 0 && first < 100));
-  CHECK(room.must_wait(guests.back()));  // who comes now waits behind them
+  CHECK(room.must_wait(guests.back()));  // a new request waits behind the queued ones
   CHECK(!room.must_wait(guests.front()));
   for (std::size_t served = 0; served < out.size(); ++served) {
     const std::size_t before = out.size();
@@ -272,7 +270,7 @@ TEST_CASE(
   CHECK(!room.must_wait(guests.back()));
 }
 
-TEST_CASE("without app.grace nobody waits") {
+TEST_CASE("no request waits for the app if app.grace is zero") {
   LateApp app;
   Host host("a", app.address());
   host.config.app.grace = 0ms;

@@ -23,7 +23,7 @@ struct Waiter final : RingWaiter {
 
 }  // namespace
 
-TEST_CASE("each that waits is woken once, also when they leave and enter again meanwhile") {
+TEST_CASE("each ring waiter is woken once, even if it leaves and re-enters during the wake-up") {
   WaitingLimit limit;
   obs::WorkerMetrics metrics;
   RingWaiters waiters(limit, metrics);

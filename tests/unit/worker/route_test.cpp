@@ -1,4 +1,4 @@
-// Where a request belongs, as a table: the rules users see in the first five minutes.
+// How requests are routed, as tables: the rules that users meet first.
 #include "daemon/worker/request/route.hpp"
 
 #include <catch2/catch.hpp>
@@ -80,7 +80,7 @@ TEST_CASE("a node in the path is one percent-encoded segment, the rest is what i
   CHECK(route.key.empty());
 }
 
-TEST_CASE("a path that names no node, or none that can be, is refused") {
+TEST_CASE("a /v1/nodes path with a missing or invalid node name is refused") {
   for (const std::string without :
        {"/v1/nodes", "/v1/nodes/", "/v1/nodes?x", "/v1/nodes/?x", "/v1/nodes//x"}) {
     INFO(without);
@@ -128,7 +128,7 @@ TEST_CASE("/v1/local is this node's app, and only that path") {
   CHECK(routed("/v1/locality").kind == Route::Kind::api);
 }
 
-TEST_CASE("everything else is for the API") {
+TEST_CASE("other paths are routed to the API") {
   for (const std::string target : {"/", "/v1/routes/a", "/v1/members", "/metrics", "/v2/route/a/b"}) {
     INFO(target);
     CHECK(routed(target).kind == Route::Kind::api);
@@ -242,7 +242,7 @@ TEST_CASE("a key can be the client's address, which only trusted proxies may nam
   CHECK(routed_on_ingress(head, config, *table).key == row.key);
 }
 
-TEST_CASE("on telemetry there are health pages and metrics, and nothing else, with a key or without") {
+TEST_CASE("the telemetry listener serves only health pages and metrics, even to a request with a key") {
   struct Row {
     std::string target;
     bool there;
@@ -271,7 +271,7 @@ TEST_CASE("on telemetry there are health pages and metrics, and nothing else, wi
   if (!row.there) CHECK(route.problem.code == api::Code::not_found);
 }
 
-TEST_CASE("on ingress the first route that matches says the key, or what becomes of a request without") {
+TEST_CASE("on ingress the first matching route gives the key, or decides on a request without one") {
   const auto table = *routes::Table::compile({
       {.match = "/users/{id}/**", .methods = {"GET"}, .key = "user:{id}", .timeout = Millis(2000)},
       {.match = "/users/**", .key = "tenant-{header:X-Tenant}"},

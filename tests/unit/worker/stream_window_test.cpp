@@ -1,5 +1,5 @@
-// How far the sender of a stream may be ahead: whatever is read when, unread bytes and open window are
-// bounded, nothing is lost, and only a reader that keeps up for long gets the larger window.
+// How far the sender of a stream may be ahead. Unread bytes and the open window are always bounded, nothing
+// is lost, and only a reader that keeps up for long gets the larger window.
 #include "daemon/worker/upstream/stream_window.hpp"
 
 #include <algorithm>
@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t start = limits::stream_window_bytes;
 constexpr std::size_t most = limits::stream_window_most_bytes;
 
-// A sender that uses what it may, and a reader.
+// A sender that uses its whole window, and a reader.
 struct Pipe {
   explicit Pipe(StreamWindow::Grows grows) : window(grows) {}
   void send(std::size_t bytes) {
@@ -42,7 +42,7 @@ struct Pipe {
 
 }  // namespace
 
-TEST_CASE("a reader that stands still is sent one window, and no more before it reads") {
+TEST_CASE("a stalled reader is sent one window, and no more until it reads") {
   Pipe pipe(StreamWindow::Grows::yes);
   for (int i = 0; i < 100; ++i) pipe.send(64 * 1024);
   CHECK(pipe.unread == start);
@@ -51,7 +51,7 @@ TEST_CASE("a reader that stands still is sent one window, and no more before it 
   CHECK(pipe.open == 1000);
 }
 
-TEST_CASE("a reader that keeps up gets the larger window once more has passed than the kernel can hide") {
+TEST_CASE("a reader that keeps up gets the larger window after stream_window_grows_after bytes") {
   for (const auto grows : {StreamWindow::Grows::yes, StreamWindow::Grows::no}) {
     Pipe pipe(grows);
     while (pipe.passed < limits::stream_window_grows_after) {
@@ -60,7 +60,7 @@ TEST_CASE("a reader that keeps up gets the larger window once more has passed th
       pipe.read(64 * 1024);
     }
     CHECK(pipe.open == (grows == StreamWindow::Grows::yes ? most : start));
-    for (int i = 0; i < 100; ++i) pipe.send(64 * 1024);  // and then it stands still
+    for (int i = 0; i < 100; ++i) pipe.send(64 * 1024);  // and then the reader stalls
     CHECK(pipe.unread == (grows == StreamWindow::Grows::yes ? most : start));
   }
 }
@@ -75,7 +75,7 @@ TEST_CASE("a reader that is always a little behind keeps the small window") {
   CHECK(pipe.held == start);
 }
 
-TEST_CASE("whoever reads how much when, no more is held than the window, and all of it is used") {
+TEST_CASE("unread bytes plus open window stay between the small and the large window, for random reads") {
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
     INFO("seed " << seed);
     Rng rng(seed);

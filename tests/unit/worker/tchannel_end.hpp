@@ -30,7 +30,7 @@ struct ReceivedFrame {
   [[nodiscard]] bool ended() const { return bytes.empty(); }
 };
 
-// A whole answer, or the error instead of it.
+// A complete response, or the error in its place.
 struct Answer {
   std::optional<tchannel::CallResponse> response;
   std::optional<tchannel::Error> error;
@@ -88,7 +88,7 @@ class TchannelEnd {
       if (auto* whole = std::get_if<1>(&result)) return std::move(*whole);
     }
   }
-  // The whole answer to that call; what comes for others meanwhile is kept.
+  // The complete response to that call. Responses to other calls are kept for later.
   Answer read_answer(std::uint32_t id) {
     while (!answers_.contains(id)) {
       const ReceivedFrame frame = read();
@@ -110,7 +110,7 @@ class TchannelEnd {
   std::map<std::uint32_t, Answer> answers_;
 };
 
-// A client on its own connection, greeted already.
+// A client on its own connection, after the handshake.
 class TchannelClient : private Peer, public TchannelEnd {
  public:
   explicit TchannelClient(std::uint16_t port, tchannel::Headers more = {})
@@ -156,7 +156,7 @@ inline ScriptedApp::Script serving(Reply reply) {
     while (const auto call = end.read_call()) end.send(call->first, reply(call->second));
   };
 }
-// "name:arg3", `as` and tracing taken over.
+// Responds with "name:arg3", and echoes `as` and tracing.
 inline ScriptedApp::Script echoing(std::string name) {
   return serving([name = std::move(name)](const tchannel::CallRequest& call) {
     tchannel::CallResponse response;

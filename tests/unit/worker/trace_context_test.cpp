@@ -1,4 +1,4 @@
-// Which traceparent counts as one (W3C Trace Context 3.2), and what a request without one gets.
+// Which traceparent is valid (W3C Trace Context 3.2), and what a request without one gets.
 #include "daemon/worker/request/trace_context.hpp"
 
 #include <catch2/catch.hpp>
@@ -19,7 +19,7 @@ std::string with(std::size_t at, char c) {
 
 }  // namespace
 
-TEST_CASE("a traceparent is read as the standard has it") {
+TEST_CASE("a traceparent is validated according to W3C Trace Context") {
   struct Row {
     std::string text;
     bool valid;
@@ -28,7 +28,7 @@ TEST_CASE("a traceparent is read as the standard has it") {
       {good, true},
       {with(54, '0'), true},
       {"cc" + good.substr(2), true},            // a later version
-      {"cc" + good.substr(2) + "-more", true},  // which may go on
+      {"cc" + good.substr(2) + "-more", true},  // which may have more fields
       {"cc" + good.substr(2) + "x", false},
       {good + "-more", false},
       {"ff" + good.substr(2), false},

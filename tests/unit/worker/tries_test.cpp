@@ -1,4 +1,4 @@
-// What callers and ringsides tell each other about tries: how many, for how long, and whether one may have
+// What callers and ringsides tell each other about attempts: how many, for how long, and whether one may have
 // run.
 #include <catch2/catch.hpp>
 
@@ -13,7 +13,7 @@ using Catch::Matchers::Contains;
 using Catch::Matchers::StartsWith;
 
 TEST_CASE("Ringside-Retry: 0 keeps a lost request from being repeated, however many hops it takes") {
-  ScriptedApp app([](Peer& peer, int) { (void)peer.read_until("\r\n\r\n"); });  // goes without a word
+  ScriptedApp app([](Peer& peer, int) { (void)peer.read_until("\r\n\r\n"); });  // closes without a response
   Pair pair(app, app);
   int asked = 0;
   for (const Host* owner : {&pair.a, &pair.b}) {
@@ -45,7 +45,7 @@ TEST_CASE("only a request whose whole body is in forward.retry.buffer is repeate
   for (const auto& [buffer, tries] : {std::pair{1000, 3}, {999, 1}, {0, 1}}) {
     ScriptedApp app([](Peer& peer, int) {
       (void)peer.read_until("\r\n\r\n");
-      (void)peer.read_bytes(1000);  // and goes
+      (void)peer.read_bytes(1000);  // and closes
     });
     CAPTURE(buffer);
     Host a("a", app.address()), b("b", app.address());
@@ -67,7 +67,7 @@ TEST_CASE("only a request whose whole body is in forward.retry.buffer is repeate
   }
 }
 
-TEST_CASE("without a buffer for repeats bodies go through all the same, over a hop too") {
+TEST_CASE("bodies are forwarded without a retry buffer, over a hop too") {
   ScriptedApp app(answering(ok_reply("done")));
   Host a("a", app.address()), b("b", app.address());
   for (Host* host : {&a, &b}) {
@@ -85,9 +85,9 @@ TEST_CASE("without a buffer for repeats bodies go through all the same, over a h
                  StartsWith("HTTP/1.1 200"));
 }
 
-TEST_CASE("an answer of ringside says whether an app may have run it, over a hop and without a body too") {
+TEST_CASE("ringside's error response says whether the request may have run, over a hop and for HEAD too") {
   ScriptedApp app_a(answering(ok_reply("a")));
-  ScriptedApp app_b([](Peer& peer, int) { (void)peer.read_until("\r\n\r\n"); });  // goes without a word
+  ScriptedApp app_b([](Peer& peer, int) { (void)peer.read_until("\r\n\r\n"); });  // closes without a response
   Pair pair(app_a, app_b);
   const std::string path = "/v1/route/" + pair.key_of(pair.b) + "/x";
   const std::string head = "HEAD " + path + " HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
@@ -101,7 +101,7 @@ TEST_CASE("an answer of ringside says whether an app may have run it, over a hop
              StartsWith("HTTP/1.1 503") && Contains("Ringside-Executed: no\r\n"));
 }
 
-TEST_CASE("a request that an app sends on to its own key is stopped when it has come by eight times") {
+TEST_CASE("a request that an app forwards to its own key is stopped after eight passes") {
   std::atomic<int> served = 0;
   std::uint16_t port = 0;
   ScriptedApp app([&](Peer& peer, int) {  // a proxy: passes Via on
@@ -117,7 +117,7 @@ TEST_CASE("a request that an app sends on to its own key is stopped when it has 
   port = alone.host.port();
   CHECK_THAT(test::exchange(port, get("/v1/route/k/x", "")), StartsWith("HTTP/1.1 508"));
   CHECK(served == 8);
-  // A name that only begins or ends like ours is another.
+  // A name that only begins or ends like this node's name does not count.
   std::string others = "Via: 1.1 a.b";
   for (int i = 0; i < 20; ++i) others += ", 1.1 aa, 2 b-a";
   served = 0;
@@ -125,8 +125,7 @@ TEST_CASE("a request that an app sends on to its own key is stopped when it has 
   CHECK(served == 8);
 }
 
-TEST_CASE(
-    "what is left of a caller's time limit goes along to the next ringside, and its Retry to nobody else") {
+TEST_CASE("the next ringside gets the remaining timeout and the remaining retries of a request") {
   std::promise<std::string> asked;
   ScriptedApp b([&asked](Peer& peer, int) {
     http2_answering([&asked](Side& side, http2::StreamId id, const Seen& seen) {

@@ -38,7 +38,7 @@ std::string masked(std::string_view payload) {  // a frame of a client; short
 const std::string moved_frame =
     websocket::close_frame(websocket::service_restart, "the key has moved to another member", false);
 
-// Says what it got until 101, switches, and then is `talk`'s.
+// Reports the request head, responds with 101, and then passes the connection to `talk`.
 ScriptedApp::Script switching_app(std::function<void(Peer&)> talk,
                                   std::promise<std::string>* asked = nullptr) {
   return [talk = std::move(talk), asked](Peer& peer, int) {
@@ -148,7 +148,7 @@ TEST_CASE("the access log counts what went through a tunnel, both ways and beyon
   CHECK_THAT(logged(), Contains(R"("status":101,"bytes_in":27,"bytes_out":27,)"));
 }
 
-TEST_CASE("either end of a tunnel may stop talking and go on listening", "[upgrade]") {
+TEST_CASE("either end of a tunnel may half-close and still receive", "[upgrade]") {
   const bool far = GENERATE(false, true);
   const bool client_first = GENERATE(false, true);
   INFO(far << client_first);
@@ -184,7 +184,7 @@ TEST_CASE("either end of a tunnel may stop talking and go on listening", "[upgra
   CHECK(soon([&] { return pair.a.counters().upgrades_open.value() == 0; }));
 }
 
-TEST_CASE("what a client says before it resets its connection is for the app", "[upgrade]") {
+TEST_CASE("bytes that a client sends before it resets a tunnel reach the app", "[upgrade]") {
   const bool far = GENERATE(false, true);
   INFO(far);
   std::promise<std::string> heard;
@@ -218,8 +218,7 @@ TEST_CASE("megabytes go through a tunnel both ways at once, unchanged", "[upgrad
   writer.join();
 }
 
-TEST_CASE("an app that takes no notice of the upgrade answers as ever, and what follows is HTTP",
-          "[upgrade]") {
+TEST_CASE("an app that ignores the upgrade responds normally, and the connection stays HTTP", "[upgrade]") {
   const bool far = GENERATE(false, true);
   const auto reply =
       GENERATE(as<std::string>{}, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok",
@@ -254,7 +253,7 @@ TEST_CASE("an app that takes no notice of the upgrade answers as ever, and what 
   CHECK(pair.a.counters().upgrades.value() == 0);
 }
 
-TEST_CASE("what must not be upgraded is passed on without its Upgrade", "[upgrade]") {
+TEST_CASE("a request that must not be upgraded is forwarded without its Upgrade", "[upgrade]") {
   struct Row {
     const char *what, *request;
   };
@@ -286,7 +285,7 @@ TEST_CASE("what must not be upgraded is passed on without its Upgrade", "[upgrad
   std::promise<std::string> asked;
   ScriptedApp app([&](Peer& peer, int) {
     asked.set_value(peer.read_until("\r\n\r\n"));
-    peer.send(switching);  // all the same
+    peer.send(switching);  // although no upgrade was offered
     (void)peer.read_all();
   });
   Host host("a", app.address());
@@ -300,7 +299,7 @@ TEST_CASE("what must not be upgraded is passed on without its Upgrade", "[upgrad
   CHECK(head.find("HTTP2-Settings") == std::string::npos);
 }
 
-TEST_CASE("a switch to something else than was offered is no switch", "[upgrade]") {
+TEST_CASE("a 101 that does not match the offered upgrade gives a 502", "[upgrade]") {
   const auto fields = GENERATE(as<std::string>{}, "Connection: upgrade\r\nUpgrade: other\r\n",
                                "Upgrade: websocket\r\n", "Connection: upgrade\r\n",
                                "Connection: upgrade\r\nUpgrade: websocket\r\nUpgrade: websocket\r\n");
@@ -377,7 +376,7 @@ TEST_CASE("the owner closes a tunnel too when the key is not its own any more", 
   CHECK(soon([&] { return pair.a.counters().upgrades_open.value() == 0; }));
 }
 
-TEST_CASE("who does not hang up after our Close is cut off", "[upgrade]") {
+TEST_CASE("a tunnel whose ends stay open after ringside's Close frame is cut off", "[upgrade]") {
   std::promise<void> done;
   ScriptedApp app(switching_app([&](Peer& peer) {
     (void)peer.read_all();
@@ -428,8 +427,7 @@ TEST_CASE("a member that leaves closes the tunnels through it", "[upgrade]") {
   CHECK(leaving.counters().upgrades_drained.value() == 1);
 }
 
-TEST_CASE("a client that breaks off takes the app's end of the tunnel with it, and the reverse",
-          "[upgrade]") {
+TEST_CASE("a client that disconnects closes the app's end of the tunnel", "[upgrade]") {
   const bool far = GENERATE(false, true);
   std::promise<void> app_saw_the_end;
   ScriptedApp app(switching_app([&](Peer& peer) {
@@ -447,8 +445,7 @@ TEST_CASE("a client that breaks off takes the app's end of the tunnel with it, a
   CHECK(soon([&] { return pair.a.counters().upgrades_open.value() == 0; }));
 }
 
-TEST_CASE("a tunnel that stands takes no part in its owner's share of requests, and adds none to it",
-          "[upgrade]") {
+TEST_CASE("an open tunnel does not count towards forward.in_flight_per_owner", "[upgrade]") {
   std::promise<void> answer;
   ScriptedApp app([&](Peer& peer, int) {
     const std::string head = peer.read_until("\r\n\r\n");
@@ -476,7 +473,7 @@ TEST_CASE("a tunnel that stands takes no part in its owner's share of requests, 
   CHECK_THAT(first.read_all(), StartsWith("HTTP/1.1 200"));
 }
 
-TEST_CASE("an owner's ringside that knows no upgrades is not asked for one", "[upgrade]") {
+TEST_CASE("an upgrade is not sent to an owner whose ringside does not support upgrades", "[upgrade]") {
   ScriptedApp older(http2_answering([](Side& side, http2::StreamId id, const Seen&) {
     side.session.submit_response(id, reply(200), true);
   }));

@@ -63,7 +63,7 @@ bool soon(Done done) {
 
 }  // namespace
 
-TEST_CASE("a stream brings the state and then each event at once") {
+TEST_CASE("an event stream sends the state and then each event at once") {
   Node node;
   Peer client = Peer::connect(node.host.port());
   const auto head = open_stream(client);
@@ -79,7 +79,7 @@ TEST_CASE("a stream brings the state and then each event at once") {
   CHECK(soon([&] { return node.host.counters().event_streams.value() == 0; }));
 }
 
-TEST_CASE("a stream goes on behind the Last-Event-ID, on HTTP/2 as on HTTP/1") {
+TEST_CASE("an event stream resumes after the Last-Event-ID, on HTTP/2 as on HTTP/1") {
   Node node;
   node.happen("one");
   node.happen("two");
@@ -96,7 +96,7 @@ TEST_CASE("a stream goes on behind the Last-Event-ID, on HTTP/2 as on HTTP/1") {
   CHECK(other.side.streams[id].closed == 0);
 }
 
-TEST_CASE("HEAD of a stream has its head and ends") {
+TEST_CASE("a HEAD of the event stream gets the head and ends") {
   const Node node;
   Peer client = Peer::connect(node.host.port());
   client.send("HEAD /v1/events HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
@@ -136,7 +136,7 @@ TEST_CASE("a long poll is answered by the next change, or when its wait is over"
   CHECK(node.host.counters().long_polls.value() == 0);
 }
 
-TEST_CASE("who hangs up while it waits gives its place back") {
+TEST_CASE("a long poll whose client disconnects frees its slot") {
   Node node;
   {
     Peer client = Peer::connect(node.host.port());
@@ -148,7 +148,7 @@ TEST_CASE("who hangs up while it waits gives its place back") {
   CHECK(soon([&] { return node.host.counters().long_polls.value() == 0; }));
 }
 
-TEST_CASE("there are so many subscriptions and long polls, and one more is refused with 503") {
+TEST_CASE("subscriptions and long polls are limited, and one over the limit is refused with 503") {
   Node node;
   std::vector<Peer> clients;
   SECTION("subscriptions") {
@@ -180,15 +180,15 @@ TEST_CASE("there are so many subscriptions and long polls, and one more is refus
   }
 }
 
-TEST_CASE("a subscriber that reads nothing is told the state when it reads again; others hear all at once") {
+TEST_CASE("a subscriber that falls behind gets a reset, and other subscribers get every event") {
   Node node;
   Peer lazy = Peer::connect(node.host.port()), other = Peer::connect(node.host.port());
   open_stream(lazy);
   open_stream(other);
   (void)other.read_until("\n\n");
   const std::string data(8'000, 'x');
-  // More than the kernel's buffers, ours and the log hold together, so the subscriber falls behind. Less than twice the
-  // log, so it falls behind only once, whenever the kernel takes more bytes.
+  // More than the buffers of kernel and daemon and the log hold, so the subscriber falls behind. Less than
+  // twice the log, so it falls behind only once, whenever the kernel takes more bytes.
   REQUIRE(lazy.limit_buffers(128 * 1024));
   const std::size_t events = 2 * (limits::events_kept_bytes / data.size()) - 1;
   std::set<std::string> heard;

@@ -1,5 +1,5 @@
-// Who may ask on an API listener: the table of Hosts and Origins, and that both protocols and every path keep
-// to it.
+// Which requests an API listener accepts: the tables of Hosts and Origins, and that they apply to both
+// protocols and every path.
 #include "daemon/worker/downstream/web_guard.hpp"
 
 #include <catch2/catch.hpp>
@@ -36,7 +36,7 @@ http::RequestHead asking_for(std::string_view authority, std::vector<http::Field
   return head;
 }
 
-// 0: it may pass.
+// 0: allowed.
 int status(const WebGuard& guard, const http::RequestHead& head) {
   const auto problem = guard.refusal(head);
   return problem ? api::row(problem->code).status : 0;
@@ -71,7 +71,7 @@ TEST_CASE("a Host is one of this node's names, without a port or with the listen
       {"NODE-1", true},
       {"node-12", false},
       {"10.1.2.3:7600", true},       // what peers dial
-      {"10.1.2.3:7601", false},      // but that is their port
+      {"10.1.2.3:7601", false},      // but that is the peer port
       {"ring.internal:7600", true},  // the same as a name
       {"10.0.0.9:7600", true},       // what it is bound to
       {"10.0.0.8:7600", false},
@@ -103,14 +103,14 @@ TEST_CASE("a refused Host is named, with what is wrong with it and the option th
   CHECK(guard.refusal(asking_for(""))->detail == "the request names no host; localhost will do");
 }
 
-TEST_CASE("the machine's own name is one of them") {
+TEST_CASE("the machine's host name is an accepted Host") {
   char name[256] = {};
   REQUIRE(::gethostname(name, sizeof name - 1) == 0);
   const WebGuard guard(settings(), {"127.0.0.1", 7600, {}}, own);
   CHECK(status(guard, asking_for(std::string(name) + ":7600")) == 0);
 }
 
-TEST_CASE("a listener on all addresses is asked for by any of them, but not by foreign names") {
+TEST_CASE("a listener on all addresses accepts any IP address as Host, but no foreign name") {
   struct Row {
     std::string host;
     bool known;
@@ -132,7 +132,7 @@ TEST_CASE("a listener on all addresses is asked for by any of them, but not by f
           (row.known ? 0 : 421));
 }
 
-TEST_CASE("who knows no Host is no browser: HTTP/1.0, and whatever is asked on a unix socket") {
+TEST_CASE("the Host check is skipped for HTTP/1.0 without a Host, and on a unix socket") {
   auto old = asking_for("");
   old.http10 = true;
   CHECK(status(WebGuard(settings(), {"127.0.0.1", 7600, {}}, own), old) == 0);
@@ -143,7 +143,7 @@ TEST_CASE("who knows no Host is no browser: HTTP/1.0, and whatever is asked on a
   CHECK(status(on_socket, asking_for("evil.example", {{"Origin", "http://other.example"}})) == 403);
 }
 
-TEST_CASE("* answers for any Host, and still for no other site") {
+TEST_CASE("* in api_hosts accepts any Host, but still no foreign Origin") {
   auto config = settings();
   config.security.api_hosts = {"ring-a", "*"};
   const WebGuard guard(config, {"127.0.0.1", 7600, {}}, own);
@@ -151,7 +151,7 @@ TEST_CASE("* answers for any Host, and still for no other site") {
   CHECK(status(guard, asking_for("evil.example", {{"Origin", "http://other.example"}})) == 403);
 }
 
-TEST_CASE("a page may ask if its origin is the listener's own or listed; programs have none") {
+TEST_CASE("a request is accepted with the listener's own Origin, a listed one, or none") {
   using Fields = std::vector<http::Field>;
   struct Row {
     Fields fields;
@@ -196,13 +196,13 @@ TEST_CASE("a link on another site leads to the page /ui, and to nothing else of 
   CHECK(answer("GET", "/ui", "evil.example:7600") == 421);
 }
 
-TEST_CASE("of a listener that speaks TLS the own origin begins with https") {
+TEST_CASE("the own origin of a TLS listener begins with https") {
   const WebGuard guard(settings(), {"127.0.0.1", 7600, {}, true}, own);
   CHECK(status(guard, asking_for("localhost:7600", {{"Origin", "https://localhost:7600"}})) == 0);
   CHECK(status(guard, asking_for("localhost:7600", {{"Origin", "http://localhost:7600"}})) == 403);
 }
 
-TEST_CASE("a page under a foreign name is of no origin of ours: the Host is looked at first") {
+TEST_CASE("a foreign Host is refused even if the Origin matches it") {
   const WebGuard guard(settings(), {"127.0.0.1", 7600, {}}, own);
   CHECK(status(guard, asking_for("evil.example:7600", {{"Origin", "http://evil.example:7600"}})) == 421);
 }
@@ -215,7 +215,7 @@ TEST_CASE("a refused Origin is named, with the option that allows it") {
              Contains("Sec-Fetch-Site") && Contains("security.api_origins"));
 }
 
-TEST_CASE("whatever is asked for on the API listener, a web page of others gets none of it") {
+TEST_CASE("a foreign web page is refused on every path of the API listener") {
   ScriptedApp app(answering(ok_reply("app")));
   Alone alone(app.address());
   for (const std::string path :
@@ -237,7 +237,7 @@ TEST_CASE("whatever is asked for on the API listener, a web page of others gets 
   CHECK(app.connections() == 0);
 }
 
-TEST_CASE("a gRPC call that may not ask is told so in gRPC's words") {
+TEST_CASE("a gRPC call from a foreign Origin is refused with a gRPC status") {
   ScriptedApp app(answering(ok_reply("app")));
   Alone alone(app.address());
   Http2Client client(alone.host.port());

@@ -162,7 +162,7 @@ TEST_CASE("every byte has its Huffman code, and padding is up to seven ones", "[
   CHECK_FALSE(http2::decode_huffman(bytes("ffffffff"), out));  // EOS
 }
 
-TEST_CASE("nghttp2 decodes our blocks at any table size", "[http2]") {
+TEST_CASE("nghttp2 decodes the blocks of HpackEncoder at any table size", "[http2]") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     INFO("seed " << seed);
     Rng rng(seed);
@@ -190,7 +190,7 @@ TEST_CASE("nghttp2 decodes our blocks at any table size", "[http2]") {
   }
 }
 
-TEST_CASE("we decode nghttp2's blocks at any table size", "[http2]") {
+TEST_CASE("HpackDecoder decodes nghttp2's blocks at any table size", "[http2]") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     INFO("seed " << seed);
     Rng rng(seed);

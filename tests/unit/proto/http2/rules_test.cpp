@@ -148,7 +148,7 @@ std::vector<Row> frame_rows() {
       answered("4.3 a table resized before the first field",
                frame(Frame::headers, 5, 1, "\x20" + block(request()))),
       stream("4.3 a request that is refused", headers(1, without(":path"))),
-      answered("4.3 what a refused head has put into the table is there",
+      answered("4.3 a table entry from a refused head remains",
                opened(1) + frame(Frame::headers, 5, 3, "\x40\x01x\x01y") +  // an entry, but no request
                    frame(Frame::headers, 5, 1, "\xbe")),                    // the same by its index
   };
@@ -200,7 +200,7 @@ std::vector<Row> type_rows() {
                  protocol_error),
       connection("6.1 as much padding as frame", opened() + body("\x03xx", end_stream | padded),
                  protocol_error),
-      answered("6.1 DATA of nothing that ends the stream", opened() + body("")),
+      answered("6.1 empty DATA that ends the stream", opened() + body("")),
       answered("6.2 a padded head", frame(Frame::headers, end_stream | end_headers | padded, 1,
                                           length_byte + whole + std::string(3, '\0'))),
       connection("6.2 more padding than head",
@@ -209,23 +209,22 @@ std::vector<Row> type_rows() {
                  frame(Frame::headers, end_stream | end_headers | prioritised, 1, "1234"), frame_size_error),
       answered("6.2 a head in two frames", frame(Frame::headers, end_stream, 1, whole.substr(0, 9)) +
                                                frame(Frame::continuation, end_headers, 1, whole.substr(9))),
-      answered("6.2 a head that begins with nothing",
+      answered("6.2 a head with an empty first frame",
                frame(Frame::headers, end_stream, 1, "") + frame(Frame::continuation, end_headers, 1, whole)),
       connection("6.3 PRIORITY on stream 0", frame(Frame::priority, 0, 0, number(1) + "x"), protocol_error),
       connection("6.3 PRIORITY of a wrong size", opened() + frame(Frame::priority, 0, 1, "1234"),
                  frame_size_error),
-      nothing("6.5 SETTINGS without any", settings("")),
+      nothing("6.5 empty SETTINGS", settings("")),
       nothing("6.5.2 ENABLE_PUSH of 1", settings(setting(2, 1))),
       nothing("6.5.2 the largest window", settings(setting(4, 0x7fffffff))),
       connection("6.5.2 a frame size over 2^24-1", settings(setting(5, 0x1000000)), protocol_error),
       nothing("6.5.2 the largest frame size", settings(setting(5, 0xffffff))),
-      nothing("6.5.2 a table of no size", settings(setting(1, 0))),
+      nothing("6.5.2 a table of size 0", settings(setting(1, 0))),
       nothing("6.5.2 no streams from the server", settings(setting(3, 0))),
       connection("RFC 8441 3 ENABLE_CONNECT_PROTOCOL that is neither 0 nor 1", settings(setting(8, 2)),
                  protocol_error),
-      nothing("6.5.3 of a setting twice the last one counts",
-              settings(setting(5, 99999) + setting(5, 16384))),
-      connection("6.5.3 an acknowledgement of nothing", acknowledged + acknowledged, protocol_error),
+      nothing("6.5.3 a repeated setting: the last one wins", settings(setting(5, 99999) + setting(5, 16384))),
+      connection("6.5.3 an unexpected acknowledgement", acknowledged + acknowledged, protocol_error),
       connection("6.6 PUSH_PROMISE on stream 0",
                  frame(Frame::push_promise, end_headers, 0, number(2) + whole), protocol_error),
       nothing("6.7 an answer to a PING that was not sent", frame(Frame::ping, ack, 0, "abcdefgh")),
@@ -271,7 +270,7 @@ std::vector<Row> message_rows() {
       stream("8.1.1 a length and no body", field("content-length", "5")),
       stream("8.1.1 a body over a length of 0", opened(1, {{"content-length", "0"}}) + body("x")),
       answered("8.1.1 a length of 0 and no body", field("content-length", "0")),
-      stream("8.2.1 a name of nothing", field("", "x")),
+      stream("8.2.1 an empty name", field("", "x")),
       stream("8.2.1 a space in a name", field("a b", "x")),
       stream("8.2.1 a colon in a name", field("a:b", "x")),
       stream("8.2.1 a control byte in a name", field("a\x01", "x")),
@@ -280,7 +279,7 @@ std::vector<Row> message_rows() {
       stream("8.2.1 a carriage return in a value", field("x", "a\rb")),
       stream("8.2.1 a space before a value", field("x", " a")),
       stream("8.2.1 a tab behind a value", field("x", "a\t")),
-      answered("8.2.1 a value of nothing", field("x", "")),
+      answered("8.2.1 an empty value", field("x", "")),
       answered("8.2.1 bytes over 0x7f in a value", field("x", "caf\xe9")),
       stream("8.2.2 keep-alive", field("keep-alive", "5")),
       stream("8.2.2 proxy-connection", field("proxy-connection", "x")),
@@ -290,10 +289,10 @@ std::vector<Row> message_rows() {
       stream("8.3 two :method", field(":method", "GET")),
       stream("8.3 two :scheme", field(":scheme", "http")),
       stream("8.3 two :authority", field(":authority", "a")),
-      stream("8.3.1 a :method of nothing", pseudo(":method", "")),
+      stream("8.3.1 an empty :method", pseudo(":method", "")),
       stream("8.3.1 a :method that is no token", pseudo(":method", "G T")),
-      stream("8.3.1 a :scheme of nothing", pseudo(":scheme", "")),
-      answered("8.3.1 a :scheme of the outside", pseudo(":scheme", "https")),
+      stream("8.3.1 an empty :scheme", pseudo(":scheme", "")),
+      answered("8.3.1 the :scheme https", pseudo(":scheme", "https")),
       stream("8.3.1 a :path without its slash", pseudo(":path", "x")),
       stream("8.3.1 a :path with a fragment", pseudo(":path", "/#x")),
       stream("8.3.1 a :path with a space", pseudo(":path", "/a b")),
@@ -387,9 +386,9 @@ TEST_CASE("a connection begins with preface and SETTINGS", "[http2]") {
   check(connection("3.4 an unknown frame before SETTINGS", frame(Frame::unknown, 0, 0, "x"), protocol_error),
         preface);
   check(connection("3.4 an acknowledgement before SETTINGS", acknowledged, protocol_error), preface);
-  check(connection("3.4 one byte of the preface is another", settings(""), protocol_error),
+  check(connection("3.4 one wrong byte in the preface", settings(""), protocol_error),
         preface.substr(0, 20) + "X" + preface.substr(21));
-  check(answered("3.4 SETTINGS with some in them", settings(setting(3, 5)) + headers(1, request())), preface);
+  check(answered("3.4 SETTINGS with an entry", settings(setting(3, 5)) + headers(1, request())), preface);
 }
 
 TEST_CASE("after a client's GOAWAY open streams continue, and the connection ends without an error",

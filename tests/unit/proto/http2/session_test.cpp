@@ -549,7 +549,7 @@ TEST_CASE("a sender that keeps its queue short learns when the window has opened
   CHECK(client.session.send_window(id) == window - 5);
 }
 
-TEST_CASE("the rest of a frame can pass by the session", "[http2]") {
+TEST_CASE("skip() lets the payload of a frame bypass the session", "[http2]") {
   for (const bool measured : {true, false}) {
     Side client(Role::client), server(Role::server);
     auto head = post_head("/");

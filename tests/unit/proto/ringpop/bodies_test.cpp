@@ -125,7 +125,7 @@ TEST_CASE("an encoded body is decoded and encoded to the same bytes") {
   }
 }
 
-TEST_CASE("every captured body is decoded like by a second parser") {
+TEST_CASE("every captured body decodes to the same values as with a second parser") {
   const auto bodies = captured_bodies();
   CHECK(bodies.size() == 84);
   for (const Body& body : bodies) {
@@ -149,7 +149,7 @@ TEST_CASE("without ringpop-go's extra fields a body is encoded exactly as by rin
   CHECK(compared >= 8);
 }
 
-TEST_CASE("a truncated body is an error, and a changed one at most that") {
+TEST_CASE("a truncated body is an error, and a changed one is an error or survives a round trip") {
   for (const Body& body : captured_bodies()) {
     INFO(body.what << ", " << body.kind);
     if (body.kind == "refusal") continue;  // a refusal is valid with any body

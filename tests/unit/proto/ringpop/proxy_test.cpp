@@ -23,7 +23,7 @@ ProxyFields got(const std::string& headers) {
 
 }  // namespace
 
-TEST_CASE("a request's head is encoded like by ringpop-node") {
+TEST_CASE("a request's head is encoded as ringpop-node encodes it") {
   CHECK(encode(ProxyRequest{.method = "POST",
                             .url = "/cart?x=1",
                             .fields = {{"Host", "a"}, {"X-One", "1"}},
@@ -95,7 +95,7 @@ TEST_CASE("a head that HTTP cannot carry is refused") {
   for (int i = 0; i < 101; ++i) many_fields += (i == 0 ? "\"a" : ",\"a") + std::to_string(i) + "\":\"\"";
   std::string deep = std::string(40, '[') + std::string(40, ']');
   const std::vector<Row> rows{
-      {"nothing", ""},
+      {"an empty head", ""},
       {"null", "null"},
       {"an array", "[]"},
       {"no JSON", "{"},
@@ -105,8 +105,8 @@ TEST_CASE("a head that HTTP cannot carry is refused") {
       {"a method with a blank", R"({"method":"GE T","url":"/"})"},
       {"a method with a line break", R"({"method":"GET\r\n","url":"/"})"},
       {"a long method", R"({"method":")" + std::string(33, 'G') + R"(","url":"/"})"},
-      {"a tunnel", R"({"method":"CONNECT","url":"/"})"},
-      {"an echo", R"({"method":"TRACE","url":"/"})"},
+      {"CONNECT", R"({"method":"CONNECT","url":"/"})"},
+      {"TRACE", R"({"method":"TRACE","url":"/"})"},
       {"an absolute url", R"({"method":"GET","url":"http://a/"})"},
       {"a url with a blank", R"({"method":"GET","url":"/ HTTP/1.1"})"},
       {"a url with a line break", R"({"method":"GET","url":"/\r\nX: y"})"},

@@ -107,8 +107,8 @@ TEST_CASE("a frame that breaks the rules is refused, and the error says whether 
       {"an unknown checksum type", bad_type, WireErrc::bad_value, true},
       {"a first argument too long", request_frame(1, false, chunk(std::string(arg1_bytes_max + 1, 'x'))),
        WireErrc::too_large, false},
-      {"a continuation of nothing", continuation(1, false, chunk("a")), WireErrc::unexpected, true},
-      {"an answer's continuation of nothing", continuation(1, true, "", 0, FrameType::call_res_continue),
+      {"a continuation without a call", continuation(1, false, chunk("a")), WireErrc::unexpected, true},
+      {"an unexpected response continuation", continuation(1, true, "", 0, FrameType::call_res_continue),
        WireErrc::unexpected, true},
   };
   for (const Case& c : cases) {

@@ -16,7 +16,7 @@ std::vector<std::uint8_t> bytes_of(const std::string& s) {
 
 }  // namespace
 
-TEST_CASE("what the writer writes, the reader reads") {
+TEST_CASE("Reader reads back the values that Writer writes") {
   std::string out;
   Writer w(out);
   w.u8(0xfe);
