@@ -14,6 +14,65 @@ endif()
 add_subdirectory(bench)
 add_subdirectory(fuzz)
 ringside_test(test_fuzz DIRS fuzz LINK fuzz_targets)
-add_test(NAME check_layers COMMAND python3 ${CMAKE_SOURCE_DIR}/scripts/check_layers.py)
-add_test(NAME check_layers_self_test COMMAND python3 ${CMAKE_SOURCE_DIR}/scripts/check_layers.py --self-test)
 add_subdirectory(sim)
+
+# What CTest runs. scripts/test chooses by label.
+set(RINGSIDE_FUZZ_SECONDS 30 CACHE STRING "For how long CTest runs each fuzz target")
+set(patient nice -n 19)  # leaves the processors to the tests that wait for real clocks
+
+# check(NAME LABELS SECONDS COMMAND...): a command that runs in the root of the checkout, and passes with exit code 0.
+function(check name labels seconds)
+  add_test(NAME ${name} COMMAND ${ARGN} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${seconds})
+  if(labels STREQUAL "alone")
+    set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
+  endif()
+endfunction()
+
+# cases(NAME LABELS COMMAND...): a Catch2 binary. It is one entry, since a process for each case is slow under a sanitizer.
+# The result of each case is in catch/NAME.xml.
+file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/catch)
+function(cases name labels)
+  check(${name} "${labels}" 1800 ${ARGN} --reporter xml --out ${CMAKE_BINARY_DIR}/catch/${name}.xml)
+endfunction()
+
+check(layers style 600 python3 scripts/check_layers.py)
+check(layers_finds_planted_mistakes style 600 python3 scripts/check_layers.py --self-test)
+check(mutations_fit_the_code style 600 python3 scripts/lib/mutations.py --fit)
+check(planted_faults_fit_the_code style 600 python3 tests/monkey/planted.py --fit)
+check(format style 1800 python3 scripts/lib/format_check.py)
+
+cases(test_net "unit;threads" $<TARGET_FILE:test_net>)
+cases(test_net_on_epoll "unit;threads" env RINGSIDE_NET_IO=epoll $<TARGET_FILE:test_net>)
+cases(test_state unit ${patient} python3 scripts/lib/postgres.py $<TARGET_FILE:test_state>)
+foreach(name test_proto test_service test_fuzz)
+  cases(${name} unit ${patient} $<TARGET_FILE:${name}>)
+endforeach()
+
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
+  cases(test_core optimised ${patient} $<TARGET_FILE:test_core> "*")  # the slow cases too
+  cases(test_allocations optimised $<TARGET_FILE:test_allocations>)  # short, and its workers have real clocks
+  set(simulator ${patient} $<TARGET_FILE:ringside_sim_tool>)
+  check(simulator_seeds_that_found_something optimised 600 ${simulator} --regressions tests/sim/regressions.txt)
+  check(simulator_budgets optimised 600 ${patient} python3 scripts/lib/budgets.py)
+  check(simulator_200_seeds optimised 600 ${simulator} --count 200 --twice-every 100)
+  check(simulator_hour_of_loss optimised 600 ${simulator} --lossy-hours 1)
+
+  # These measure, and so want the machine for themselves. The benchmarks only show that they still run.
+  set(briefly --build ${CMAKE_BINARY_DIR} --rounds 1 --seconds 0.3 --warmup 0.1)
+  check(benchmark_forward alone 120 python3 tests/bench/forward.py ${briefly} --connections 16,1 --body 16
+        --only direct,relay,ringside,ringside_epoll,ringside_unix,ringside_tls)
+  check(benchmark_tchannel alone 120 python3 tests/bench/tchannel.py ${briefly} --only direct,relay,tchannel,http)
+  check(benchmark_state alone 120 python3 tests/bench/state.py ${briefly} --only hot,cold)
+  check(benchmark_keys alone 120 python3 tests/bench/keys.py ${briefly} --only alarms,calls --alarms 1000)
+  check(benchmark_ring alone 120 python3 tests/bench/ring.py --build ${CMAKE_BINARY_DIR} --rounds 1 --seconds 0.01)
+  check(overload alone 120 python3 tests/bench/overload.py --build ${CMAKE_BINARY_DIR} --seconds 5 --loose)
+  check(demo alone 600 ${CMAKE_SOURCE_DIR}/scripts/demo)
+else()
+  cases(test_core unit ${patient} $<TARGET_FILE:test_core>)
+endif()
+
+if(RINGSIDE_FUZZ)
+  # The seed is fixed, so that a change is not judged by luck. `scripts/dev nightly` draws its seeds.
+  check(fuzzing fuzzing 1800 python3 scripts/lib/fuzz.py --seconds ${RINGSIDE_FUZZ_SECONDS} --seed 1)
+endif()

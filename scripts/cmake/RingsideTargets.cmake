@@ -95,8 +95,8 @@ function(ringside_joined)
   target_link_libraries(ringside_joined PUBLIC ${fast} ${small} ${rare} PRIVATE ringside_warnings)
 endfunction()
 
-# ringside_test(NAME DIRS unit/swim ... LINK ...): one Catch2 binary, and one CTest, of all *_test.cpp below the
-# folders. Tests tagged [.slow] run only when asked for.
+# ringside_test(NAME DIRS unit/swim ... LINK ...): one Catch2 binary of all *_test.cpp below the folders.
+# Tests tagged [.slow] run only when asked for.
 function(ringside_test name)
   cmake_parse_arguments(ARG "" "" "DIRS;LINK" ${ARGN})
   set(sources "")
@@ -128,5 +128,4 @@ function(ringside_test name)
     target_compile_options(${name} PRIVATE -fno-sanitize=undefined)
   endif()
   target_link_libraries(${name} PRIVATE ${ARG_LINK} Catch2::Catch2WithMain ringside_warnings)
-  add_test(NAME ${name} COMMAND ${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 endfunction()

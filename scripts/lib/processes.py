@@ -15,6 +15,7 @@ import time
 _libc = ctypes.CDLL(None)
 _PORTS_IN_BLOCK = 64
 _ports = []  # reserved, and not given out yet
+_locks = []  # one socket for each reserved block
 
 
 def die_with_parent():
@@ -37,10 +38,18 @@ def reserve_ports():
         except OSError:
             lock.close()
             continue
-        atexit.register(lock.close)
+        _locks.append(lock)
         _ports.extend(random.SystemRandom().sample(range(first, first + _PORTS_IN_BLOCK), _PORTS_IN_BLOCK))
         return
     raise OSError("all blocks of ports are reserved by tests")
+
+
+@atexit.register
+def release_ports():
+    """Gives all blocks back. There are about 350, which is too few for a process that runs all tests."""
+    _ports.clear()
+    while _locks:
+        _locks.pop().close()
 
 
 def free_port():

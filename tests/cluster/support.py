@@ -1,7 +1,4 @@
-"""Shared by the cluster tests: the binary under test, clusters that end with their test, logs of failed tests.
-
-Run one file: RINGSIDE_BINARY=build/release/ringside python3 -m unittest discover -s tests/cluster -p 'test_keys.py'
-"""
+"""Shared by the cluster tests: the binary under test, clusters that end with their test, logs of failed tests."""
 import http.server
 import os
 import pathlib
@@ -15,7 +12,7 @@ import unittest
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "scripts" / "lib"))
 from cluster import Cluster, clean_environment, fetch, route  # noqa: E402,F401
-from processes import cpu_seconds, free_port, resident_bytes, wait_until  # noqa: E402,F401
+from processes import Timeout, cpu_seconds, free_port, resident_bytes, wait_until  # noqa: E402,F401
 
 BINARY = pathlib.Path(os.environ.get("RINGSIDE_BINARY", ROOT / "build" / "release" / "ringside")).resolve()
 ECHO = ["python3", ROOT / "tests" / "apps" / "echo.py"]

@@ -12,11 +12,14 @@ import threading
 import time
 import unittest
 
+import pytest
+
 from support import ROOT, ClusterTest, route, run, serve, wait_until
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 from due_alarms import write_alarms  # noqa: E402
 
+pytestmark = pytest.mark.keyed
 PATIENCE = 20  # seconds: a bound, not an expectation
 MANY = int(os.environ.get("RINGSIDE_ALARMS", 1000))
 

@@ -12,8 +12,11 @@ import threading
 import time
 import unittest
 
+import pytest
+
 from support import ClusterTest, fetch, route
 
+pytestmark = pytest.mark.data_plane
 REQUESTS = int(os.environ.get("RINGSIDE_APP_REQUESTS", "4000"))
 CLIENTS = 50
 PATIENCE = 30  # a bound, not an expectation

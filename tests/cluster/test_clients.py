@@ -10,8 +10,11 @@ import shutil
 import subprocess
 import unittest
 
+import pytest
+
 from support import ECHO, ROOT, SharedClusterTest, metric, route
 
+pytestmark = pytest.mark.data_plane
 BODY = bytes(range(256)) * 1024 * 4  # 1 MiB
 
 

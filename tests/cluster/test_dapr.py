@@ -14,12 +14,15 @@ import threading
 import time
 import unittest
 
+import pytest
+
 import actor_cases
 from support import ACTORS, ClusterTest, free_port, run, serve, wait_until
 import daprd
 from postgres import Postgres, programs
 from processes import Process, accepts
 
+pytestmark = [pytest.mark.data_plane, pytest.mark.keyed]
 KILLS = int(os.environ.get("RINGSIDE_DAPR_KILLS", 5))
 
 

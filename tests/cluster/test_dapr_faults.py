@@ -10,9 +10,12 @@ import subprocess
 import threading
 import unittest
 
+import pytest
+
 from keyed import PATIENCE, state
 from support import ROOT, AppServer, ClusterTest, fetch, free_port, wait_until
 
+pytestmark = pytest.mark.keyed
 MESSAGE_MAX = 4 * 1024 * 1024
 INVALID_ARGUMENT, ALREADY_EXISTS, PERMISSION_DENIED, RESOURCE_EXHAUSTED, UNIMPLEMENTED, INTERNAL = 3, 6, 7, 8, 12, 13
 Request = collections.namedtuple("Request", "verb path headers body")

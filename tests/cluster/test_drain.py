@@ -6,7 +6,11 @@ import threading
 import time
 from urllib.parse import unquote
 
+import pytest
+
 from support import ClusterTest, ECHO, fetch, metric, receiver, route, run, wait_until
+
+pytestmark = pytest.mark.data_plane
 
 
 class Drain(ClusterTest):

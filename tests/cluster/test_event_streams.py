@@ -5,8 +5,11 @@ import shutil
 import signal
 import unittest
 
+import pytest
+
 from support import ROOT, ClusterTest, SharedClusterTest, resident_bytes, route, wait_until
 
+pytestmark = pytest.mark.data_plane
 COUNT = 1000
 EVENTS = 10
 

@@ -3,7 +3,7 @@
 These variables make the presence test longer. This is 40,000 players, 2,000 heartbeats per second, offline after 30 seconds (by default
 after three missed heartbeats), for 10 minutes, with a restart of each member and then a kill:
 
-    EXAMPLES_PLAYERS=40000 EXAMPLES_RATE=2000 EXAMPLES_OFFLINE=30 EXAMPLES_MINUTES=10 python3 -m unittest discover -s tests/cluster -p test_examples.py -k players
+    EXAMPLES_PLAYERS=40000 EXAMPLES_RATE=2000 EXAMPLES_OFFLINE=30 EXAMPLES_MINUTES=10 scripts/dev test tests/cluster/test_examples.py -s -k players
 """
 import http.client
 import itertools

@@ -6,8 +6,11 @@ import json
 import socket
 import threading
 
+import pytest
+
 from support import ECHO, ClusterTest, SharedClusterTest, fetch, route
 
+pytestmark = pytest.mark.data_plane
 KEYS = [f"user:{i}" for i in range(40)]
 
 

@@ -7,8 +7,11 @@ import signal
 import threading
 import unittest
 
+import pytest
+
 from support import ClusterTest, fetch, free_port, metric, wait_until
 
+pytestmark = pytest.mark.data_plane
 COUNT = int(os.environ.get("RINGSIDE_HELD", 400))
 ROUTES = """
 routes:

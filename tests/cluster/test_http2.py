@@ -7,7 +7,11 @@ import shutil
 import subprocess
 import unittest
 
+import pytest
+
 from support import ECHO, ROOT, SharedClusterTest, fetch, route
+
+pytestmark = pytest.mark.data_plane
 
 HTTP2_ECHO = ["node", ROOT / "tests" / "apps" / "http2_echo.js"]
 

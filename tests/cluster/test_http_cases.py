@@ -3,7 +3,11 @@ valid request on the same connection; at the owner itself, and over two hops; on
 import itertools
 import unittest
 
+import pytest
+
 from http_cases import GOOD, Client, HttpCaseTest, bytes_of, cases, keyed
+
+pytestmark = pytest.mark.data_plane
 
 # Fields that we add to a request or write anew: never compared byte for byte.
 OURS = {b"ringside-key", b"ringside-from", b"ringside-hops", b"ringside-owner", b"ringside-version", b"via", b"x-request-id",

@@ -5,8 +5,12 @@ import struct
 import threading
 import unittest
 
+import pytest
+
 from http_cases import GOOD, KEY_LINE, OK, PATIENCE, Client, HttpCaseTest, bytes_of, cases, keyed
 from support import resident_bytes, sanitized, wait_until
+
+pytestmark = pytest.mark.data_plane
 
 
 AFTER = b"GET /after HTTP/1.1\r\nHost: a\r\n" + KEY_LINE + b"\r\n"

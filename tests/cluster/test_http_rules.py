@@ -4,8 +4,11 @@ what the app must receive: the start of its head, fields with their values (None
 import re
 import unittest
 
+import pytest
+
 from http_cases import KEY_LINE, Client, HttpCaseTest, keyed
 
+pytestmark = pytest.mark.data_plane
 HOST = b"Host: a\r\n"
 CHUNKED = b"Transfer-Encoding: chunked\r\n"
 SECRET_KEY = b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"

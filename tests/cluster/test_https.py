@@ -7,8 +7,12 @@ import socket
 import ssl
 import subprocess
 
+import pytest
+
 from support import ECHO, free_port, metric, receiver, route, run, wait_until
 from test_certificates import CertificateTest
+
+pytestmark = pytest.mark.data_plane
 
 
 class Https(CertificateTest):

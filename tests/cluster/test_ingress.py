@@ -4,8 +4,11 @@ import shutil
 import subprocess
 import unittest
 
+import pytest
+
 from support import ECHO, ClusterTest, SharedClusterTest, fetch, free_port, run
 
+pytestmark = pytest.mark.data_plane
 ROUTES = """
 ingress: {hosts: [shop.example]}
 routes:

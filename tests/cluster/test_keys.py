@@ -3,8 +3,11 @@ literal."""
 import http.client
 from urllib.parse import quote, unquote_to_bytes
 
+import pytest
+
 from support import ECHO, SharedClusterTest, route
 
+pytestmark = pytest.mark.data_plane
 LIMIT = 4096
 KEYS = {
     "plain": b"user:42",

@@ -6,9 +6,12 @@ milliseconds (decision 0073).
 import contextlib
 import itertools
 
+import pytest
+
 import test_tchannel
 from support import ECHO, ClusterTest, route, run
 
+pytestmark = pytest.mark.data_plane
 KILLS = 3
 
 

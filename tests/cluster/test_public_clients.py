@@ -4,11 +4,14 @@ import socket
 import subprocess
 import sys
 
+import pytest
+
 from support import ROOT, ClusterTest, fetch, free_port, route, run, wait_until
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 from recorder import Recorder  # noqa: E402
 
+pytestmark = pytest.mark.keyed
 PATIENCE = 20  # seconds: a bound, not an expectation
 ALL_PATHS = '[{match: "/**", key: "{header:X-User}"}]'
 USER = {"X-User": "u"}

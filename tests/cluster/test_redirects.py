@@ -2,8 +2,11 @@
 import sys
 import urllib.request
 
+import pytest
+
 from support import ROOT, ClusterTest, route
 
+pytestmark = pytest.mark.data_plane
 REDIRECTING = [sys.executable, ROOT / "tests" / "apps" / "redirecting.py"]
 
 

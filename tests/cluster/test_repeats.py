@@ -10,8 +10,11 @@ import random
 import threading
 import unittest
 
+import pytest
+
 from support import ROOT, ClusterTest, route
 
+pytestmark = pytest.mark.keyed
 REQUESTS = int(os.environ.get("RINGSIDE_REPEATS", 2000))
 CLIENTS = 32
 KEYS = 1000

@@ -3,8 +3,12 @@ import json
 import threading
 import unittest
 
+import pytest
+
 from keyed import PATIENCE, TwoHosts, state
 from support import metric, route, wait_until
+
+pytestmark = pytest.mark.keyed
 
 
 def raw(*fields, status=200, trailer="", before=""):

@@ -11,12 +11,15 @@ import signal
 import sys
 import unittest
 
+import pytest
+
 from support import ROOT, ClusterTest, run, wait_until
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 from ledger import balance  # noqa: E402
 from open_load import OpenLoad  # noqa: E402
 
+pytestmark = pytest.mark.data_plane
 RATE = float(os.environ.get("RINGSIDE_LOAD_RATE", 500))
 OLD = os.environ.get("RINGSIDE_OLD_BINARY")
 ROUNDS = int(os.environ.get("RINGSIDE_ROLLING_ROUNDS", 1))

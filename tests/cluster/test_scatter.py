@@ -6,8 +6,11 @@ import pathlib
 import threading
 import unittest
 
+import pytest
+
 from support import AppServer, ClusterTest, run, sanitized, serve, wait_until
 
+pytestmark = pytest.mark.data_plane
 PATIENCE = 30  # seconds: a bound, not an expectation
 LARGE = 10 * 1024 * 1024
 

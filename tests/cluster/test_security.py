@@ -7,12 +7,16 @@ import socket
 import subprocess
 import sys
 
+import pytest
+
 from support import ClusterTest, ECHO, ROOT, free_port, metric, route, run, wait_until
 
 from load import Load
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 import tchannel  # noqa: E402
+
+pytestmark = pytest.mark.data_plane
 
 
 def refused(reason):

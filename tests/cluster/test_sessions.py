@@ -10,8 +10,11 @@ import socketserver
 import threading
 import unittest
 
+import pytest
+
 from support import ClusterTest, fetch, free_port, metric, wait_until
 
+pytestmark = pytest.mark.data_plane
 ROUTES = """
 routes:
   - {match: "/shop/**", session: {cookie: sid}}

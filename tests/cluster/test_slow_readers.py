@@ -7,8 +7,11 @@ import statistics
 import time
 import unittest
 
+import pytest
+
 from support import ROOT, SharedClusterTest, fetch, resident_bytes, route, sanitized
 
+pytestmark = pytest.mark.data_plane
 MIB = 1024 * 1024
 SIZE = 64 * MIB
 STREAM_MAX = (256 + 64 + 32) * 1024  # limits.hpp: stream_window_bytes, and an AppConnection's head_bytes and read_ahead_bytes

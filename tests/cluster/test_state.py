@@ -14,11 +14,14 @@ import threading
 import time
 import unittest
 
+import pytest
+
 from support import BINARY, ROOT, ClusterTest, SharedClusterTest, clean_environment, fetch, metric, route, run, serve, wait_until
 from keyed import PATIENCE, App, TwoHosts, state
 from postgres import Postgres, programs
 from processes import Process
 
+pytestmark = [pytest.mark.data_plane, pytest.mark.keyed]
 PAUSE = 1  # seconds; more than limits::state_pause
 COUNTER = ["python3", ROOT / "tests" / "apps" / "counter.py"]
 

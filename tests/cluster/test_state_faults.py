@@ -8,6 +8,8 @@ import os
 import sys
 import unittest
 
+import pytest
+
 from faulty_cluster import FaultyCluster
 from support import ROOT, route, wait_until
 from postgres import Postgres, programs
@@ -16,6 +18,7 @@ sys.path.insert(0, str(ROOT / "tests" / "support"))
 import counts  # noqa: E402
 from open_load import OpenLoad  # noqa: E402
 
+pytestmark = pytest.mark.keyed
 RATE = float(os.environ.get("RINGSIDE_LOAD_RATE", 300))
 KEYS = [f"counter:{number}" for number in range(50)]
 

@@ -3,9 +3,12 @@ import json
 import subprocess
 import unittest
 
+import pytest
+
 from keyed import PATIENCE, state
 from support import ROOT, ClusterTest, wait_until
 
+pytestmark = pytest.mark.keyed
 PROGRAM = ["node", ROOT / "tests" / "apps" / "grpc_state.js"]
 
 

@@ -7,9 +7,13 @@ import sqlite3
 import subprocess
 import unittest
 
+import pytest
+
 from keyed import PATIENCE, App, state
 from support import ClusterTest, metric, route, wait_until
 from postgres import Postgres, programs
+
+pytestmark = pytest.mark.keyed
 
 
 def keep_body(method, headers, body):

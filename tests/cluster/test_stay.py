@@ -9,8 +9,11 @@ import sqlite3
 import threading
 import unittest
 
+import pytest
+
 from support import ClusterTest, fetch, free_port, route, run, serve, wait_until
 
+pytestmark = pytest.mark.keyed
 ROUTES = 'routes: [{match: "/{room}", key: "{room}", stay: true}]'
 ROOMS = [f"room-{number}" for number in range(60)]
 STATE_ROUTES = 'routes: [{match: "/plain/{room}", key: "{room}"}, {match: "/{room}", key: "{room}", stay: true}]'

@@ -8,9 +8,13 @@ import subprocess
 import threading
 import unittest
 
+import pytest
+
 from keyed import PATIENCE, TwoHosts, state
 from support import free_port, route, run, serve, wait_until
 from postgres import Postgres, programs
+
+pytestmark = pytest.mark.keyed
 
 
 class Repeats(TwoHosts):

@@ -11,8 +11,11 @@ import shutil
 import time
 import unittest
 
+import pytest
+
 from support import ROOT, SharedClusterTest, route
 
+pytestmark = pytest.mark.data_plane
 MIB = 1024 * 1024
 SIZE = int(os.environ.get("RINGSIDE_TRANSFER_MIB", "64")) * MIB
 BLOCK = 64 * 1024

@@ -6,12 +6,15 @@ import signal
 import sys
 import unittest
 
+import pytest
+
 from support import ROOT, ClusterTest, SharedClusterTest, free_port, route, wait_until
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 from tchannel import (BAD_REQUEST, CANCELLED, CRC32, DECLINED, ERROR, NETWORK, NO_ID, TIMEOUT,  # noqa: E402
                       Call, CallError, Connection, Wire, call_frames, cancel_frame, parse_error)
 
+pytestmark = pytest.mark.data_plane
 APP = ["python3", ROOT / "tests" / "apps" / "tchannel_echo.py"]
 KEYS = [f"user:{i}" for i in range(40)]
 

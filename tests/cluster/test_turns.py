@@ -7,9 +7,12 @@ import socket
 import threading
 import unittest
 
+import pytest
+
 from keyed import PATIENCE, TwoHosts, state
 from support import fetch, free_port, metric, route, wait_until
 
+pytestmark = pytest.mark.keyed
 UPGRADE = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: k\r\n\r\n"
 
 

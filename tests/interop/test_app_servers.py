@@ -5,6 +5,8 @@ import subprocess
 import sys
 import unittest
 
+import pytest
+
 import mixed
 import namespaces
 from processes import die_with_parent
@@ -13,6 +15,8 @@ from support import BINARY
 SUITE = mixed.peers.HERE / "app_servers" / "suite.py"
 sys.path.append(str(SUITE.parent))
 import suite  # noqa: E402
+
+pytestmark = [pytest.mark.long, pytest.mark.early]
 
 
 class AppServers(unittest.TestCase):

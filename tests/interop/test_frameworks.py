@@ -2,11 +2,15 @@
 import subprocess
 import unittest
 
+import pytest
+
 import mixed  # noqa: F401 (finds `support`)
 import namespaces
 from frameworks import suite
 from processes import die_with_parent
 from support import BINARY
+
+pytestmark = [pytest.mark.long, pytest.mark.early]
 
 
 class Frameworks(unittest.TestCase):

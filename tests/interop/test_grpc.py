@@ -5,8 +5,12 @@ import json
 import subprocess
 import unittest
 
+import pytest
+
 import peers
 from mixed import ClusterTest, wait_until
+
+pytestmark = pytest.mark.data_plane
 
 CANCELLED, INVALID_ARGUMENT, DEADLINE_EXCEEDED, NOT_FOUND, UNAVAILABLE = 1, 3, 4, 5, 14
 

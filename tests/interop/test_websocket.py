@@ -9,9 +9,12 @@ import subprocess
 import threading
 import unittest
 
+import pytest
+
 import peers
 from mixed import ClusterTest, wait_until
 
+pytestmark = pytest.mark.data_plane
 MIB = 1024 * 1024
 PATIENCE = 20  # a bound, not an expectation
 

@@ -8,9 +8,13 @@ import subprocess
 import sys
 import unittest
 
+import pytest
+
 MONKEY = pathlib.Path(__file__).resolve().parent / "monkey.py"
 sys.path.append(str(MONKEY.parent.parent.parent / "scripts" / "lib"))
 from processes import die_with_parent  # noqa: E402
+
+pytestmark = [pytest.mark.early, pytest.mark.keyed]
 
 
 class Monkey(unittest.TestCase):

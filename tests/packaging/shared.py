@@ -1,7 +1,4 @@
-"""Shared by the packaging tests: the binary under test, and the tools of the system, or a skip if one is missing.
-
-Run one file: RINGSIDE_BINARY=build/release/ringside python3 -m unittest discover -s tests/packaging -p 'test_service.py'
-"""
+"""Shared by the packaging tests: the binary under test, and the tools of the system, or a skip if one is missing."""
 import os
 import pathlib
 import shutil

@@ -7,7 +7,11 @@ import subprocess
 import time
 import unittest
 
+import pytest
+
 from shared import BINARY, TempFolderTest, needs, ringside, run
+
+pytestmark = pytest.mark.release_only
 
 # Typed words, the words that must be offered, and those that must not.
 CASES = [

@@ -6,8 +6,11 @@ import shlex
 import unittest
 from urllib.parse import urlsplit
 
+import pytest
+
 from shared import CONFIG, ROOT, needs, ringside, run, yaml
 
+pytestmark = pytest.mark.release_only
 FOLDER = CONFIG / "compose"
 FILES = sorted(FOLDER.glob("*.yaml"))
 KEYS = {"image", "build", "command", "entrypoint", "environment", "ports", "volumes", "networks", "network_mode", "depends_on",

@@ -9,12 +9,15 @@ import sys
 import time
 import unittest
 
+import pytest
+
 from engine import BUILDS, Engine, Load, Project
 from shared import CONFIG, ROOT, wait_until
 
 sys.path.insert(0, str(ROOT / "scripts" / "lib"))
 from postgres import Postgres, programs  # noqa: E402
 
+pytestmark = [pytest.mark.early, pytest.mark.release_only]
 MIB = 1024 * 1024
 RATE = 500
 REQUESTS = int(os.environ.get("RINGSIDE_ENGINE_REQUESTS", 500))
@@ -76,9 +79,8 @@ class Image(EngineTest):
         used, unit = re.match(r"([\d.]+)(\w+)", engine.must("docker", "stats", "--no-stream", "--format={{.MemUsage}}", container)).groups()
         self.assertEqual(unit, "MiB")
         self.assertLess(float(used), 8)
-        began = time.monotonic()
-        engine.must("docker", "stop", container)
-        self.assertLess(time.monotonic() - began, 2)
+        # A daemon that waits for app.grace or for a timeout of the drain (5 s or more) is killed, and has another exit code.
+        engine.must("docker", "stop", "--time=4", container)
         self.assertEqual(engine.inspect(container, ".State.ExitCode"), "0")
 
     def test_a_cpu_limit_counts_for_the_number_of_workers(self):
@@ -145,9 +147,9 @@ class Files(EngineTest):
         self.assertIn(self.cart("user:1")["app"], ("app-a", "app-b"))
         ask = "import urllib.request as r; print(r.urlopen('http://localhost:5000/ask/user:1').status)"
         self.assertEqual(self.project.ask("app-b", "python3", "-c", ask), (0, "200"))
-        began = time.monotonic()
+        app, = self.project.containers("app-a")
         self.project.compose("stop", "app-a")
-        self.assertLess(time.monotonic() - began, 8, "the app ends with SIGTERM, not after the grace period of 10 s")
+        self.assertIn(engine.inspect(app, ".State.ExitCode"), ("0", "143"), "the app ends with SIGTERM, and is not killed (137)")
 
     def test_socket_the_api_is_on_no_port(self):
         self.up("socket", TWO)
@@ -208,7 +210,7 @@ class Changes(EngineTest):
         self.addCleanup(engine.run, "docker", "rm", "--force", self.load.container)
 
     def end(self, seconds=10):
-        """Every key had an answer within this time."""
+        """Every key had an answer within this time. The guide promises about 7 s for a silent host; the rest is margin."""
         report = self.load.stop()
         if "RINGSIDE_ENGINE_REQUESTS" in os.environ:
             print(report, file=sys.stderr)

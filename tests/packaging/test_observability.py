@@ -2,8 +2,11 @@
 import json
 import re
 
+import pytest
+
 from shared import BINARY, CONFIG, Cluster, TempFolderTest, needs, run, yaml
 
+pytestmark = pytest.mark.release_only
 RULES = CONFIG / "prometheus" / "ringside.rules.yaml"
 DASHBOARD = CONFIG / "grafana" / "ringside.json"
 SELECTOR = re.compile(r"\b(ringside_\w+)(?:\{([^}]*)\})?")

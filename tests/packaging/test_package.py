@@ -2,8 +2,11 @@
 import re
 import unittest
 
+import pytest
+
 from shared import BINARY, CONFIG, ROOT, TempFolderTest, needs, pages, ringside, run
 
+pytestmark = pytest.mark.release_only
 BUILD = BINARY.parent
 FILES = {
     "usr/bin/ringside", "lib/systemd/system/ringside.service", "etc/ringside/ringside.yaml",

@@ -5,8 +5,11 @@ import signal
 import socket
 import time
 
+import pytest
+
 from shared import BINARY, CONFIG, ROOT, Cluster, TempFolderTest, needs, ringside, run, wait_until
 
+pytestmark = pytest.mark.release_only
 UNIT = CONFIG / "systemd" / "ringside.service"
 
 

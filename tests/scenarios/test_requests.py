@@ -8,12 +8,17 @@ import socket
 import time
 import unittest
 
+import pytest
+
 from scenario import ScenarioTest, Timeline, USUAL, wait_until
 from support import ECHO, metric, route, sanitized
 
+pytestmark = pytest.mark.data_plane
 KEYS = [f"user:{i}" for i in range(60)]
 MIB = 1024 * 1024
-IN_TIME = 6.5  # seconds until a request has reached the next owner of its key; the death is proved within one
+# Seconds until a request has reached the next owner of its key. README.md promises that keys move within one, and that waiting
+# requests follow. The rest is margin.
+IN_TIME = 6.5
 
 
 def used_data(pid):

@@ -3,10 +3,13 @@ member.
 """
 import unittest
 
+import pytest
+
 import peers
 from mixed import KEYS, MixedTest
 from support import free_port, wait_until
 
+pytestmark = pytest.mark.data_plane
 BODIES = ["", "short", "text " * 60_000]  # the last one needs several frames
 
 
