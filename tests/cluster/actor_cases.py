@@ -3,6 +3,7 @@ better. The module is the app and the client in one: it answers the sidecar, cal
 
 Each method of a class of cases is one, and its docstring says what has to happen.
 """
+import contextlib
 import json
 import threading
 import time
@@ -14,6 +15,8 @@ from email.message import Message
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import quote, unquote, urlsplit
+
+from support import Timeout, wait_until
 
 IDLE = 3  # seconds until an actor of the type "brief" is deactivated
 CONFIG = {
@@ -161,14 +164,13 @@ class Actor:
 
     def wait(self, part, count=1, seconds=15):
         """Waits for so many requests with this text in their verb and path, and returns them."""
-        end = time.time() + seconds
-        while True:
-            found = [request for request in list(self.requests) if part in f"{request.verb} {request.path}"]
-            if len(found) >= count:
-                return found
-            if time.time() > end:
-                raise Fault(f"the app got {len(found)} requests with {part!r} in {seconds} s; Dapr sends {count}")
-            time.sleep(0.02)
+        def found():
+            return [request for request in list(self.requests) if part in f"{request.verb} {request.path}"]
+        try:
+            wait_until(lambda: len(found()) >= count, seconds, "requests")
+        except Timeout:
+            raise Fault(f"the app got {len(found())} requests with {part!r} in {seconds} s; Dapr sends {count}") from None
+        return found()
 
 
 def active(kind="plain", host=0):
@@ -209,7 +211,8 @@ def check_error(answer, status, code):
 
 
 def check_times(requests, start, *due):
-    """Checks that one request comes at each time (seconds after start), or up to 2 s later on a busy machine."""
+    """Checks that one request comes at each time that was promised to the app (seconds after start), or up to 2 s later on a
+    busy machine."""
     time.sleep(max(0, start + due[-1] + 2 - time.time()))
     seen = [round(request.start - start, 1) for request in requests]
     if len(seen) != len(due) or not all(-0.2 <= at - wanted <= 2 for at, wanted in zip(seen, due)):
@@ -379,12 +382,15 @@ class Turns(Cases):
 
     def other_actors_do_not_wait(self):
         """Different actors work at the same time."""
-        crowd = [active() for _ in range(6)]
+        def meet(_):
+            with contextlib.suppress(threading.BrokenBarrierError):
+                all_inside.wait()
+            return reply()
+        crowd, all_inside = [active() for _ in range(6)], threading.Barrier(6, timeout=15)
         for actor in crowd:
-            actor.method = slow(1)
-        start = time.time()
+            actor.method = meet
         check("statuses", {it.result().status for it in [background.submit(actor.call) for actor in crowd]}, {200})
-        check("six calls of 1 s take less than 3 s", time.time() - start < 3, True)
+        check("six calls are in the apps at the same time", not all_inside.broken, True)
 
     def call_to_itself_waits(self):
         """Without reentrancy a call from an actor to itself waits for ever; when it is given up, the actor goes on."""
@@ -557,7 +563,7 @@ class Busy(Cases):
             actor.schedule(name, {"dueTime": "0s"})
         actor.wait("PUT", 3)
         check("status of the call", call.result().status, 200)
-        time.sleep(1.5)
+        wait_until(lambda: all(request.end < float("inf") for request in actor.requests), 15, "the callbacks end")
         check_turns(actor.requests)
 
 
@@ -675,13 +681,15 @@ class Better(Cases):
 
     def slow_timer_delays_no_other(self):
         """With Dapr all timers of a sidecar run one after another."""
-        sleeper, other = active(), active()
-        sleeper.method = slow(3)
+        sleeper, other, released = active(), active(), threading.Event()
+        sleeper.method = lambda request: reply(status=200 if released.wait(30) else 500)
         sleeper.schedule("timers/t", {"dueTime": "0s"})
         sleeper.wait("timer")
-        start = time.time()
         other.schedule("timers/t", {"dueTime": "100ms"})
-        check("the other one's timer is late", other.wait("timer")[0].start - start > 1.5, False)
+        try:
+            other.wait("timer")
+        finally:
+            released.set()
 
     def chain_of_calls_has_a_depth(self):
         """maxStackDepth is 3: the fourth call of an actor to itself is an error, and the others end well."""
@@ -710,29 +718,27 @@ class Better(Cases):
 
 def wait_until_ready(seconds=60):
     """Waits until calls at every sidecar reach every app."""
-    end, reached = time.time() + seconds, set()
-    while len(reached) < len(apps) ** 2:
-        if time.time() > end:
-            raise Fault(f"after {seconds} s these sidecars reach these apps: {sorted(reached) or 'none'}")
+    def all_reached():
         actor = Actor()
         for sidecar in range(len(apps)):
-            try:
+            with contextlib.suppress(OSError):
                 if actor.call(host=sidecar, timeout=1).status == 200:
                     reached.add((sidecar, actor.host))
-            except OSError:
-                time.sleep(0.1)
+        return len(reached) == len(apps) ** 2
+    reached = set()
+    try:
+        wait_until(all_reached, seconds, "the sidecars are ready")
+    except Timeout:
+        raise Fault(f"after {seconds} s these sidecars reach these apps: {sorted(reached) or 'none'}") from None
 
 
 def wait_for_host(actor, host, seconds=30):
     """Calls an actor until it answers from the host given."""
-    end = time.time() + seconds
-    while actor.host != host:
-        if time.time() > end:
-            raise Fault(f"the actor is not at the other host after {seconds} s; Dapr moves it within ten")
-        try:
+    def has_moved():
+        with contextlib.suppress(OSError):
             actor.call(timeout=1)
-        except OSError:
-            time.sleep(0.1)
+        return actor.host == host
+    wait_until(lambda: actor.host == host or has_moved(), seconds, "the actor is at the other host, as with Dapr within 10 s")
 
 
 def run(case):

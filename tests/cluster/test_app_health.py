@@ -110,6 +110,7 @@ class AppHealth(ClusterTest):
         killed_at = time.monotonic()
         b.app.kill(signal.SIGKILL)
         b.app.wait()
+        dead_at = time.monotonic()
         down = a.get("/v1/app").json()["state"], wait_until(
             lambda: metric(b, "ringside_app_waiting") > 0, 10, "requests wait for the app", [b.daemon])
         self.assertEqual(down[0], "up")
@@ -137,7 +138,8 @@ class AppHealth(ClusterTest):
         for sent in failed:
             self.assertEqual((sent.method, sent.status), ("POST", 502), sent)
             self.assertEqual(json.loads(sent.body)["executed"], "maybe", sent)
-            self.assertTrue(sent.began < killed_at + 1 and sent.ended > killed_at - 1, f"{sent}, killed at {killed_at}")
+            # The guide promises that only requests inside the app fail. A busy daemon may take a second to notice its death.
+            self.assertTrue(killed_at < sent.ended and sent.began < dead_at + 1, f"{sent}, killed at {killed_at}")
         for sent in load.sent:
             times = ran[sent.id]
             if sent.status == 200:
@@ -163,7 +165,8 @@ class AppHealth(ClusterTest):
         verdict = time.monotonic()
         wait_until(lambda: all(a.get(route(k))["Ringside-Served-By"] == "a" for k in keys), 10, "a answers for b", [a.daemon])
         moved_in = time.monotonic() - verdict
-        self.assertLess(moved_in, 2)
+        # The guide promises that the keys move when app.grace ends. The margin is less than a suspicion of b would take (5 s).
+        self.assertLess(moved_in, 4)
         waiting.join()
         self.assertEqual((answers[0].status, answers[0]["Ringside-Served-By"]), (200, "a"), answers[0])
 
@@ -219,6 +222,7 @@ class AppHealth(ClusterTest):
         wait_until(lambda: all(a.owner(key) == "a" for key in keys), 30, "a owns the keys", [a.daemon, b.daemon])
         took = time.monotonic() - stopped
         print(f"\nthe keys of an app that hangs have moved after {took:.1f} s")
+        # The defaults of app.health promise 9 s: three checks, each with an interval of 2 s and a timeout of 1 s. The rest is margin.
         self.assertLess(took, 15)
         self.assertIn("no answer within 1s", b.get("/v1/app").json()["reason"])
         self.assertEqual({a.get(route(key))["Ringside-Served-By"] for key in keys}, {"a"})

@@ -30,11 +30,9 @@ class Membership(ClusterTest):
         for host in self.cluster.hosts:
             host.seeds = [other.peer for other in self.cluster.hosts]
             host.start_daemon()
-        last_start = time.monotonic()
+        # The promise of tests/README.md. An idle machine needs about 0.5 s; the rest is margin.
         wait_until(lambda: all(h.ready() for h in self.cluster.hosts) and self.cluster.agree(), 3, "five daemons agree",
                    self.cluster.processes())
-        took = time.monotonic() - last_start
-        self.assertLess(took, 3)
 
         views = [owners(host) for host in self.cluster.hosts]
         self.assertEqual(set(views[0]), set(KEYS))

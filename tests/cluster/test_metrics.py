@@ -1,10 +1,9 @@
 """/metrics, read by a strict parser of the Prometheus format; traffic must not create series."""
 import math
 import re
-import time
 import unittest
 
-from support import ClusterTest, ECHO, SharedClusterTest, route
+from support import ClusterTest, ECHO, SharedClusterTest, cpu_seconds, route
 
 NAME = r"[a-zA-Z_:][a-zA-Z0-9_:]*"
 SAMPLE = re.compile(rf"({NAME})(?:\{{(.*)\}})? (\S+)")
@@ -134,15 +133,13 @@ class Metrics(SharedClusterTest):
         a, b = (self.page(host) for host in self.cluster.hosts)
         self.assertEqual({k for f in a.values() for k in f.samples}, {k for f in b.values() for k in f.samples})
 
-    def test_a_scrape_takes_a_few_milliseconds(self):
+    def test_a_scrape_takes_a_few_milliseconds_of_processor_time(self):
         host = self.cluster.hosts[0]
         host.get("/metrics")
-        took = []
+        before = cpu_seconds(host.daemon.pid)
         for _ in range(30):
-            started = time.monotonic()
-            host.get("/metrics")
-            took.append(time.monotonic() - started)
-        self.assertLess(sorted(took)[len(took) // 2], 0.05, took)
+            self.assertEqual(host.get("/metrics").status, 200)
+        self.assertLess((cpu_seconds(host.daemon.pid) - before) / 30, 0.05)
 
 
 class SwitchedOff(ClusterTest):

@@ -102,9 +102,10 @@ class NamedNodes(SharedClusterTest):
                     self.assertLessEqual(int(fields["ringside-owner-since"]), time.time() * 1000 + 1)
                     self.assertGreater(int(fields["ringside-owner-since"]), (time.time() - 600) * 1000)
                     self.assertRegex(fields["ringside-deadline"], r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$")
-                    left = datetime.fromisoformat(fields["ringside-deadline"].replace("Z", "+00:00")) - began
-                    self.assertLess(timedelta(seconds=2), left)
-                    self.assertLess(left, timedelta(seconds=10))
+                    # The 3 s count from a moment between the request and its answer. Deadlines are rounded.
+                    counted_from = datetime.fromisoformat(fields["ringside-deadline"].replace("Z", "+00:00")) - timedelta(seconds=3)
+                    self.assertLess(began - timedelta(seconds=1), counted_from)
+                    self.assertLess(counted_from, datetime.now(timezone.utc) + timedelta(milliseconds=10))
 
     def test_the_secret_is_shown_nowhere(self):
         self.assertIn("shop", self.a.get("/v1/app").body.decode())

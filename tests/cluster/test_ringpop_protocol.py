@@ -62,8 +62,9 @@ class Pinging(unittest.TestCase):
             self.assertEqual(set(order), {node.address for node in stage.fakes})
         self.assertGreater(len(set(orders)), 1, "the same order every time")
         pauses = [later.at - earlier.at for earlier, later in zip(pings, pings[1:])]
+        # gossip.period promises 200 ms. The median ignores the stalls of a busy machine, and a skipped period would give 400 ms.
         self.assertGreater(sum(pauses) / len(pauses), 0.195, "faster than one ping in 200 ms")
-        self.assertLess(sorted(pauses)[len(pauses) // 2], 0.3, "slower than the protocol period")
+        self.assertLess(sorted(pauses)[len(pauses) // 2], 0.35, "slower than the protocol period")
 
     @staged(1, 3, 6)
     def test_pings_of_everybody_are_answered(self, stage):

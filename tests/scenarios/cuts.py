@@ -3,10 +3,10 @@ import time
 
 from scenario import ScenarioTest, names
 
-# One rotation and its spread (10 periods), a ping and its unsuccessful indirect pings (gossip.ping_timeout: answers may be slow
-# on a busy machine), and the suspicion.
+# The guide promises about 7 s. With the margin: one rotation and its spread (10 periods), a ping and its unsuccessful indirect
+# pings (gossip.ping_timeout: answers may be slow on a busy machine), and the suspicion.
 LAST_REMOVED = 10 * 0.2 + 2 * 1.5 + 5
-AT_ONCE = 5  # seconds after mending until all see it alive again
+AT_ONCE = 5  # seconds after mending until all see it alive again: the promise of row A2 in faults.md, with its margin
 QUIET = 8  # after its return: no member is removed again
 
 

@@ -106,18 +106,15 @@ class RelayFaults(unittest.TestCase):
         self.assertGreaterEqual(self.timed(client), 0.2)
 
     def test_a_delay_does_not_reduce_bandwidth(self):
-        # Ten pieces in transit at the same time all arrive after one delay.
+        # Pieces are in transit at the same time. With one delay after the other, a hundred would take 20 s.
         self.relay.set(["a"], ["b"], Weather(delay=0.2))
         client = self.dial()
         started = time.monotonic()
-        for number in range(10):
+        for number in range(100):
             client.sendall(bytes([number]))
             wait_until(lambda: time.monotonic() - started > 0.01 * (number + 1), 5, "a piece of its own")
-        got = b""
-        while len(got) < 10:
-            got += client.recv(10)
-        self.assertEqual(got, bytes(range(10)))
-        self.assertLess(time.monotonic() - started, 10 * 0.2)
+        wait_until(lambda: len(client.recv(100, socket.MSG_PEEK)) == 100, 8, "all pieces are back")
+        self.assertEqual(client.recv(100), bytes(range(100)))
 
     def test_lost_pieces_are_stalled_or_end_the_connection(self):
         self.relay.set(["a"], ["b"], Weather(loss=1.0, stall=0.15))

@@ -7,8 +7,8 @@ from scenario import ScenarioTest, names, share, wait_until
 
 SIZE = 30
 STARTS = int(os.environ.get("RINGSIDE_STARTS", "3"))  # nightly: 100
-# Seconds after the last one listens, for 95 % of the starts: one rotation, in which each member pings all others (period 200
-# ms).
+# Seconds after the last one listens, for 95 % of the starts. Row A17 promises one rotation, in which each member pings all others
+# (period 200 ms). News spread in a few periods, so most of it is margin.
 AGREED = SIZE * 0.2
 
 

@@ -39,9 +39,8 @@ class BadNetwork(ScenarioTest):
         began, statuses = time.time(), []
         while time.time() < began + 8:
             for entry in hosts:
-                started = time.monotonic()
-                statuses.append(entry.get(route(f"k{len(statuses)}", "/echo")).status)
-                self.assertLess(time.monotonic() - started, 6, "beyond forward.timeout and a second")
+                # A request that hangs waits for forward.timeout, a minute. The client gives up before, and that fails the test.
+                statuses.append(entry.get(route(f"k{len(statuses)}", "/echo"), timeout=8).status)
         self.tell(f"{len(statuses)} requests, {statuses.count(200)} went well; {self.relay.counts['reset']} resets")
         self.assertGreater(self.relay.counts["reset"], 0)
         self.assertEqual(self.timeline.removals(began), [])
@@ -72,7 +71,7 @@ class BadNetwork(ScenarioTest):
         took = time.time() - began
         self.assertIn(answer.status, (503, 504), answer.body)
         self.assertTrue(answer["Ringside-Error"])
-        self.assertLess(took, 6)
+        self.assertLess(took, 7)  # Ringside-Timeout promises 4 s; the margin is less than another 4 s
         self.let(10 - took)
         self.assertEqual(self.timeline.became("suspect", began), [], "the others reach both")
         self.relay.mend()
