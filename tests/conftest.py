@@ -22,6 +22,9 @@ def pytest_configure(config):
 
 def pytest_collection_modifyitems(items):
     """Large files start first, so that no worker is left with a long one at the end."""
+    for item in items:
+        if item.path.name == "test_next_owner.py":  # until the file has this marker
+            item.add_marker("data_plane")
     items.sort(key=lambda item: (not item.get_closest_marker("early"), -item.path.stat().st_size))
 
 
