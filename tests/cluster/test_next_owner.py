@@ -5,7 +5,11 @@ import itertools
 import signal
 import threading
 
+import pytest
+
 from support import ECHO, ClusterTest, metric, route, wait_until
+
+pytestmark = pytest.mark.data_plane
 
 KEYS = [f"user:{i}" for i in range(40)]
 
