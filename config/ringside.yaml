@@ -100,18 +100,10 @@ gossip:
   # Maximum time to wait for the answer to a ping.
   # DURATION, 10ms to 1m. Default 1.5s: Ringpop's value.
   ping_timeout: 1.5s
-  # Minimum of the adaptive ping timeout, which is ten times the usual round trip. Set it to
-  # gossip.ping_timeout to switch the adaptive timeout off.
-  # DURATION, 10ms to 1m. Default 300ms: a silent member is suspected sooner, and can still refute.
-  ping_timeout_min: 300ms
   # Timeout of an indirect ping. It includes the helper's own ping, so it must not be shorter than
   # gossip.ping_timeout.
   # DURATION, 10ms to 5m. Default 5s: Ringpop's value.
   ping_req_timeout: 5s
-  # Number of members that are asked to ping a member that did not answer.
-  # NUMBER, 0 to 10 helpers. Default 3: Ringpop's value. At 1 % packet loss, 3 helpers leave about
-  # one false suspicion in a million pings.
-  ping_req_size: 3
   # Time that a suspect has to refute before it is declared faulty and its keys move.
   # DURATION, 100ms to 10m. Default 5s: Ringpop's value: 25 periods, enough for a refutation to
   # cross a large cluster.
@@ -135,56 +127,6 @@ gossip:
     # DURATION, 1s to 1h. Default 30s: Ringpop's value: about three attempts a period in the whole
     # cluster.
     period: 30s
-    # First interval of the same search for a member that considers at least half of the cluster
-    # gone. The interval grows with each attempt. 0: same as gossip.heal.period.
-    # DURATION, 0s to 1h. Default 1s: such a member was most likely cut off itself, and should
-    # return within seconds.
-    lonely_period: 1s
-    # Time after a member's return during which its reports of deaths only cause suspicion. The same
-    # holds while the member itself is suspect or faulty. 0: its reports are believed.
-    # DURATION, 0s to 1h. Default 10s: twice gossip.suspect_timeout. A member that was cut off
-    # considers the others dead until they refute.
-    doubt: 10s
-  # After the start, request the full member list from other members until the lists agree.
-  # true|false. Default true: members that start together know each other after a second.
-  catch_up: true
-  # Number of members that are told immediately when a member joins or is declared faulty. 0: the
-  # news is only sent with the next pings.
-  # NUMBER, 0 to 20. Default 5: a death is known everywhere within a few round trips. 3 would miss
-  # one member of 20.
-  death_fanout: 5
-  # Number of times that each member repeats a change: this factor times the number of digits of the
-  # cluster size.
-  # NUMBER, 1 to 100. Default 10: lost messages are compensated, and pings stay small when 1,000
-  # members change every second. Ringpop uses 15, memberlist 4.
-  retransmit_mult: 10
-  # Minimum pause between two full member lists sent in answers to pings, per member of the list: 10
-  # s with 1,000 members. 0: no pause, as in Ringpop.
-  # DURATION, 0s to 1s. Default 10ms: all members ping a new one, and it would send each of them a
-  # full list.
-  full_sync_pause: 10ms
-
-  lifeguard:
-    # Upper limit of the local health score. A slow member multiplies gossip.period and
-    # gossip.ping_timeout by 1 + its score. 0: never.
-    # NUMBER, 0 to 20. Default 3: 6 s are enough for every answer, and the member recovers quickly.
-    health_max: 3
-    # Number of other members that must confirm a suspicion before the suspect timeout shrinks to
-    # gossip.suspect_timeout. 0: none.
-    # NUMBER, 0 to 10 members. Default 2: a dead member is confirmed within seconds. A single slow
-    # accuser is not enough.
-    confirmations: 2
-    # Factor by which gossip.suspect_timeout is longer as long as no other member confirms the
-    # suspicion.
-    # NUMBER, 1 to 20. Default 6: the value of the Lifeguard paper. 1 gives every suspect the same
-    # time, as in Ringpop.
-    suspect_factor: 6
-    # Tell a suspect with every ping that it is suspected.
-    # true|false. Default true: it can refute immediately.
-    buddy: true
-    # Suspect no member for answers that were missed while this process was not scheduled.
-    # true|false. Default true: a paused process receives no answers, whatever the others do.
-    oversleep: true
   # Declare a member faulty immediately when its host refuses connections and other members confirm
   # this.
   # true|false. Default true: the keys of a killed process move at once. Silence alone proves
@@ -192,36 +134,16 @@ gossip:
   proof_of_death: true
 
   damping:
-    # Keep a member out of the ring for a while when it leaves and returns repeatedly.
+    # Keep a member out of the ring for a while when it leaves and returns repeatedly. About ten
+    # returns within a few minutes keep it out for five minutes.
     # true|false. Default true: each return moves its keys twice.
     enabled: true
-    # Score from which a member is damped. Each return to the ring adds 500.
-    # NUMBER, 500 to 10000 points. Default 5000: Ringpop's value: about ten returns within a few
-    # minutes.
-    suppress: 5000
-    # Score at which a damped member returns to the ring. It must be below gossip.damping.suppress.
-    # NUMBER, 1 to 10000 points. Default 2500: Ringpop's value: one half-life after the member was
-    # damped.
-    reuse: 2500
-    # Half-life of the score.
-    # DURATION, 1s to 24h. Default 5m: an occasional restart never reaches the limit.
-    half_life: 5m
-    # Maximum share of members that are damped at the same time. One member may always be damped
-    # while two others stay.
-    # SHARE, 0% to 100%. Default 10%: when many members flap, the cause is elsewhere, and the rest
-    # could not carry the load.
-    max_share: 10%
-  # Maximum number of new members a minute that are accepted from one member's gossip. 0: no limit.
-  # NUMBER, 0 to 4096 members. Default 60: a faulty member cannot fill the member list. Real members
-  # are also reported by others.
-  newcomers: 60
-  # Give keys to a member learned by gossip only after it has answered a ping of ours. Lists
-  # received while joining are believed.
-  # true|false. Default true: a faulty member cannot assign keys to members that do not exist.
-  verify_newcomers: true
-  # Add an internal label where the checksum of this member's labels would be negative.
-  # true|false. Default true: a record that lost its labels would win against a negative checksum.
-  label_nonce: true
+  # ringpop: send only Ringpop's messages, with its fixed timeouts. It switches off Lifeguard, early
+  # news of deaths, fast healing and the checks of new members. gossip.proof_of_death and
+  # gossip.damping.enabled are not affected.
+  # ringside|ringpop. Default ringside: failures are noticed sooner and false alarms are rarer, also
+  # among Ringpop members.
+  profile: ringside
 
 ring:
   # Number of points of each member on the hash ring. All members must use the same.
@@ -363,7 +285,7 @@ forward:
 
   retry:
     # Maximum number of retries of a request that may have been executed and is safe to repeat. The
-    # header Ringside-Retry lowers it.
+    # header Ringside-Retry lowers it. The pause before a retry begins at 25ms and doubles.
     # NUMBER, 0 to 5 retries. Default 2: one retry covers a restart, two cover the loss of two
     # members at once. More multiply the load of a cluster in trouble.
     max: 2
@@ -371,14 +293,6 @@ forward:
     # always allowed.
     # SHARE, 0% to 100%. Default 20%: an app in trouble gets at most a fifth more load.
     budget: 20%
-    # Pause before the first such retry, randomly shortened by up to half. Each further pause is
-    # twice as long.
-    # DURATION, 0s to 10s. Default 25ms: a dying app loses its connections shortly before it stops
-    # listening.
-    backoff: 25ms
-    # Maximum pause between retries.
-    # DURATION, 0s to 1m. Default 1s: clients give up on longer ones.
-    backoff_max: 1s
     # How much of a request body is kept for a retry until the request has been accepted. Larger
     # requests cannot be retried.
     # SIZE, 0B to 256KiB. Default 64KiB: API calls fit. Uploads would only use memory.
@@ -386,15 +300,11 @@ forward:
 
   breaker:
     # Number of consecutive failed connections to another member after which no requests are sent to
-    # it. Its requests wait for the next owner, or go through a third member that can reach it. 0:
-    # never.
+    # it, except for one test a second. Its requests wait for the next owner, or go through a third
+    # member that can reach it. 0: never.
     # NUMBER, 0 to 1000 failures. Default 5: one or two lost connections are a restart. Five in a
     # row are a failure.
     failures: 5
-    # Pause before one request is sent to such a member again as a test.
-    # DURATION, 10ms to 1m. Default 1s: it is known whether the member is back when clients retry
-    # after Retry-After.
-    open: 1s
   # Maximum number of active requests per worker. A request counts until one second after the head
   # of its response. Further requests get 503.
   # NUMBER, 1 to 1000000 requests. Default 1024: about 0.1 s of work for one core at 85 us a

@@ -1704,7 +1704,7 @@ components:
         in_ring: {type: boolean}
         damped: {type: boolean, description: "it came and went too often and stays out of the ring for a while; Ringpop's tools show it as leave"}
         unreachable: {type: boolean, description: "no member can connect to the address that it advertises, so it owns no keys; Ringpop's tools show it as leave"}
-        damp_score: {type: integer, description: "penalty for its returns to the ring, as this node has counted them; it decays. At gossip.damping.suppress a member damps itself"}
+        damp_score: {type: integer, description: "penalty for its returns to the ring, as this node has counted them; it decays. At 5000 a member damps itself"}
         rtt: {type: string, pattern: "^[0-9.]+m?s$", description: "smoothed round-trip time of this node's direct pings to it, like 0.412ms, at most two seconds old; missing before the first answer, and for this node itself"}
         weight: {$ref: "#/components/schemas/Weight"}
         share: {$ref: "#/components/schemas/Share"}
@@ -1809,7 +1809,7 @@ components:
           required: [score, max]
           properties:
             score: {type: integer, minimum: 0, description: "0: healthy; each point stretches the protocol period and timeouts further"}
-            max: {type: integer, minimum: 0, description: "0: no score is kept (gossip.lifeguard.health_max)"}
+            max: {type: integer, minimum: 0, description: "0: no score is kept (gossip.profile is ringpop)"}
         config_digest:
           type: string
           pattern: "^[0-9a-f]{16}$"

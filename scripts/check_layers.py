@@ -45,7 +45,7 @@ LAYERS = {
     "daemon/run": ["daemon/base", "daemon/config"],
     "daemon/cli": ["daemon/base", "daemon/dapr", "daemon/state", "daemon/store/store.hpp", "daemon/store/dapr_rows.hpp", "daemon/security", "daemon/ring", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net", "daemon/api",
                    "daemon/run", "proto/"],
-    "daemon/tools": ["daemon/base", "daemon/config", "daemon/api/json_body.hpp", "daemon/run", "daemon/cli", "daemon/sim/scenario.hpp", "proto/"],
+    "daemon/tools": ["daemon/base", "daemon/config", "daemon/api/json_body.hpp", "daemon/net/listener.hpp", "daemon/run", "daemon/cli", "daemon/sim/scenario.hpp", "proto/"],
     "daemon/app": ["daemon/", "proto/"],
     "daemon": ["daemon/", "proto/"],  # main.cpp
 }
@@ -64,7 +64,7 @@ OUTSIDE = [
     # name, pattern, folders whose .cpp may, folders whose .hpp may, or single headers
     ("nlohmann/json", r"nlohmann/", ["proto/ringpop", "daemon/dapr", "daemon/api", "daemon/config", "daemon/run", "daemon/cli", "daemon/tools",
                                   "daemon/obs"],
-     ["daemon/api/json_body.hpp"]),
+     ["daemon/api/json_body.hpp", "daemon/cli/output.hpp"]),
     ("Protozero", r"protozero/", ["daemon/dapr"], ["daemon/dapr/fields.hpp"]),
     ("spdlog", r"spdlog/", ["daemon/obs"], []),
     ("fmt", r"fmt/", ["daemon/obs"], []),

@@ -47,7 +47,7 @@ services:
     volumes: ["keys:/run/keys:ro", "state:/srv/state"]
     tmpfs: [/tmp]
     depends_on: {key: {condition: service_completed_successfully}}
-    healthcheck: {test: [CMD, ringside, health], interval: 5s, start_period: 30s} # the app too
+    healthcheck: {test: [CMD, ringside, status, --ready], interval: 5s, start_period: 30s} # the app too
 
 volumes:
   keys:

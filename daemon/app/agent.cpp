@@ -22,6 +22,7 @@
 #include "daemon/app/data_folder.hpp"
 #include "daemon/app/running_config.hpp"
 #include "daemon/app/service_manager.hpp"
+#include "daemon/base/joined.hpp"
 #include "daemon/config/load.hpp"
 #include "daemon/config/show.hpp"
 #include "daemon/control/control_plane.hpp"
@@ -87,9 +88,7 @@ Result<void, std::string> open_all(const std::vector<std::string>& addresses, st
 }
 
 std::string addresses(const std::vector<net::ListeningSocket>& listeners) {
-  std::string all;
-  for (const auto& listener : listeners) all += (all.empty() ? "" : ",") + listener.address().to_string();
-  return all;
+  return joined(listeners, ",", [](const auto& listener) { return listener.address().to_string(); });
 }
 
 class Agent final : public control::Workers, public worker::Control, public ConfigUser {

@@ -5,22 +5,18 @@
 #include <string>
 
 #include "daemon/base/result.hpp"
+#include "daemon/run/descriptor.hpp"
 
 namespace ringside::app {
 
 class DataFolder {
  public:
-  DataFolder() = default;  // no folder
-  ~DataFolder();
-  DataFolder(const DataFolder&) = delete;
-  DataFolder& operator=(const DataFolder&) = delete;
-
   // The error is one sentence with the folder, the cause and the remedy. The lock is released when this
   // object is destroyed or the process exits.
   [[nodiscard]] Result<void, std::string> open(const std::string& path);
 
  private:
-  int lock_ = -1;
+  run::Descriptor lock_;
 };
 
 }  // namespace ringside::app

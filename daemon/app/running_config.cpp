@@ -1,44 +1,33 @@
 #include "daemon/app/running_config.hpp"
 
-#include <unistd.h>
-
 #include <algorithm>
-#include <cctype>
+#include <array>
 #include <utility>
 
 #include "daemon/api/answers.hpp"
+#include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/config/changes.hpp"
 #include "daemon/config/show.hpp"
 #include "daemon/config/sources.hpp"
 #include "daemon/obs/access_log.hpp"
+#include "daemon/run/plan.hpp"
+#include "daemon/run/process.hpp"
 
 namespace ringside::app {
 namespace {
 
 using obs::Level;
 
-// The host name as a node name, restricted to the characters that ring names allow.
-std::string host_name() {
-  char buffer[256] = {};
-  if (::gethostname(buffer, sizeof buffer - 1) != 0 || buffer[0] == 0) return "node";
-  std::string name(buffer);
-  name.resize(std::min<std::size_t>(name.size(), 63));
-  for (char& c : name)
-    if (std::isalnum(static_cast<unsigned char>(c)) == 0 && c != '.' && c != '_' && c != '-') c = '-';
-  return name;
-}
-
-// `tell` logs the change while the lower of the two levels is in force, so that either level shows it.
-template <class Tell>
-void change_level(Level level, Tell&& tell) {
+// `log_change` logs the change while the lower of the two levels is in force, so that either level shows it.
+void change_level(Level level, const auto& log_change) {
   obs::set_log_level(std::min(level, obs::log_level()));
-  tell();
+  log_change();
   obs::set_log_level(level);
 }
 
 void name_node(config::Config& config) {
-  if (config.node.name.empty()) config.node.name = host_name();
+  if (config.node.name.empty()) config.node.name = run::as_name(run::host_name(), limits::name_bytes);
 }
 
 std::vector<std::string> lines(std::span<const config::Problem> problems) {
@@ -50,14 +39,8 @@ std::vector<std::string> lines(std::span<const config::Problem> problems) {
 }  // namespace
 
 obs::Level log_level(config::LogLevel level) noexcept {
-  switch (level) {
-    case config::LogLevel::trace: return obs::Level::trace;
-    case config::LogLevel::debug: return obs::Level::debug;
-    case config::LogLevel::info: return obs::Level::info;
-    case config::LogLevel::warn: return obs::Level::warn;
-    case config::LogLevel::error: return obs::Level::error;
-  }
-  return obs::Level::info;
+  static constexpr std::array levels{Level::trace, Level::debug, Level::info, Level::warn, Level::error};
+  return levels[static_cast<std::size_t>(level)];
 }
 
 RunningConfig::RunningConfig(boost::asio::io_context& io, Sources sources, config::Loaded at_start,
@@ -76,30 +59,31 @@ Result<void, std::string> RunningConfig::open_secrets() {
 void RunningConfig::reload(std::string by, api::Reply reply) {
   obs::reopen_access_log();
   obs::log(Level::info, "logs_reopened");
-  blocking_.run([this] { return Circumstances{in_force_, user_.ringpop_member()}; },
-                [sources = sources_, by](const Circumstances& now) { return read(sources, now, by); },
+  blocking_.run([this] { return Snapshot{in_force_, user_.ringpop_member()}; },
+                [sources = sources_, by](const Snapshot& now) { return read(sources, now, by); },
                 [this, by, reply = std::move(reply)](Result<Read, std::vector<std::string>> read) {
                   reply(read ? apply(by, std::move(*read)) : refuse(by, std::move(read).error()));
                 });
 }
 
 Result<RunningConfig::Read, std::vector<std::string>> RunningConfig::read(const Sources& sources,
-                                                                          const Circumstances& now,
+                                                                          const Snapshot& now,
                                                                           std::string_view by) {
   using Errors = std::vector<std::string>;
   auto wanted = config::load(sources.arguments, sources.environment, sources.read_file);
   if (!wanted) return lines(wanted.error());
   name_node(wanted->config);
-  if (auto wrong = beside_ringpop(now, wanted->config); !wrong.empty()) return Errors{std::move(wrong)};
-  auto mix = config::with_live(now.in_force, *wanted);
-  if (!mix) return lines(mix.error());
-  auto secrets = read_secrets(mix->config);
+  if (auto wrong = check_ringpop_members(now, wanted->config); !wrong.empty())
+    return Errors{std::move(wrong)};
+  auto merged = config::with_live(now.in_force, *wanted);
+  if (!merged) return lines(merged.error());
+  auto secrets = read_secrets(merged->config);
   if (!secrets) {
     obs::log(Level::error, "secrets_not_reloaded",
              {{"by", by}, {"cause", secrets.error()}, {"meaning", "the old ones stay in force"}});
     return Errors{std::move(secrets).error()};
   }
-  return Read{std::move(*wanted), std::move(*mix), std::move(*secrets)};
+  return Read{std::move(*wanted), std::move(*merged), std::move(*secrets)};
 }
 
 // Open connections stay; new ones use the new secrets.
@@ -108,7 +92,7 @@ api::Response RunningConfig::apply(std::string_view by, Read read) {
   for (const auto& change : config::changes(in_force_, read.wanted))
     (change.option->live ? applied : waiting)
         .push_back({std::string(change.option->path), change.from, change.to, change.origin});
-  in_force_ = std::move(read.mix);
+  in_force_ = std::move(read.merged);
   use(std::move(read.secrets));
   user_.show_config(in_force_.config);
   change_level(log_level(in_force_.config.observability.log.level), [&] {
@@ -133,7 +117,7 @@ api::Response RunningConfig::apply(std::string_view by, Read read) {
 
 // Refuses what Ringpop nodes do not support before a restart applies it. Values that are in force already do
 // not block other changes.
-std::string RunningConfig::beside_ringpop(const Circumstances& now, const config::Config& wanted) {
+std::string RunningConfig::check_ringpop_members(const Snapshot& now, const config::Config& wanted) {
   const auto& present = now.in_force.config;
   const bool points =
       wanted.ring.points != present.ring.points && wanted.ring.points != limits::ringpop_points;
@@ -200,9 +184,7 @@ std::vector<std::string> RunningConfig::use_keyring(Secrets changed) {
   auto ids = changed.keyring->ids();
   if (ids == secrets_.keyring->ids()) return ids;
   use(std::move(changed));
-  std::string all;
-  for (const auto& id : ids) all += (all.empty() ? "" : ",") + id;
-  obs::log(Level::info, "keyring_changed", {{"dials_with", ids.front()}, {"accepts", all}});
+  obs::log(Level::info, "keyring_changed", {{"dials_with", ids.front()}, {"accepts", joined(ids, ",")}});
   return ids;
 }
 

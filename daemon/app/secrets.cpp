@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <chrono>
+#include <ctime>
 #include <utility>
 
 #include "daemon/net/whole_file.hpp"
@@ -53,7 +53,7 @@ Result<void, std::string> read_keys(const config::Config& config, Secrets& into)
     obs::log(obs::Level::info, use_stored ? "keyring_restored" : "keyring_replaced",
              {{"file", keyring_file(config)},
               {"meaning", use_stored ? "the keys are those that were installed last"
-                                     : "security.cluster_key_file has been changed since and counts"}});
+                                     : "security.cluster_key_file has changed since, so its keys are used"}});
   if (*stored && !use_stored) into.outdated = keyring_file(config);
   into.keyring.emplace(use_stored ? std::move((*stored)->keys) : std::move(*keys));
   return {};
@@ -76,13 +76,11 @@ Result<security::CertificateFiles, std::string> read_certificate(const std::stri
 }
 
 // Warns in the log before peers and clients refuse the certificate.
-void note_end(const security::CertificateFiles& files, Secrets& into) {
+void check_expiry(const security::CertificateFiles& files, Secrets& into) {
   const auto end = security::end_of_certificate(files.cert);
   if (!end) return;
   into.certificates_end = into.certificates_end == 0 ? *end : std::min(into.certificates_end, *end);
-  const auto now =
-      std::chrono::duration_cast<std::chrono::seconds>(std::chrono::system_clock::now().time_since_epoch())
-          .count();
+  const std::int64_t now = std::time(nullptr);
   if (now + notice_days * day_seconds < *end) return;
   obs::log(obs::Level::warn, now < *end ? "certificate_ends_soon" : "certificate_has_ended",
            {{"file", files.cert_file},
@@ -98,7 +96,7 @@ Result<TlsPtr, std::string> read_certificates(const config::Config& config, Secr
   if (!ca) return "security.tls.ca: " + ca.error();
   files->ca_file = names.ca;
   files->ca = ca->text;
-  note_end(*files, into);
+  check_expiry(*files, into);
   return security::Tls::with_certificates(*files, config.node.name);
 }
 
@@ -135,7 +133,7 @@ Result<void, std::string> apply(const api::KeyringVerb& verb, security::Keyring&
     case Kind::install: break;
   }
   auto keys = security::parse_cluster_keys(verb.key);
-  if (!keys || keys->size() != 1) return std::string("what is to be installed is no key");
+  if (!keys || keys->size() != 1) return std::string("the text to install is not one key");
   return keyring.install(keys->front());
 }
 
@@ -148,7 +146,7 @@ Result<Secrets, std::string> read_secrets(const config::Config& config) {
     const auto files = read_certificate("listen.tls", names.cert, names.key);
     auto tls = files ? security::Tls::for_clients(*files) : Result<TlsPtr, std::string>(files.error());
     if (!tls) return std::move(tls).error();
-    note_end(*files, secrets);
+    check_expiry(*files, secrets);
     secrets.clients = std::move(*tls);
   }
   if (const auto& file = config.security.api_token_file; !file.empty()) {

@@ -29,12 +29,12 @@ ServiceManager::ServiceManager(boost::asio::io_context& io) : socket_(variable("
 }
 
 void ServiceManager::ready() {
-  tell("READY=1");
-  if (watchdog_.count() > 0 && !socket_.empty()) watch();
+  notify("READY=1");
+  if (watchdog_.count() > 0 && !socket_.empty()) ping_watchdog();
 }
 
 void ServiceManager::stopping() {
-  tell("STOPPING=1");
+  notify("STOPPING=1");
 }
 
 void ServiceManager::status(std::string_view text) {
@@ -42,7 +42,7 @@ void ServiceManager::status(std::string_view text) {
   status_ = text;
   std::string line = "STATUS=" + status_;
   std::ranges::replace(line, '\n', ' ');  // each line is one assignment
-  tell(line);
+  notify(line);
 }
 
 void ServiceManager::stop() {
@@ -50,7 +50,7 @@ void ServiceManager::stop() {
 }
 
 // Best effort: errors are ignored. Nobody may be listening, and a full socket means that systemd is busy.
-void ServiceManager::tell(const std::string& words) const {
+void ServiceManager::notify(const std::string& words) const {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (socket_.empty() || socket_.size() >= sizeof address.sun_path) return;
@@ -65,11 +65,11 @@ void ServiceManager::tell(const std::string& words) const {
 }
 
 // Pings at twice the required rate, as sd_watchdog_enabled(3) recommends.
-void ServiceManager::watch() {
-  tell("WATCHDOG=1");
+void ServiceManager::ping_watchdog() {
+  notify("WATCHDOG=1");
   timer_.expires_after(watchdog_ / 2);
   timer_.async_wait([this](boost::system::error_code error) {
-    if (!error) watch();
+    if (!error) ping_watchdog();
   });
 }
 

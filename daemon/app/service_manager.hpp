@@ -25,8 +25,8 @@ class ServiceManager {
   void stop();
 
  private:
-  void tell(const std::string& words) const;
-  void watch();
+  void notify(const std::string& words) const;
+  void ping_watchdog();
 
   std::string socket_;
   std::string status_;

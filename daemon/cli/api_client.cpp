@@ -1,8 +1,5 @@
 #include "daemon/cli/api_client.hpp"
 
-#include <nlohmann/json.hpp>
-
-#include "daemon/cli/output.hpp"
 #include "daemon/security/secret.hpp"
 #include "daemon/security/tokens.hpp"
 
@@ -24,14 +21,6 @@ Source flag_or_variable(const Terminal& terminal, const Arguments& arguments, st
   for (const auto& [name, value] : terminal.environment)
     if (name == variable && !value.empty()) found = {value, variable};
   return found;
-}
-
-std::string body_of(const Endpoint& at, const HttpRequest& request, bool changes) {
-  auto response = fetch(at, request, ask_timeout);
-  if (!response) throw stop_for(response.error());
-  if (changes ? response->status / 100 == 2 : response->status == 200 || response->status == 207)
-    return std::move(response->body);
-  throw Stop(response->status == 404 ? not_found : failed, problem_text(*response));
 }
 
 }  // namespace
@@ -85,61 +74,46 @@ void load_token(Terminal& terminal, const Arguments& arguments) {
   terminal.err << "ringside: continuing without a token: " << why << "\n";
 }
 
-HttpRequest request_for(const Terminal& terminal, const std::string& path) {
-  HttpRequest request{.target = path};
+HttpRequest request_for(const Terminal& terminal, const ApiCall& call) {
+  HttpRequest request{.method = call.method, .target = call.path, .has_body = call.method != "GET"};
   if (!terminal.token.empty()) request.fields.emplace_back("Ringside-Token", terminal.token);
+  if (call.body.is_null()) return request;
+  request.fields.emplace_back("Content-Type", "application/json");
+  request.body = call.body.dump();
   return request;
 }
 
-std::string ask(const Endpoint& at, const HttpRequest& request) {
-  return body_of(at, request, false);
+HttpResponse fetch_or_stop(const Endpoint& at, const HttpRequest& request, Millis timeout, const Sink& sink) {
+  auto response = fetch(at, request, timeout, sink);
+  if (!response) throw response.error().stop();
+  return std::move(*response);
 }
 
-std::string ask(const Terminal& terminal, const Arguments& arguments, const std::string& path) {
-  return body_of(api_address(terminal, arguments), request_for(terminal, path), false);
+std::string body_of(HttpResponse response) {
+  if (response.status / 100 == 2) return std::move(response.body);
+  throw Stop(response.status == 404 ? not_found : failed, problem_text(response));
 }
 
-std::string tell(const Terminal& terminal, const Arguments& arguments, std::string method,
-                 const std::string& path, std::string json_body) {
-  HttpRequest request = request_for(terminal, path);
-  request.method = std::move(method);
-  request.body = std::move(json_body);
-  request.has_body = true;
-  if (!request.body.empty()) request.fields.emplace_back("Content-Type", "application/json");
-  return body_of(api_address(terminal, arguments), request, true);
+Json ask(const Terminal& terminal, const Arguments& arguments, const ApiCall& call) {
+  return Json::parse(body_of(fetch_or_stop(api_address(terminal, arguments), request_for(terminal, call))));
 }
 
-std::string show(Terminal& terminal, const Arguments& arguments, const std::string& path,
-                 std::string_view rows, const std::function<std::string(const std::string&)>& text) {
-  std::string body = ask(terminal, arguments, path);
-  print(terminal, arguments, body, rows, [&] { return text(body); });
-  return body;
-}
-
-Exit exit_of(const Failure& failure) {
-  switch (failure.kind) {
-    case Failure::Kind::unreachable: return not_reachable;
-    case Failure::Kind::timed_out: return timed_out;
-    case Failure::Kind::broken: return failed;
-  }
-  return failed;
-}
-
-Stop stop_for(const Failure& failure) {
-  return {exit_of(failure), failure.text};
+Json show(Terminal& terminal, const Arguments& arguments, const ApiCall& call, std::string_view rows,
+          const std::function<std::string(const Json&)>& text) {
+  const std::string body =
+      body_of(fetch_or_stop(api_address(terminal, arguments), request_for(terminal, call)));
+  Json json = Json::parse(body);
+  print(terminal, arguments, body, rows, [&] { return text(json); });
+  return json;
 }
 
 std::string problem_text(const HttpResponse& response) {
-  const auto body = nlohmann::json::parse(response.body, nullptr, false);
-  const auto text_at = [&body](const char* name) {
-    return body.is_object() && body.contains(name) && body[name].is_string() ? body[name].get<std::string>()
-                                                                             : std::string();
-  };
-  if (text_at("code").empty())
-    return "the node answered " + std::to_string(response.status) + " " + response.reason;
-  std::string detail = text_at("detail");
+  const Json body = Json::parse(response.body, nullptr, false);
+  const std::string code = text_or(body, "code", "");
+  if (code.empty()) return "the node answered " + std::to_string(response.status) + " " + response.reason;
+  std::string detail = text_or(body, "detail", "");
   if (!detail.empty() && detail.back() != '.') detail += '.';
-  std::string text = text_at("code") + ": " + detail + " " + text_at("remedy");
+  std::string text = code + ": " + detail + " " + text_or(body, "remedy", "");
   if (const auto errors = body.find("errors"); errors != body.end() && errors->is_array())
     for (const auto& error : *errors)
       if (error.is_string()) text += "\n  " + error.get<std::string>();

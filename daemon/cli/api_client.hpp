@@ -9,6 +9,7 @@
 #include "daemon/base/address.hpp"
 #include "daemon/cli/cli.hpp"
 #include "daemon/cli/http_client.hpp"
+#include "daemon/cli/output.hpp"
 
 namespace ringside::cli {
 
@@ -26,19 +27,25 @@ inline constexpr Millis ask_timeout{10'000};
 // Stop for the flag and only warns for the variable.
 void load_token(Terminal&, const Arguments&);
 
-// Builds a GET with the token, if any. The token is not sent in Authorization, which the app may need.
-[[nodiscard]] HttpRequest request_for(const Terminal&, const std::string& path);
+struct ApiCall {
+  std::string path;
+  std::string method = "GET";
+  Json body{};  // null: none
+};
 
-// Returns the response body for status 200, or 207 (some members did not respond). Otherwise throws Stop.
-[[nodiscard]] std::string ask(const Endpoint&, const HttpRequest&);
-[[nodiscard]] std::string ask(const Terminal&, const Arguments&, const std::string& path);
-// Like ask(), for a request that changes something or has a JSON body. Any 2xx status is a success.
-[[nodiscard]] std::string tell(const Terminal&, const Arguments&, std::string method, const std::string& path,
-                               std::string json_body = {});
+// Adds the token, if any. The token is not sent in Authorization, which the app may need.
+[[nodiscard]] HttpRequest request_for(const Terminal&, const ApiCall&);
 
-// Fetches `path`, prints the response with print(), and returns it. `text` renders the human-readable form.
-std::string show(Terminal&, const Arguments&, const std::string& path, std::string_view rows,
-                 const std::function<std::string(const std::string&)>& text);
+// Like fetch(), but throws Stop if there is no complete response.
+HttpResponse fetch_or_stop(const Endpoint&, const HttpRequest&, Millis timeout = ask_timeout,
+                           const Sink& = {});
+// Returns the body of a response with a 2xx status. Throws Stop for any other.
+std::string body_of(HttpResponse);
+// Sends the call to the node of api_address(). Throws Stop as fetch_or_stop() and body_of() do.
+[[nodiscard]] Json ask(const Terminal&, const Arguments&, const ApiCall&);
+// Like ask(), and prints the response with print(). `text` renders the human-readable form.
+Json show(Terminal&, const Arguments&, const ApiCall&, std::string_view rows,
+          const std::function<std::string(const Json&)>& text);
 
 // DATA itself, or the content of @FILE, or of standard input for @-. Throws Stop if the file cannot be read.
 [[nodiscard]] std::string read_data(Terminal&, const std::string& data);
@@ -49,8 +56,6 @@ void add_content(Terminal&, const Arguments&, HttpRequest&);
 // The value of -H, "Name: value", as name and value.
 [[nodiscard]] Result<std::pair<std::string, std::string>, std::string> parse_header(const std::string& text);
 
-[[nodiscard]] Exit exit_of(const Failure&);
-[[nodiscard]] Stop stop_for(const Failure&);
 // Formats an API problem as one line: "no_owner: the ring is empty. Start ...". Other responses are described
 // by their status.
 [[nodiscard]] std::string problem_text(const HttpResponse&);

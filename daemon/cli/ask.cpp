@@ -1,20 +1,15 @@
 // ask: sends one request to many apps. The node returns one line of JSON for each response.
-#include <nlohmann/json.hpp>
 
-#include "daemon/api/json_body.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/base/utf8.hpp"
 #include "daemon/cli/api_client.hpp"
-#include "daemon/cli/output.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::cli {
 namespace {
 
-using Json = nlohmann::ordered_json;
-
-Json question(Terminal& terminal, const Arguments& arguments, Millis timeout) {
+Json scatter_body(Terminal& terminal, const Arguments& arguments, Millis timeout) {
   HttpRequest request;
   add_content(terminal, arguments, request);
   if (arguments.words.size() == 2) {
@@ -34,7 +29,7 @@ Json question(Terminal& terminal, const Arguments& arguments, Millis timeout) {
 }
 
 // Names the source of a response line: "a", or "user:1 at a".
-std::string who(const Json& line) {
+std::string source_name(const Json& line) {
   const std::string member = line.value("member", "");
   const std::string key = line.value("key", "");
   if (key.empty()) return printable(member);
@@ -43,7 +38,7 @@ std::string who(const Json& line) {
 
 std::string answer_text(const Json& line) {
   const int status = line.at("status").get<int>();
-  std::string text = who(line) + ":";
+  std::string text = source_name(line) + ":";
   if (status / 100 != 2) text += " " + std::to_string(status);
   if (!line.contains("body"))
     return text + " binary, " + line.value("type", "without a type") + "; -o json prints it\n";
@@ -78,7 +73,7 @@ class AnswerPrinter {
     if (!failed) return show(answer_text(line), progress);
     const std::string detail = line.value("detail", "");
     const std::string why = line.at("error").get<std::string>() + (detail.empty() ? "" : ": " + detail);
-    show("", who(line) + ": " + printable(why) + "\n" + progress);
+    show("", source_name(line) + ": " + printable(why) + "\n" + progress);
   }
 
   // Erases the progress line before it prints.
@@ -99,21 +94,17 @@ class AnswerPrinter {
 
 int ask_apps(Terminal& terminal, const Arguments& arguments) {
   const Millis timeout = arguments.duration("--timeout", limits::scatter_time, Millis{1});
-  HttpRequest request = request_for(terminal, "/v1/scatter");
-  request.method = "POST";
-  request.fields.emplace_back("Content-Type", "application/json");
-  request.body = api::dump(question(terminal, arguments, timeout));
-  request.has_body = true;
-  AnswerPrinter printer(terminal, !for_people(arguments));
+  const auto request =
+      request_for(terminal, {"/v1/scatter", "POST", scatter_body(terminal, arguments, timeout)});
+  AnswerPrinter printer(terminal, !wants_text(arguments));
   const Sink sink{.head =
                       [&](const HttpResponse& head) {
                         printer.begin(head);
                         return head.status == 200;
                       },
                   .body = [&](std::string_view piece) { printer.take(piece); }};
-  const auto response = fetch(api_address(terminal, arguments), request, timeout + ask_timeout, sink);
-  if (!response) throw stop_for(response.error());
-  if (response->status != 200) throw Stop(failed, problem_text(*response));
+  const auto response = fetch_or_stop(api_address(terminal, arguments), request, timeout + ask_timeout, sink);
+  if (response.status != 200) throw Stop(failed, problem_text(response));
   return printer.complete() ? ok : failed;
 }
 

@@ -24,7 +24,7 @@ HttpRequest build_request(Terminal& terminal, const Arguments& arguments) {
   if (!path.starts_with('/')) throw Stop(usage, "the path must begin with a slash: /" + path);
   if (std::ranges::any_of(path, [](char c) { return static_cast<unsigned char>(c) <= ' ' || c == 0x7F; }))
     throw Stop(usage, "the path contains a blank or control character; percent-encode it (a blank is %20)");
-  HttpRequest request = request_for(terminal, "/v1/route/" + http::percent_encode(key) + path);
+  HttpRequest request = request_for(terminal, {"/v1/route/" + http::percent_encode(key) + path});
   add_content(terminal, arguments, request);
   return request;
 }
@@ -95,7 +95,7 @@ int call(Terminal& terminal, const Arguments& arguments) {
                   .body = [&](std::string_view piece) { terminal.out << piece; }};
   const auto response = fetch(api, build_request(terminal, arguments), timeout, sink);
   terminal.out << std::flush;
-  if (!response) throw stop_for(response.error());
+  if (!response) throw response.error().stop();
   if (!from_ringside) return response->status >= 500 ? failed : ok;
   terminal.out << response->body << std::flush;
   throw Stop(failed, problem_text(*response));

@@ -10,15 +10,13 @@
 
 #include "daemon/base/text.hpp"
 #include "daemon/cli/api_client.hpp"
-#include "daemon/cli/arguments.hpp"
-#include "daemon/cli/output.hpp"
 #include "daemon/config/show.hpp"
 
 namespace ringside::cli {
 
-Run run_with_app, members, lookup, ring, ranges, plan, dist, partitions, call, ask_apps, route, state, alarms,
-    status, health, wait, drain, leave, events, logs, labels, weight, reload, log_level, join, heal, evict,
-    reap, keygen, keys, token, cert, validate, config, version;
+Run run_with_app, members, lookup, ring, plan, partitions, call, ask_apps, route, state, alarms, status, wait,
+    drain, leave, events, logs, labels, weight, reload, log_level, join, evict, keygen, keys, token, cert,
+    validate, config, version;
 
 namespace {
 
@@ -74,10 +72,13 @@ show the owner of a key
     Command{.run = ring, .text = R"(ring
 show the ring: members, shares of keys, checksum
 
+  ringside ring --ranges self
+  ringside ring --keys keys.txt
+
       --points                list every point
-)"},
-    Command{.run = ranges, .text = R"(ranges [NODE]
-list the ranges of hashes that a node owns
+      --ranges NODE           list the ranges of hashes that a node owns; self is the node that is asked
+      --distribution          show how evenly keys are distributed
+      --keys FILE             the same, and count the keys in a file by owner, one per line; - is standard input
 )"},
     Command{.run = plan, .text = R"(plan --add NAME --remove NAME
 show which keys would move if members joined or left
@@ -89,15 +90,12 @@ Changes nothing.
       --add NAME[:WEIGHT]     a member that joins, with its weight (1); can be repeated
       --remove NAME           a member that leaves; can be repeated
 )"},
-    Command{.run = dist, .text = R"(dist
-show how evenly keys are distributed
-
-      --keys FILE             also count the keys in a file by owner, one key per line; - is standard input
-)"},
     Command{.run = partitions, .text = R"(partitions
 check whether all members see the same cluster
 
 Exit code 1 if they do not.
+
+      --heal                  look for a lost partition among the seeds instead, and merge it
 )"},
 
     Command{.run = call,
@@ -189,13 +187,10 @@ An app sets an alarm with the header Ringside-Alarm. Those in the past were sent
 show the state of a node, and whether the members of its cluster agree
 
 With the addresses of other nodes, these are compared, also if they are in no contact. Exit code 1 if they disagree.
+
+      --ready                 only check whether the node is ready, with exit code 0 if it is: for health checks
 )",
             .topic = "Nodes"},
-    Command{.run = health, .text = R"(health
-check whether a node is ready
-
-Exit code 0 if it is: for the health checks of containers and load balancers.
-)"},
     Command{.run = wait, .text = R"(wait
 wait until a node is ready, or a cluster is complete
 
@@ -278,16 +273,11 @@ merge the cluster of a node with those of other peers
 Peers are written as in join.seeds. Exit code 1 if none of them was reached.
 )",
             .topic = "Repair"},
-    Command{.run = heal, .text = R"(heal
-look for a lost partition among the seeds, and merge it
-)"},
-    Command{.run = evict, .text = R"(evict NODE
-remove a member that will not return
+    Command{.run = evict, .text = R"(evict [NODE]
+remove a member that will not return, or all faulty members
 
       --force                 also if it is alive or suspect; if it still runs, it returns
-)"},
-    Command{.run = reap, .text = R"(reap
-remove all faulty members
+      --faulty                remove all faulty members, instead of NODE
 )"},
 
     Command{.run = keygen,
@@ -364,28 +354,27 @@ print the version
             .common = Common::output},
 };
 
-const Command* find_command(std::string_view name, const Handlers& handlers) {
-  for (const std::span<const Command> table : {commands(), handlers.tools})
-    for (const Command& command : table)
-      if (command.name() == name) return &command;
-  return nullptr;
-}
+// Commands of earlier versions, and their present spelling.
+constexpr std::array<std::pair<std::string_view, std::string_view>, 6> former_commands{{
+    {"dist", "ring --distribution"},
+    {"heal", "partitions --heal"},
+    {"health", "status --ready"},
+    {"ranges", "ring --ranges NODE"},
+    {"reap", "evict --faulty"},
+    {"ui", "top --browser"},
+}};
 
-std::string overview(const Handlers& handlers) {
+std::string overview(std::span<const Command> all) {
   std::string out = "ringside COMMAND: sends every request for a key to the app instance that owns it\n";
-  for (const std::span<const Command> table : {commands(), handlers.tools})
-    for (const Command& command : table) {
-      if (!command.topic.empty()) out += "\n" + std::string(command.topic) + "\n";
-      std::string form = "  ringside " + std::string(command.name()) + " " + std::string(command.words());
-      form.resize(std::max<std::size_t>(form.size() + 2, 48), ' ');
-      out += form + std::string(command.summary()) + "\n";
-    }
+  for (const Command& command : all) {
+    if (!command.topic.empty()) out += "\n" + std::string(command.topic) + "\n";
+    out += padded("  ringside " + std::string(command.name()) + " " + std::string(command.words()), 46) +
+           "  " + std::string(command.summary()) + "\n";
+  }
   return out +
          "\n`ringside COMMAND --help` describes a command. Commands use the node at --addr, else "
-         "RINGSIDE_ADDR, "
-         "else\n127.0.0.1:7600; the token in --token-file, else RINGSIDE_API_TOKEN_FILE; the CA in "
-         "--ca-file, "
-         "else RINGSIDE_CA_FILE.\n"
+         "RINGSIDE_ADDR, else\n127.0.0.1:7600; the token in --token-file, else RINGSIDE_API_TOKEN_FILE; the "
+         "CA in --ca-file, else RINGSIDE_CA_FILE.\n"
          "Exit codes: 0 ok, 1 failed, 2 wrong usage, 3 not reachable, 4 not found, 5 timed out.\n";
 }
 
@@ -395,41 +384,37 @@ std::string help(const Command& command) {
   return out + (command.own_flags().empty() ? "\n" : "") + std::string(common_help(command.common));
 }
 
-int unknown_command(Terminal& terminal, std::string_view word, const Handlers& handlers) {
+std::string unknown_command(std::string_view word, std::span<const Command> all) {
+  for (const auto& [former, now] : former_commands)
+    if (word == former) return "the command " + quote(word) + " is now `ringside " + std::string(now) + "`";
   std::vector<std::string> names;
-  for (const std::span<const Command> table : {commands(), handlers.tools})
-    for (const Command& command : table) names.emplace_back(command.name());
+  for (const Command& command : all) names.emplace_back(command.name());
   const std::string meant = closest(word, names);
-  return fail(terminal, usage,
-              "unknown command '" + std::string(word) + "'" +
-                  (meant.empty() ? "" : "; did you mean " + meant + "?") + " (`ringside help` lists all)");
+  return "unknown command " + quote(word) + (meant.empty() ? "" : "; did you mean " + meant + "?") +
+         " (`ringside help` lists all)";
 }
 
-int run_command(const Command& command, std::span<const char* const> args, const Handlers& handlers,
-                Terminal& terminal) {
-  if (command.run == nullptr) {
-    const bool wants_help =
-        std::ranges::any_of(args, [](std::string_view a) { return a == "--help" || a == "-h"; });
-    if (!wants_help) return handlers.agent(args);
+// Prints one line on standard error and returns the code.
+int fail(Terminal& terminal, Exit exit, std::string_view message) {
+  terminal.err << "ringside: " << message << "\n" << std::flush;
+  return exit;
+}
+
+int run_command(const Command& command, std::span<const char* const> args, Terminal& terminal) try {
+  const Arguments arguments = parse_arguments(command, args);
+  if (arguments.has("--help")) {
     terminal.out << help(command);
     return ok;
   }
-  try {
-    const Arguments arguments = parse_arguments(command, args);
-    if (arguments.has("--help")) {
-      terminal.out << help(command);
-      return ok;
-    }
-    load_token(terminal, arguments);
-    return command.run(terminal, arguments);
-  } catch (const Stop& stop) {
-    return *stop.what() == '\0' ? stop.code() : fail(terminal, stop.code(), stop.what());
-  } catch (const std::exception& error) {  // JSON that lacks what this version expects
-    return fail(terminal, failed,
-                std::string("unexpected response; does the daemon have another version than " RINGSIDE_VERSION
-                            "? (") +
-                    error.what() + ")");
-  }
+  load_token(terminal, arguments);
+  return command.run(terminal, arguments);
+} catch (const Stop& stop) {
+  return *stop.what() == '\0' ? stop.code() : fail(terminal, stop.code(), stop.what());
+} catch (const std::exception& error) {  // JSON that lacks what this version expects
+  return fail(
+      terminal, failed,
+      std::string("unexpected response; does the daemon have another version than " RINGSIDE_VERSION "? (") +
+          error.what() + ")");
 }
 
 }  // namespace
@@ -438,27 +423,26 @@ std::span<const Command> commands() {
   return table_of_commands;
 }
 
-int fail(Terminal& terminal, Exit exit, std::string_view message) {
-  terminal.err << "ringside: " << message << "\n" << std::flush;
-  return exit;
-}
-
 int run(std::span<const char* const> args, const Handlers& handlers, Terminal& terminal) {
+  std::vector<Command> all(table_of_commands.begin(), table_of_commands.end());
+  all.insert(all.end(), handlers.tools.begin(), handlers.tools.end());
   if (args.empty()) {
-    terminal.err << overview(handlers);
+    terminal.err << overview(all);
     return usage;
   }
   std::string_view name = args[0];
   if (name == "--version") return version(terminal, {});
   const bool wants_help = name == "help" || name == "--help" || name == "-h";
   if (wants_help && args.size() == 1) {
-    terminal.out << overview(handlers);
+    terminal.out << overview(all);
     return ok;
   }
   if (wants_help) name = args[1];
-  const Command* command = find_command(name, handlers);
-  if (command == nullptr) return unknown_command(terminal, name, handlers);
-  if (!wants_help) return run_command(*command, args.subspan(1), handlers, terminal);
+  const auto command = std::ranges::find(all, name, &Command::name);
+  if (command == all.end()) return fail(terminal, usage, unknown_command(name, all));
+  if (!wants_help && command->run != nullptr) return run_command(*command, args.subspan(1), terminal);
+  const auto is_help = [](std::string_view word) { return word == "--help" || word == "-h"; };
+  if (!wants_help && std::ranges::none_of(args, is_help)) return handlers.agent(args.subspan(1));
   terminal.out << help(*command);
   return ok;
 }
@@ -473,8 +457,6 @@ int run(std::span<const char* const> args, const Handlers& handlers) {
                     ::isatty(STDERR_FILENO) == 1};
   return run(args, handlers, terminal);
 }
-
-// --- version is too short for a file
 
 int version(Terminal& terminal, const Arguments& arguments) {
   print(terminal, arguments, R"({"version":")" RINGSIDE_VERSION R"("})", "",

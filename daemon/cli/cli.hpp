@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "daemon/base/time.hpp"
+#include "daemon/config/command_line.hpp"
 #include "daemon/config/load.hpp"
 
 namespace ringside::cli {
@@ -51,22 +52,18 @@ struct Terminal {
   std::string token{};  // API token from --token-file or RINGSIDE_API_TOKEN_FILE; may be empty
 };
 
-struct Flag {
-  std::string_view name;   // "--points"
-  char letter = 0;         // 'n' for -n; 0: none
-  std::string_view value;  // placeholder of its value, "N"; empty: it takes none
-  std::string_view help;
-};
+using config::Flag;
 
 struct Arguments {
-  std::vector<std::string> words;                               // without flags
-  std::vector<std::pair<std::string_view, std::string>> flags;  // by long name, in the given order
+  std::vector<std::string> words;                          // without flags
+  std::vector<std::pair<std::string, std::string>> flags;  // by long name, in the given order
   std::vector<std::string> rest;     // with Command::settings: all arguments but the command's own flags
   std::vector<std::string> command;  // with Command::starts: the arguments after --
 
   [[nodiscard]] bool has(std::string_view flag) const;
   [[nodiscard]] std::optional<std::string> get(std::string_view flag) const;  // the last one wins
   [[nodiscard]] std::vector<std::string> all(std::string_view flag) const;
+  void allow_one_of(std::initializer_list<std::string_view> flags) const;  // throws Stop if two are given
   // Returns the flag's value, or `otherwise` if it is absent. Throws Stop if it is malformed or out of range.
   [[nodiscard]] std::int64_t number(std::string_view flag, std::int64_t otherwise, std::int64_t least,
                                     std::int64_t most = std::numeric_limits<std::int64_t>::max()) const;
@@ -96,6 +93,11 @@ struct Command {
   [[nodiscard]] std::vector<Flag> flags() const;  // includes the common flags
 };
 
+// Throws Stop if an argument is missing, unknown or malformed.
+[[nodiscard]] Arguments parse_arguments(const Command&, std::span<const char* const> args);
+// The lines of --help for the flags that every command accepts.
+[[nodiscard]] std::string_view common_help(Command::Common);
+
 [[nodiscard]] std::span<const Command> commands();  // all but the developer tools
 
 struct Handlers {
@@ -111,8 +113,5 @@ struct Handlers {
 // `args`: what follows the program's name. Returns the exit code.
 int run(std::span<const char* const> args, const Handlers&);
 int run(std::span<const char* const> args, const Handlers&, Terminal&);
-
-// Prints one line on standard error and returns the code.
-int fail(Terminal&, Exit, std::string_view message);
 
 }  // namespace ringside::cli

@@ -1,5 +1,4 @@
 // validate, config: check or print the configuration of `ringside agent`, without a daemon.
-#include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
 
@@ -7,8 +6,6 @@
 #include "daemon/config/show.hpp"
 
 namespace ringside::cli {
-
-using Json = nlohmann::ordered_json;
 
 config::Loaded load_settings(Terminal& terminal, std::span<const std::string> arguments) {
   auto loaded = config::load(arguments, terminal.environment, config::read_file);

@@ -1,15 +1,11 @@
 // drain, leave: a node leaves the ring without losing a request, and its progress is shown.
-#include <nlohmann/json.hpp>
 
 #include "daemon/base/text.hpp"
 #include "daemon/cli/api_client.hpp"
-#include "daemon/cli/output.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::cli {
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 constexpr Millis drain_poll_interval{200};
 
@@ -29,10 +25,11 @@ std::string drained_text(const Json& drain) {
          "; `ringside drain --cancel` returns the node to the ring";
 }
 
-// Shows the progress until the node is drained or, with `leaves`, until it no longer responds. `body` is the
-// drain state that the API returned.
-int follow_drain(Terminal& terminal, const Arguments& arguments, std::string body, bool leaves) {
+// Sends `start`, and shows the progress until the node is drained or, with `leaves`, until it no longer
+// responds.
+int follow_drain(Terminal& terminal, const Arguments& arguments, const ApiCall& start, bool leaves) {
   const Endpoint api = api_address(terminal, arguments);
+  std::string body = body_of(fetch_or_stop(api, request_for(terminal, start)));
   Progress progress(terminal);
   for (;;) {
     const Json drain = Json::parse(body);
@@ -47,18 +44,18 @@ int follow_drain(Terminal& terminal, const Arguments& arguments, std::string bod
     }
     progress.show(progress_text(drain), drain.at("left").get<std::string>() + " left");
     terminal.sleep(drain_poll_interval);
-    auto response = fetch(api, request_for(terminal, "/v1/drain"), ask_timeout);
+    auto response = fetch(api, request_for(terminal, {"/v1/drain"}), ask_timeout);
     if (!response && leaves) {
       progress.done("left: the node accepts no more requests, and its daemon stops");
       break;
     }
     if (!response || response->status != 200) {
       progress.done("");
-      throw response ? Stop(failed, problem_text(*response)) : stop_for(response.error());
+      throw response ? Stop(failed, problem_text(*response)) : response.error().stop();
     }
     body = std::move(response->body);
   }
-  if (!for_people(arguments)) terminal.out << body;
+  if (!wants_text(arguments)) terminal.out << body;
   return ok;
 }
 
@@ -70,24 +67,20 @@ std::optional<std::string> drain_timeout(const Arguments& arguments) {
 }  // namespace
 
 int drain(Terminal& terminal, const Arguments& arguments) {
+  arguments.allow_one_of({"--cancel", "--timeout"});
   const auto timeout = drain_timeout(arguments);
   if (!arguments.has("--cancel"))
     return follow_drain(terminal, arguments,
-                        tell(terminal, arguments, "POST", "/v1/drain",
-                             timeout ? Json{{"timeout", *timeout}}.dump() : std::string()),
-                        false);
-  if (timeout) throw Stop(usage, "--cancel cannot be combined with --timeout");
-  (void)tell(terminal, arguments, "DELETE", "/v1/drain");
+                        {"/v1/drain", "POST", timeout ? Json{{"timeout", *timeout}} : Json()}, false);
+  body_of(fetch_or_stop(api_address(terminal, arguments), request_for(terminal, {"/v1/drain", "DELETE"})));
   print(terminal, arguments, R"({"state":"none"})", "", [] { return "the node is back in the ring\n"; });
   return ok;
 }
 
 int leave(Terminal& terminal, const Arguments& arguments) {
   const auto timeout = drain_timeout(arguments);
-  return follow_drain(terminal, arguments,
-                      tell(terminal, arguments, "POST",
-                           "/v1/leave" + (timeout ? "?wait=" + http::percent_encode(*timeout) : "")),
-                      true);
+  const std::string query = timeout ? "?wait=" + http::percent_encode(*timeout) : "";
+  return follow_drain(terminal, arguments, {"/v1/leave" + query, "POST"}, true);
 }
 
 }  // namespace ringside::cli

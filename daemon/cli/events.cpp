@@ -1,55 +1,47 @@
 // events, logs: print one line for each event or log line. With -f, a broken event stream resumes after the
 // last event, so that none is lost or printed twice. The log stream ends when its node stops.
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
 #include "daemon/api/json_body.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/cli/api_client.hpp"
-#include "daemon/cli/output.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::cli {
 namespace {
 
-using Json = nlohmann::ordered_json;
-
 constexpr Millis reconnect_pause{1000};
 constexpr Millis silence_max = 3 * Millis(limits::event_comment_time);  // idle streams send comments
 constexpr Millis log_silence_max = std::chrono::hours(24);
 
-std::string text_field(const Json& json, const char* name) {
-  return json.at(name).get<std::string>();
-}
-
 // Returns the share of the hash space that a list of ranges covers.
-std::string part_of(const Json& ranges) {
+std::string share_of(const Json& ranges) {
   double hashes = 0;
   for (const Json& range : ranges)
-    hashes += static_cast<double>(std::stoul(text_field(range, "to"), nullptr, 16)) -
-              static_cast<double>(std::stoul(text_field(range, "from"), nullptr, 16)) + 1;
+    hashes += static_cast<double>(std::stoul(text_at(range, "to"), nullptr, 16)) -
+              static_cast<double>(std::stoul(text_at(range, "from"), nullptr, 16)) + 1;
   return percent(hashes / 4294967296.0);
 }
 
 std::string describe_member(const Json& data) {
   std::string line =
-      text_field(data, "name") + " at " + text_field(data, "address") + ", " + text_field(data, "status");
-  if (text_field(data, "app") == "down") line += ", app down";
+      text_at(data, "name") + " at " + text_at(data, "address") + ", " + text_at(data, "status");
+  if (text_at(data, "app") == "down") line += ", app down";
   if (!data.at("before").is_null() && data.at("before") != data.at("status"))
-    line += ", was " + text_field(data, "before");
+    line += ", was " + text_at(data, "before");
   return line;
 }
 
 std::string describe_ring(const Json& data) {
   std::string line = "version " + data.at("version").dump();
   for (const Json& cause : data.at("cause"))
-    line += ", " + text_field(cause, "name") + " " + text_field(cause, "change");
-  return line + ", gained " + part_of(data.at("gained")) + ", lost " + part_of(data.at("lost"));
+    line += ", " + text_at(cause, "name") + " " + text_at(cause, "change");
+  return line + ", gained " + share_of(data.at("gained")) + ", lost " + share_of(data.at("lost"));
 }
 
 std::string describe_event(std::string_view type, const Json& data) {
   if (type == "reset")
-    return text_field(data, "name") + " is " + text_field(data, "phase") + ", ring version " +
+    return text_at(data, "name") + " is " + text_at(data, "phase") + ", ring version " +
            data.at("ring").at("version").dump() + ", " + std::to_string(data.at("members").size()) + " known";
   if (type == "ring-changed") return describe_ring(data);
   if (type.starts_with("member-")) return describe_member(data);
@@ -57,7 +49,7 @@ std::string describe_event(std::string_view type, const Json& data) {
     return data.at("faulty").dump() + " of the other members are faulty, " + data.at("living").dump() +
            " are alive";
   if (data.contains("state"))
-    return text_field(data, "state") + (data.contains("reason") ? ": " + text_field(data, "reason") : "");
+    return text_at(data, "state") + (data.contains("reason") ? ": " + text_at(data, "reason") : "");
   return "";
 }
 
@@ -99,10 +91,8 @@ class EventPrinter {
     if (json_) {
       line = Json{{"id", last_id_}, {"type", type_}, {"data", data}}.dump();
     } else {
-      std::string type = type_;
       const std::string more = describe_event(type_, data);
-      if (!more.empty()) type.resize(std::max<std::size_t>(type.size() + 1, 15), ' ');
-      line = printable(text_field(data, "at") + "  " + type + more);
+      line = printable(text_at(data, "at") + "  " + (more.empty() ? type_ : padded(type_, 14) + " " + more));
     }
     terminal_.out << line << "\n" << std::flush;
   }
@@ -113,7 +103,7 @@ class EventPrinter {
   std::string buffer_, id_, type_, data_, last_id_;
 };
 
-bool is_good(const HttpResponse& head) {
+bool is_ok(const HttpResponse& head) {
   return head.status == 200;
 }
 
@@ -128,7 +118,7 @@ int events(Terminal& terminal, const Arguments& arguments) {
   const bool follow = arguments.has("--follow");
   constexpr Millis no_limit = std::chrono::hours(10 * 365 * 24);
   const Instant end = terminal.now() + arguments.duration("--for", no_limit, Millis{1});
-  EventPrinter printer(terminal, !for_people(arguments),
+  EventPrinter printer(terminal, !wants_text(arguments),
                        arguments.number("--count", std::numeric_limits<std::int64_t>::max(), 1));
   const auto over = [&] { return printer.done() || terminal.now() >= end; };
   const auto types = arguments.get("--types");
@@ -136,13 +126,13 @@ int events(Terminal& terminal, const Arguments& arguments) {
                            (types ? "&types=" + http::percent_encode(*types) : std::string());
   bool connected_before = false, warned = false;
   for (;;) {
-    HttpRequest request = request_for(terminal, path);
+    HttpRequest request = request_for(terminal, {path});
     if (!printer.last_id().empty()) request.fields.emplace_back("Last-Event-ID", printer.last_id());
     printer.reconnected();
     const auto response = fetch(api, request, follow ? silence_max : ask_timeout,
                                 {.head =
                                      [&](const HttpResponse& head) {
-                                       if (!is_good(head)) return false;
+                                       if (!is_ok(head)) return false;
                                        connected_before = true;
                                        warned = false;
                                        return true;
@@ -151,11 +141,10 @@ int events(Terminal& terminal, const Arguments& arguments) {
                                  .over = over,
                                  .end = end});
     if (over()) return ok;
-    if (response && !is_good(*response) && response->status != 503)
-      throw Stop(failed, problem_text(*response));
-    if (response && is_good(*response) && !follow) return ok;
+    if (response && !is_ok(*response) && response->status != 503) throw Stop(failed, problem_text(*response));
+    if (response && is_ok(*response) && !follow) return ok;
     if (!follow || !connected_before) {
-      if (!response) throw stop_for(response.error());
+      if (!response) throw response.error().stop();
       throw Stop(failed, "the node accepts no more subscriptions; try again later");
     }
     if (!std::exchange(warned, true))
@@ -172,7 +161,7 @@ int logs(Terminal& terminal, const Arguments& arguments) {
                            "&level=" + http::percent_encode(arguments.get("--level").value_or("info"));
   std::string buffer;
   const auto print_piece = [&](std::string_view piece) {
-    if (!for_people(arguments))  // a plain-text log line is wrapped in a JSON object
+    if (!wants_text(arguments))  // a plain-text log line is wrapped in a JSON object
       take_lines(buffer, piece, [&](std::string_view line) {
         if (line.empty()) return;
         const bool is_json = Json::parse(line, nullptr, false).is_object();
@@ -182,11 +171,10 @@ int logs(Terminal& terminal, const Arguments& arguments) {
       terminal.out << piece;
     terminal.out << std::flush;
   };
-  const auto response = fetch(api_address(terminal, arguments), request_for(terminal, path),
-                              arguments.has("--follow") ? log_silence_max : ask_timeout,
-                              {.head = is_good, .body = print_piece});
-  if (!response) throw stop_for(response.error());
-  if (!is_good(*response)) throw Stop(failed, problem_text(*response));
+  const auto response = fetch_or_stop(api_address(terminal, arguments), request_for(terminal, {path}),
+                                      arguments.has("--follow") ? log_silence_max : ask_timeout,
+                                      {.head = is_ok, .body = print_piece});
+  if (!is_ok(response)) throw Stop(failed, problem_text(response));
   return ok;
 }
 

@@ -71,7 +71,7 @@ Result<HttpResponse, Failure> Connection::ask(const HttpRequest& request, Millis
   const auto written = write(serialize(request), deadline);
   if (written && !tls_) (void)wait_for(fd_, POLLIN, deadline);  // saves a read that would find nothing
   auto response = !written && written.error() == Errc::timed_out
-                      ? Result<HttpResponse, Failure>(late(timeout))
+                      ? Result<HttpResponse, Failure>(no_answer(timeout))
                       : read_head(request.method == "HEAD", deadline, timeout);
   keep_alive_ = keep_alive_ && request.keep_alive;
   if (response) {
@@ -105,10 +105,10 @@ Result<void> Connection::dial(Instant deadline) {
                                  });
   io.run();
   if (error) return error;
-  return at_.tls ? shake_hands(deadline) : Result<void>();
+  return at_.tls ? handshake(deadline) : Result<void>();
 }
 
-Result<void> Connection::shake_hands(Instant deadline) {
+Result<void> Connection::handshake(Instant deadline) {
   using State = security::TlsSession::State;
   tls_ = at_.tls->dial_server(at_.address.host);
   for (;;) {
@@ -174,7 +174,7 @@ Result<void, Failure> Connection::read_more(Instant deadline, Millis timeout) {
   const auto count = read(deadline);
   if (count && *count > 0) return {};
   ended_ = count.has_value();
-  if (!count && count.error() == Errc::timed_out) return late(timeout);
+  if (!count && count.error() == Errc::timed_out) return no_answer(timeout);
   return broken("closed the connection before the response was complete");
 }
 
@@ -254,20 +254,20 @@ std::string Connection::serialize(const HttpRequest& request) const {
   return out + request.body;
 }
 
-Failure Connection::late(Millis timeout) const {
-  return {Failure::Kind::timed_out,
+Failure Connection::no_answer(Millis timeout) const {
+  return {timed_out,
           at_.address.to_string() + " did not answer within " + print_duration(timeout) + "; check its log"};
 }
 
 Failure Connection::broken(std::string_view how) const {
-  return {Failure::Kind::broken, "the server at " + at_.address.to_string() + " " + std::string(how) +
-                                     "; check that this is the API address of a ringside (--addr or "
-                                     "RINGSIDE_ADDR)"};
+  return {failed, "the server at " + at_.address.to_string() + " " + std::string(how) +
+                      "; check that this is the API address of a ringside (--addr or "
+                      "RINGSIDE_ADDR)"};
 }
 
 Failure Connection::not_connected(const sys::error_code& error, Millis timeout) const {
   const Address& at = at_.address;
-  if (error == Errc::timed_out) return late(timeout);
+  if (error == Errc::timed_out) return no_answer(timeout);
   std::string text;
   if (error == security::TlsErrc::untrusted) {
     text = at.to_string() + ": " + tls_fault_ +
@@ -287,7 +287,7 @@ Failure Connection::not_connected(const sys::error_code& error, Millis timeout) 
                                      : "cannot connect to " + at.to_string() + " (" + error.message() + "); ";
     text += "start one with `ringside agent`, or name another with --addr or RINGSIDE_ADDR";
   }
-  return {Failure::Kind::unreachable, text};
+  return {not_reachable, text};
 }
 
 }  // namespace ringside::cli

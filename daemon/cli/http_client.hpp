@@ -11,6 +11,7 @@
 #include "daemon/base/address.hpp"
 #include "daemon/base/result.hpp"
 #include "daemon/base/time.hpp"
+#include "daemon/cli/cli.hpp"
 #include "daemon/security/tls.hpp"
 #include "proto/http/message.hpp"
 
@@ -41,13 +42,11 @@ struct HttpResponse {
 };
 
 struct Failure {
-  enum class Kind {
-    unreachable,  // no such host or socket, nobody listens, or TLS failed
-    timed_out,
-    broken,  // the connection ended early, or the server does not speak HTTP
-  };
-  Kind kind;
+  // not_reachable: no such host or socket, nobody listens, or TLS failed. failed: the connection ended early,
+  // or the server does not speak HTTP. Otherwise timed_out.
+  Exit code;
   std::string text;  // one sentence: what, at which address, and what to do
+  [[nodiscard]] Stop stop() const { return {code, text}; }
 };
 
 // Receives the body piece by piece, as it arrives.
@@ -74,7 +73,7 @@ class Connection {
 
  private:
   Result<void> dial(Instant deadline);
-  Result<void> shake_hands(Instant deadline);
+  Result<void> handshake(Instant deadline);
   Result<void> write(std::string_view, Instant deadline);
   Result<std::size_t> read(Instant deadline);  // appends to input_; 0 at the end of the stream
   Result<void> send(std::string_view, Instant deadline);
@@ -86,7 +85,7 @@ class Connection {
   void close();
   [[nodiscard]] std::string serialize(const HttpRequest&) const;
   [[nodiscard]] Failure not_connected(const boost::system::error_code&, Millis timeout) const;
-  [[nodiscard]] Failure late(Millis timeout) const;
+  [[nodiscard]] Failure no_answer(Millis timeout) const;
   [[nodiscard]] Failure broken(std::string_view how) const;
 
   Endpoint at_;

@@ -1,115 +1,90 @@
-// status, health, wait: show the state of a node. labels, weight, reload, log-level: change it.
+// status, wait: show the state of a node. labels, weight, reload, log-level: change it.
 #include <algorithm>
-#include <nlohmann/json.hpp>
 #include <utility>
 
+#include "daemon/api/json_body.hpp"
+#include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/cli/api_client.hpp"
-#include "daemon/cli/output.hpp"
 #include "daemon/cli/render.hpp"
 
 namespace ringside::cli {
 namespace {
 
-using Json = nlohmann::ordered_json;
-
 constexpr Millis poll_interval{100};
 constexpr Millis stable_time{3'000};  // 15 gossip periods by default: enough to reach every member
 
-// The result of checking a condition. If it does not hold, `text` says what is missing. `exit` is not `ok` if
-// the node gave no usable response.
-struct Answer {
-  bool yes = false;
-  Exit exit = ok;
-  std::string text;
-};
+// Returns why a condition does not hold; empty: it holds. Throws Stop if the node gives no usable response.
+using Condition = std::function<std::string(const Endpoint&, Millis timeout)>;
 
 // Checks a condition that the node evaluates itself. It responds with 204, or with 503 and reasons.
-Answer ask_health(const Terminal& terminal, const Endpoint& at, const std::string& path, Millis timeout) {
-  const auto response = fetch(at, request_for(terminal, path), timeout);
-  if (!response) return {false, exit_of(response.error()), response.error().text};
-  if (response->status == 204) return {true, ok, ""};
-  if (response->status != 503) return {false, failed, problem_text(*response)};
-  const Json body = Json::parse(response->body, nullptr, false);
-  std::string reasons;
-  if (body.is_object() && body.contains("reasons"))
-    for (const Json& reason : body["reasons"])
-      reasons += (reasons.empty() ? "" : "; ") + reason.get<std::string>();
-  return {false, ok, "not ready: " + (reasons.empty() ? "the node gave no reason" : reasons)};
+std::string check_health(const Terminal& terminal, const Endpoint& at, const std::string& path,
+                         Millis timeout) {
+  const auto response = fetch_or_stop(at, request_for(terminal, {path}), timeout);
+  if (response.status == 204) return "";
+  if (response.status != 503) throw Stop(failed, problem_text(response));
+  const Json body = Json::parse(response.body, nullptr, false);
+  const std::string reasons =
+      body.contains("reasons") ? joined(body["reasons"].get<std::vector<std::string>>(), "; ") : "";
+  return "not ready: " + (reasons.empty() ? "the node gave no reason" : reasons);
 }
 
-// Returns /v1/members as JSON, or the error.
-Result<Json, Answer> read_members(const Terminal& terminal, const Endpoint& at, Millis timeout) {
-  using Read = Result<Json, Answer>;
-  const auto response = fetch(at, request_for(terminal, "/v1/members"), timeout);
-  if (!response)
-    return Read(Read::in_place_error, Answer{false, exit_of(response.error()), response.error().text});
-  if (response->status != 200)
-    return Read(Read::in_place_error, Answer{false, failed, problem_text(*response)});
-  return Read(Read::in_place_value, Json::parse(response->body));
+Json read_members(const Terminal& terminal, const Endpoint& at, Millis timeout) {
+  return Json::parse(body_of(fetch_or_stop(at, request_for(terminal, {"/v1/members"}), timeout)));
 }
 
 // Whether `wanted` members are alive with their apps up. A member without an app, which only forwards, counts
 // too.
-Answer ask_members(const Terminal& terminal, const Endpoint& at, std::int64_t wanted, Millis timeout) {
-  const auto page = read_members(terminal, at, timeout);
-  if (!page) return page.error();
+std::string check_members(const Json& page, std::int64_t wanted) {
   std::int64_t ready = 0;
   std::string down;
-  for (const Json& member : page->at("members")) {
+  for (const Json& member : page.at("members")) {
     if (member.at("status") != "alive") continue;
     if (member.at("app") == "down")
-      down += (down.empty() ? "; the app is down on " : ", ") + member.at("name").get<std::string>();
+      down += (down.empty() ? "; the app is down on " : ", ") + text_at(member, "name");
     else
       ++ready;
   }
-  return {ready >= wanted, ok,
-          std::to_string(ready) + " of " + std::to_string(wanted) + " members are ready" + down};
+  return ready >= wanted
+             ? ""
+             : std::to_string(ready) + " of " + std::to_string(wanted) + " members are ready" + down;
 }
 
 // Whether the node is ready, suspects no member, and has seen no change of members or ring for stable_time.
-class Stability {
- public:
-  Answer ask(const Terminal& terminal, const Endpoint& at, Millis timeout) {
+struct Stability {
+  const Terminal& terminal;
+  std::string seen{};  // at the previous poll; empty: that poll failed
+  Instant since{};
+
+  std::string operator()(const Endpoint& at, Millis timeout) {
     const Instant now = terminal.now();
-    if (Answer ready = ask_health(terminal, at, "/v1/readyz", timeout); !ready.yes) return unstable(ready);
-    const auto page = read_members(terminal, at, timeout);
-    if (!page) return unstable(page.error());
-    std::string seen = page->at("checksum");
-    for (const Json& member : page->at("members")) {
-      if (member.at("status") == "suspect")
-        return unstable({false, ok, member.at("name").get<std::string>() + " is suspect"});
-      seen += member.at("in_ring").get<bool>() ? '1' : '0';
+    const std::string before = std::exchange(seen, "");
+    if (auto why_not = check_health(terminal, at, "/v1/readyz", timeout); !why_not.empty()) return why_not;
+    const Json page = read_members(terminal, at, timeout);
+    std::string view = text_at(page, "checksum");
+    for (const Json& member : page.at("members")) {
+      if (member.at("status") == "suspect") return text_at(member, "name") + " is suspect";
+      view += member.at("in_ring").get<bool>() ? '1' : '0';
     }
-    if (std::exchange(seen_, seen) != seen) since_ = now;
-    return {now - since_ >= stable_time, ok,
-            "members or ring changed less than " + print_duration(stable_time) + " ago"};
+    seen = view;
+    if (seen != before) since = now;
+    return now - since >= stable_time
+               ? ""
+               : "members or ring changed less than " + print_duration(stable_time) + " ago";
   }
-
- private:
-  Answer unstable(Answer answer) {
-    seen_.clear();
-    return answer;
-  }
-
-  std::string seen_;
-  Instant since_{};
 };
 
-using Condition = std::function<Answer(const Endpoint&, Millis timeout)>;
 Condition parse_condition(const Terminal& terminal, const std::string& text) {
-  if (text == "stable")
-    return [&terminal, stability = Stability()](const Endpoint& at, Millis timeout) mutable {
-      return stability.ask(terminal, at, timeout);
-    };
+  if (text == "stable") return Stability{terminal};
   if (text == "ready" || text == "outbound")
-    return [&terminal, path = text == "ready" ? "/v1/readyz" : "/v1/outboundz"](
-               const Endpoint& at, Millis timeout) { return ask_health(terminal, at, path, timeout); };
+    return [&terminal, text](const Endpoint& at, Millis timeout) {
+      return check_health(terminal, at, "/v1/" + text + "z", timeout);
+    };
   const auto count = parse_integer(text.starts_with("members=") ? text.substr(8) : "");
   if (!count || *count < 1)
-    throw Stop(usage, "--for takes ready, outbound, stable or members=N, not '" + text + "'");
+    throw Stop(usage, "--for takes ready, outbound, stable or members=N, not " + quote(text));
   return [&terminal, wanted = *count](const Endpoint& at, Millis timeout) {
-    return ask_members(terminal, at, wanted, timeout);
+    return check_members(read_members(terminal, at, timeout), wanted);
   };
 }
 
@@ -121,14 +96,14 @@ std::string label_lines(const Json& self) {
 }
 
 int get_labels(Terminal& terminal, const Arguments& arguments) {
-  const Json self = Json::parse(ask(terminal, arguments, "/v1/self"));
+  const Json self = ask(terminal, arguments, {"/v1/self"});
   const Json& labels = self.at("labels");
   if (arguments.words.size() == 1) {
     print(terminal, arguments, labels.dump(), "", [&] { return label_lines(self); });
     return ok;
   }
   const std::string& key = arguments.words[1];
-  if (!labels.contains(key)) throw Stop(not_found, "the node has no label '" + key + "'");
+  if (!labels.contains(key)) throw Stop(not_found, "the node has no label " + quote(key));
   terminal.out << labels.at(key).get<std::string>() << "\n";
   return ok;
 }
@@ -136,62 +111,63 @@ int get_labels(Terminal& terminal, const Arguments& arguments) {
 // Reports whether the members that responded agree. Empty for a cluster of one member.
 std::string agreement_of(const Json& cluster) {
   if (cluster.at("asked") == 1) return {};
-  std::vector<std::string> answered;
+  Json answered = Json::array();
   for (const Json& member : cluster.at("members"))
-    if (!member.at("report").is_null()) answered.push_back(member.at("report").at("self").dump());
-  return "\n" + compare(answered).text + cluster.at("answered").dump() + " of " + cluster.at("asked").dump() +
+    if (!member.at("report").is_null()) answered.push_back(member.at("report").at("self"));
+  return "\n" + compare(answered).text + text_at(cluster, "answered") + " of " + text_at(cluster, "asked") +
          " members answered\n";
 }
 
 std::string change_line(const Json& change) {
-  const auto text = [&](const char* name) { return change.at(name).get<std::string>(); };
-  return text("option") + ": " + text("from") + " -> " + text("to") + " (" + text("origin") + ")\n";
+  return text_at(change, "option") + ": " + text_at(change, "from") + " -> " + text_at(change, "to") + " (" +
+         text_at(change, "origin") + ")\n";
+}
+
+int check_ready(Terminal& terminal, const Arguments& arguments) {
+  if (!arguments.words.empty()) throw Stop(usage, "--ready checks one node; name it with --addr");
+  const auto why_not = check_health(terminal, api_address(terminal, arguments), "/v1/readyz", ask_timeout);
+  if (!why_not.empty()) throw Stop(failed, why_not);
+  print(terminal, arguments, R"({"ready":true})", "", [] { return "ready\n"; });
+  return ok;
 }
 
 }  // namespace
 
 int status(Terminal& terminal, const Arguments& arguments) {
-  std::vector<std::string> all{ask(terminal, arguments, "/v1/self")};
+  if (arguments.has("--ready")) return check_ready(terminal, arguments);
+  Json all = Json::array({ask(terminal, arguments, {"/v1/self"})});
   for (const std::string& word : arguments.words) {
     const auto address = api_endpoint(terminal, arguments, word);
-    if (!address) throw Stop(usage, "'" + word + "' is not an API address: " + address.error());
-    all.push_back(ask(*address, request_for(terminal, "/v1/self")));
-  }
-  if (for_people(arguments) && all.size() == 1) {
-    terminal.out << render_self(all.front())
-                 << agreement_of(Json::parse(ask(terminal, arguments, "/v1/cluster")));
-    return ok;
+    if (!address) throw Stop(usage, quote(word) + " is not an API address: " + address.error());
+    all.push_back(Json::parse(body_of(fetch_or_stop(*address, request_for(terminal, {"/v1/self"})))));
   }
   const Agreement agreement = compare(all);
-  if (!for_people(arguments))
-    for (const std::string& json : all) print(terminal, arguments, json, "", {});
+  if (!wants_text(arguments))
+    for (const Json& self : all) print(terminal, arguments, api::dump(self), "", {});
+  else if (all.size() > 1)
+    terminal.out << render_self(all.front()) << "\n" << agreement.text;
   else
-    terminal.out << render_self(all.front()) << (all.size() > 1 ? "\n" + agreement.text : "");
+    terminal.out << render_self(all.front()) << agreement_of(ask(terminal, arguments, {"/v1/cluster"}));
   return agreement.agrees ? ok : failed;
-}
-
-int health(Terminal& terminal, const Arguments& arguments) {
-  const Answer answer = ask_health(terminal, api_address(terminal, arguments), "/v1/readyz", ask_timeout);
-  if (!answer.yes) throw Stop(answer.exit == ok ? failed : answer.exit, answer.text);
-  print(terminal, arguments, R"({"ready":true})", "", [] { return "ready\n"; });
-  return ok;
 }
 
 int wait(Terminal& terminal, const Arguments& arguments) {
   const Endpoint at = api_address(terminal, arguments);
   const Condition condition = parse_condition(terminal, arguments.get("--for").value_or("ready"));
-  const Millis patience = arguments.duration("--timeout", Millis{30'000});
-  const Instant deadline = terminal.now() + patience;
-  std::string told;
-  for (;;) {
-    const auto left = std::chrono::ceil<Millis>(deadline - terminal.now());
-    const Answer answer = condition(at, std::clamp(left, Millis{1}, ask_timeout));
-    if (answer.yes) return ok;
-    if (std::exchange(told, answer.text) != answer.text)
-      terminal.err << "waiting: " << answer.text << "\n" << std::flush;
+  const Millis timeout = arguments.duration("--timeout", Millis{30'000});
+  const Instant deadline = terminal.now() + timeout;
+  for (std::string why_not, printed;; terminal.sleep(poll_interval)) {
+    try {
+      const auto left = std::chrono::ceil<Millis>(deadline - terminal.now());
+      why_not = condition(at, std::clamp(left, Millis{1}, ask_timeout));
+    } catch (const Stop& stop) {  // the node may not have started yet
+      why_not = stop.what();
+    }
+    if (why_not.empty()) return ok;
+    if (std::exchange(printed, why_not) != why_not)
+      terminal.err << "waiting: " << why_not << "\n" << std::flush;
     if (terminal.now() + poll_interval >= deadline)
-      throw Stop(timed_out, "gave up after " + print_duration(patience) + ": " + answer.text);
-    terminal.sleep(poll_interval);
+      throw Stop(timed_out, "gave up after " + print_duration(timeout) + ": " + why_not);
   }
 }
 
@@ -213,24 +189,20 @@ int labels(Terminal& terminal, const Arguments& arguments) {
     else
       wanted[word.substr(0, equals)] = word.substr(equals + 1);
   }
-  const std::string self = tell(terminal, arguments, "PATCH", "/v1/self", Json{{"labels", wanted}}.dump());
-  print(terminal, arguments, self, "", [&] { return label_lines(Json::parse(self)); });
+  show(terminal, arguments, {"/v1/self", "PATCH", {{"labels", wanted}}}, "", label_lines);
   return ok;
 }
 
 int weight(Terminal& terminal, const Arguments& arguments) {
   const auto wanted = parse_integer(arguments.words[0]);
-  if (!wanted) throw Stop(usage, "the weight must be a whole number, not '" + arguments.words[0] + "'");
-  const std::string self = tell(terminal, arguments, "PATCH", "/v1/self", Json{{"weight", *wanted}}.dump());
-  print(terminal, arguments, self, "",
-        [&] { return "the weight is " + Json::parse(self).at("weight").dump() + "; keys are moving\n"; });
+  if (!wanted) throw Stop(usage, "the weight must be a whole number, not " + quote(arguments.words[0]));
+  show(terminal, arguments, {"/v1/self", "PATCH", {{"weight", *wanted}}}, "",
+       [](const Json& self) { return "the weight is " + text_at(self, "weight") + "; keys are moving\n"; });
   return ok;
 }
 
 int reload(Terminal& terminal, const Arguments& arguments) {
-  const std::string body = tell(terminal, arguments, "POST", "/v1/reload");
-  print(terminal, arguments, body, "", [&] {
-    const Json done = Json::parse(body);
+  show(terminal, arguments, {"/v1/reload", "POST"}, "", [](const Json& done) {
     std::string out;
     for (const Json& change : done.at("applied")) out += "applied        " + change_line(change);
     for (const Json& change : done.at("needs_restart")) out += "needs restart  " + change_line(change);
@@ -240,13 +212,10 @@ int reload(Terminal& terminal, const Arguments& arguments) {
 }
 
 int log_level(Terminal& terminal, const Arguments& arguments) {
-  const std::string body =
-      tell(terminal, arguments, "PUT", "/v1/log-level", Json{{"level", arguments.words[0]}}.dump());
-  print(terminal, arguments, body, "", [&] {
-    const Json done = Json::parse(body);
-    return "the log level is " + done.at("level").get<std::string>() + ", it was " +
-           done.at("before").get<std::string>() + "\n";
-  });
+  show(terminal, arguments, {"/v1/log-level", "PUT", {{"level", arguments.words[0]}}}, "",
+       [](const Json& done) {
+         return "the log level is " + text_at(done, "level") + ", it was " + text_at(done, "before") + "\n";
+       });
   return ok;
 }
 

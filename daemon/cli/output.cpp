@@ -7,7 +7,6 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <nlohmann/json.hpp>
 
 #include "daemon/api/json_body.hpp"
 
@@ -21,23 +20,53 @@ std::size_t width(const std::string& text) {
 
 }  // namespace
 
-bool for_people(const Arguments& arguments) {
+bool wants_text(const Arguments& arguments) {
   return arguments.get("--output").value_or("table") == "table";
 }
 
 void print(Terminal& terminal, const Arguments& arguments, const std::string& document, std::string_view rows,
-           const std::function<std::string()>& people) {
-  if (for_people(arguments)) {
-    terminal.out << people();
+           const std::function<std::string()>& text) {
+  if (wants_text(arguments)) {
+    terminal.out << text();
   } else if (arguments.get("--output") == "json") {
     terminal.out << document << (document.ends_with('\n') ? "" : "\n");
   } else {
-    const auto json = nlohmann::ordered_json::parse(document);
+    const auto json = Json::parse(document);
     if (rows.empty())
       terminal.out << api::dump(json) << "\n";
     else
       for (const auto& row : json.at(std::string(rows))) terminal.out << api::dump(row) << "\n";
   }
+}
+
+std::string text_at(const Json& object, const char* field) {
+  const Json& value = object.at(field);
+  return value.is_string() ? value.get<std::string>() : api::dump(value);
+}
+
+std::string text_or(const Json& object, const char* field, const char* otherwise) {
+  return object.contains(field) && !object.at(field).is_null() ? text_at(object, field) : otherwise;
+}
+
+Column::Column(const char* heading, const char* field, const char* otherwise)
+    : Column(heading, [=](const Json& row) { return text_or(row, field, otherwise); }) {}
+
+Column::Cell percent_at(const char* field, int decimals) {
+  return [=](const Json& row) { return percent(row.at(field).get<double>(), decimals); };
+}
+
+std::string table_of(const Json& rows, const std::vector<Column>& columns) {
+  std::vector<std::vector<std::string>> cells(rows.size() + 1);
+  for (const Column& column : columns) {
+    cells[0].emplace_back(column.title);
+    for (std::size_t i = 0; i < rows.size(); ++i) cells[i + 1].push_back(column.cell(rows[i]));
+  }
+  return table(cells);
+}
+
+std::string padded(std::string text, std::size_t bytes) {
+  text.resize(std::max(text.size(), bytes), ' ');
+  return text;
 }
 
 std::string printable(std::string text) {
@@ -104,8 +133,7 @@ void Progress::done(const std::string& text) {
 }
 
 void Progress::overwrite(const std::string& line) {
-  terminal_.err << "\r" << line << std::string(width_ > line.size() ? width_ - line.size() : 0, ' ')
-                << std::flush;
+  terminal_.err << "\r" << padded(line, width_) << std::flush;
   width_ = line.size();
 }
 

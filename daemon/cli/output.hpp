@@ -6,6 +6,7 @@
 #include <array>
 #include <cstdint>
 #include <functional>
+#include <nlohmann/json.hpp>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,18 +15,38 @@
 
 namespace ringside::cli {
 
+using Json = nlohmann::ordered_json;
+
 inline constexpr std::array<std::string_view, 3> output_formats{"table", "json", "jsonl"};
 
-[[nodiscard]] bool for_people(const Arguments&);
+[[nodiscard]] bool wants_text(const Arguments&);
 
-// Prints a JSON document in the format of -o: the text of `for_people`, or JSON. `rows` names the list that
+// Prints a JSON document in the format of -o: the result of `text`, or JSON. `rows` names the list that
 // jsonl prints line by line; empty: the whole document is one line. Throws if the list is missing.
 void print(Terminal&, const Arguments&, const std::string& document, std::string_view rows,
-           const std::function<std::string()>& for_people);
+           const std::function<std::string()>& text);
+
+// A field of a JSON object as text: a string without its quotes, anything else as JSON. Throws if the field is
+// missing.
+[[nodiscard]] std::string text_at(const Json& object, const char* field);
+// The same, but returns `otherwise` if the field is missing or null, or if `object` is no object.
+[[nodiscard]] std::string text_or(const Json& object, const char* field, const char* otherwise);
+
+// A column of a table whose rows are JSON objects.
+struct Column {
+  using Cell = std::function<std::string(const Json& row)>;
+  Column(const char* heading, Cell of_row) : title(heading), cell(std::move(of_row)) {}
+  Column(const char* heading, const char* field, const char* otherwise = "-");  // see text_or()
+  const char* title;
+  Cell cell;
+};
+[[nodiscard]] Column::Cell percent_at(const char* field, int decimals = 1);  // for a share from 0 to 1
+[[nodiscard]] std::string table_of(const Json& rows, const std::vector<Column>&);
 
 // Formats columns two spaces apart, without trailing spaces. Control characters, which labels may contain,
 // are shown as '?'.
 [[nodiscard]] std::string table(const std::vector<std::vector<std::string>>& rows);
+[[nodiscard]] std::string padded(std::string text, std::size_t bytes);  // appends spaces; never cuts
 [[nodiscard]] std::string printable(std::string text);
 [[nodiscard]] std::string percent(double share, int decimals = 1);               // 0.5 is "50.0%"
 [[nodiscard]] std::string plural(std::uint64_t count, const std::string& what);  // "2 members"

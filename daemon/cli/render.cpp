@@ -1,121 +1,64 @@
 #include "daemon/cli/render.hpp"
 
 #include <algorithm>
-#include <array>
-#include <nlohmann/json.hpp>
 
-#include "daemon/cli/output.hpp"
+#include "daemon/base/joined.hpp"
 
 namespace ringside::cli {
 namespace {
 
-using Json = nlohmann::ordered_json;
-using Rows = std::vector<std::vector<std::string>>;
-
-std::string text(const Json& json, const char* name) {
-  return json.at(name).get<std::string>();
-}
-std::string number(const Json& json, const char* name) {
-  return std::to_string(json.at(name).get<std::int64_t>());
+// Joins an array of strings.
+std::string list_or(const Json& list, const char* otherwise) {
+  return list.empty() ? otherwise : joined(list.get<std::vector<std::string>>(), ", ");
 }
 
-std::string label_list(const Json& json) {
-  std::string out;
-  for (const auto& [key, value] : json.at("labels").items())
-    out += (out.empty() ? "" : ",") + key + "=" + value.get<std::string>();
-  return out;
+std::string member_status(const Json& member) {
+  if (member.value("damped", false)) return "damped";
+  return member.value("unreachable", false) ? "unreachable" : text_at(member, "status");
 }
 
-// Returns an optional field, or `otherwise` if it is absent.
-std::string text_or(const Json& json, const char* name, const char* otherwise) {
-  return json.contains(name) ? text(json, name) : otherwise;
+std::string member_app(const Json& member) {
+  return member.at("app") == "unknown" ? "-" : text_at(member, "app");
 }
 
-struct Column {
-  const char* title;
-  std::string (*of)(const Json& member);
-  enum class Shown { always, mixed, wide } shown = Shown::always;
-};
-// The kind is only of interest in clusters with Ringpop nodes.
-constexpr std::array member_columns{
-    Column{"NAME", [](const Json& member) { return text(member, "name"); }},
-    Column{"STATUS",
-           [](const Json& member) {
-             return member.value("damped", false)        ? "damped"
-                    : member.value("unreachable", false) ? "unreachable"
-                                                         : text(member, "status");
-           }},
-    Column{"APP",
-           [](const Json& member) {
-             const std::string app = text(member, "app");
-             return app == "unknown" ? "-" : app;
-           }},
-    Column{"ADDRESS", [](const Json& member) { return text(member, "address"); }},
-    Column{"KEYS",
-           [](const Json& member) {
-             return member.at("in_ring").get<bool>() ? percent(member.at("share").get<double>()) : "-";
-           }},
-    Column{"KIND", [](const Json& member) { return text(member, "kind"); }, Column::Shown::mixed},
-    Column{"VERSION", [](const Json& member) { return text_or(member, "ringside_version", "-"); },
-           Column::Shown::wide},
-    Column{"RTT", [](const Json& member) { return text_or(member, "rtt", "-"); }, Column::Shown::wide},
-    Column{"FLAPS", [](const Json& member) { return number(member, "damp_score"); }, Column::Shown::wide},
-    Column{"WEIGHT", [](const Json& member) { return number(member, "weight"); }, Column::Shown::wide},
-    Column{"INCARNATION", [](const Json& member) { return number(member, "incarnation"); },
-           Column::Shown::wide},
-    Column{"LABELS", [](const Json& member) { return label_list(member); }},
-};
-
-std::string member_table(const Json& members, bool wide) {
-  const bool mixed = std::ranges::any_of(
-      members, [](const Json& member) { return text(member, "kind").starts_with("ringpop"); });
-  Rows rows(members.size() + 1);
-  for (const Column& column : member_columns) {
-    if (column.shown == Column::Shown::mixed && !mixed) continue;
-    if (column.shown == Column::Shown::wide && !wide) continue;
-    rows[0].emplace_back(column.title);
-    for (std::size_t i = 0; i < members.size(); ++i) rows[i + 1].push_back(column.of(members[i]));
-  }
-  return table(rows);
+std::string member_share(const Json& member) {
+  return member.at("in_ring").get<bool>() ? percent(member.at("share").get<double>()) : "-";
 }
 
-std::string joined(const Json& list, const char* nothing) {
-  std::string out;
-  for (const Json& item : list) out += (out.empty() ? "" : ", ") + item.get<std::string>();
-  return out.empty() ? nothing : out;
+std::string member_labels(const Json& member) {
+  return joined(member.at("labels").items(), ",",
+                [](const auto& label) { return label.key() + "=" + std::string(label.value()); });
 }
 
 std::string render_explanation(const Json& why) {
-  std::string out = "\n" + printable(text(why, "why")) + "\n\n";
-  Rows around{{"", "POINT", "HASH", "MEMBER"}};
-  for (const Json& point : why.at("around"))
-    around.push_back({point.at("position") == why.at("position") ? ">" : "", number(point, "position"),
-                      text(point, "hash"), text(point, "member")});
-  out += table(around) + "\nnext members, each with its first point:\n";
-  Rows walk{{"MEMBER", "POINT", "HASH", "KEYS"}};
-  for (const Json& point : why.at("walk"))
-    walk.push_back({text(point, "member"), number(point, "position"), text(point, "hash"),
-                    percent(why.at("shares").at(text(point, "member")).get<double>())});
-  out += table(walk);
-  if (why.at("not_in_ring").empty()) return out;
-  out += "\nnot in the ring:\n";
-  Rows absent{{"NAME", "STATUS", "APP", "ADDRESS"}};
-  for (const Json& member : why.at("not_in_ring"))
-    absent.push_back(
-        {text(member, "name"), text(member, "status"), text(member, "app"), text(member, "address")});
-  return out + table(absent);
+  const auto mark = [&](const Json& point) { return point.at("position") == why.at("position") ? ">" : ""; };
+  const auto share = [&](const Json& point) {
+    return percent(why.at("shares").at(text_at(point, "member")).get<double>());
+  };
+  const std::string out =
+      "\n" + printable(text_at(why, "why")) + "\n\n" +
+      table_of(why.at("around"),
+               {{"", mark}, {"POINT", "position"}, {"HASH", "hash"}, {"MEMBER", "member"}}) +
+      "\nnext members, each with its first point:\n" +
+      table_of(why.at("walk"),
+               {{"MEMBER", "member"}, {"POINT", "position"}, {"HASH", "hash"}, {"KEYS", share}});
+  const Json& absent = why.at("not_in_ring");
+  if (absent.empty()) return out;
+  return out + "\nnot in the ring:\n" +
+         table_of(absent, {{"NAME", "name"}, {"STATUS", "status"}, {"APP", "app"}, {"ADDRESS", "address"}});
 }
 
 std::string app_line(const Json& app) {
   if (app.at("address").is_null()) return "none, this node owns no keys";
-  std::string line = text(app, "address") + ", " + text(app, "state") + " since " + text(app, "since");
-  if (app.contains("reason")) line += ": " + text(app, "reason");
+  std::string line =
+      text_at(app, "address") + ", " + text_at(app, "state") + " since " + text_at(app, "since");
+  if (app.contains("reason")) line += ": " + text_at(app, "reason");
   return line;
 }
 
 std::string health_line(const Json& health) {
   if (health.at("max") == 0) return "not kept";
-  const std::string score = number(health, "score") + " of " + number(health, "max");
+  const std::string score = text_at(health, "score") + " of " + text_at(health, "max");
   return health.at("score") == 0
              ? score + ", good"
              : score + ": slow, or badly connected; it waits longer before it suspects others";
@@ -140,132 +83,125 @@ std::string by_status(const Json& counts) {
 
 }  // namespace
 
-std::string render_members(std::string_view members_json, bool wide) {
-  return member_table(Json::parse(members_json).at("members"), wide);
+std::string render_members(const Json& members, bool wide) {
+  std::vector<Column> columns{{"NAME", "name"},
+                              {"STATUS", member_status},
+                              {"APP", member_app},
+                              {"ADDRESS", "address"},
+                              {"KEYS", member_share}};
+  // The kind is only of interest in clusters with Ringpop nodes.
+  if (std::ranges::any_of(members,
+                          [](const Json& each) { return text_at(each, "kind").starts_with("ringpop"); }))
+    columns.emplace_back("KIND", "kind");
+  if (wide)
+    columns.insert(columns.end(), {{"VERSION", "ringside_version"},
+                                   {"RTT", "rtt"},
+                                   {"FLAPS", "damp_score"},
+                                   {"WEIGHT", "weight"},
+                                   {"INCARNATION", "incarnation"}});
+  columns.emplace_back("LABELS", member_labels);
+  return table_of(members, columns);
 }
 
-std::string render_keys(std::string_view keyring_json) {
-  const Json json = Json::parse(keyring_json);
-  Rows rows{{"NAME", "DIALS WITH", "ACCEPTS"}};
-  for (const Json& node : json.at("nodes")) {
-    if (node.at("ok") == true)
-      rows.push_back({text(node, "name"), text(node, "primary"), joined(node.at("keys"), "nothing")});
-    else
-      rows.push_back({text(node, "name"), "-", "failed: " + text(node, "reason")});
-  }
-  return table(rows);
+std::string render_keys(const Json& keyring) {
+  const auto accepted = [](const Json& node) {
+    return node.at("ok") == true ? list_or(node.at("keys"), "nothing") : "failed: " + text_at(node, "reason");
+  };
+  const auto primary = [](const Json& node) {
+    return node.at("ok") == true ? text_at(node, "primary") : "-";
+  };
+  return table_of(keyring.at("nodes"), {{"NAME", "name"}, {"DIALS WITH", primary}, {"ACCEPTS", accepted}});
 }
 
-std::string render_member(std::string_view member_json, bool wide) {
-  return member_table(Json::array({Json::parse(member_json)}), wide);
-}
-
-std::string render_lookup(std::string_view lookup_json, std::size_t wanted) {
-  const Json json = Json::parse(lookup_json);
+std::string render_lookup(const Json& json, std::size_t wanted) {
   const Json& owners = json.at("owners");
   std::string names;
   for (std::size_t i = 0; i < std::min(wanted, owners.size()); ++i)
-    names += (i == 0 ? "" : ", ") + text(owners[i], "name");
+    names += (i == 0 ? "" : ", ") + text_at(owners[i], "name");
   std::string out =
-      printable(text(json, "key")) + " -> " + printable(names) + "  (hash " + text(json, "hash");
-  if (wanted == 1 && owners.size() > 1) out += ", next " + printable(text(owners[1], "name"));
-  out += ", version " + number(json, "version") + ")\n";
+      printable(text_at(json, "key")) + " -> " + printable(names) + "  (hash " + text_at(json, "hash");
+  if (wanted == 1 && owners.size() > 1) out += ", next " + printable(text_at(owners[1], "name"));
+  out += ", version " + text_at(json, "version") + ")\n";
   if (json.contains("stays_at"))
-    out += "the key stays at " + printable(text(json, "stays_at")) +
+    out += "the key stays at " + printable(text_at(json, "stays_at")) +
            " while it is in use, as far as this node knows\n";
   return json.contains("explain") ? out + render_explanation(json.at("explain")) : out;
 }
 
-std::string render_owners(std::string_view owners_json) {
-  const Json json = Json::parse(owners_json);
-  Rows rows{{"NODE", "OWNER", "VERSION", "RING"}};
-  for (const Json& node : json.at("nodes")) {
-    if (node.contains("error"))
-      rows.push_back({text(node, "name"), "-", "-", "failed: " + text(node, "error")});
-    else
-      rows.push_back({text(node, "name"), text(node, "owner"),
-                      node.contains("version") ? number(node, "version") : "-",
-                      text_or(node, "checksum", "-")});
-  }
-  return table(rows) + (json.at("agree") == true ? "\nall nodes that answered name the same owner\n"
-                                                 : "\nthe nodes disagree\n");
+std::string render_owners(const Json& json) {
+  const auto ring = [](const Json& node) {
+    return node.contains("error") ? "failed: " + text_at(node, "error") : text_or(node, "checksum", "-");
+  };
+  return table_of(json.at("nodes"),
+                  {{"NODE", "name"}, {"OWNER", "owner"}, {"VERSION", "version"}, {"RING", ring}}) +
+         (json.at("agree") == true ? "\nall nodes that answered name the same owner\n"
+                                   : "\nthe nodes disagree\n");
 }
 
-std::string render_ring(std::string_view ring_json) {
-  const Json json = Json::parse(ring_json);
+std::string render_ring(const Json& json) {
   const Json& members = json.at("members");
-  std::string out = "version " + number(json, "version") + ", checksum " + text(json, "checksum") + ", " +
-                    plural(members.size(), "member") + ", " + number(json, "points") +
-                    " points each, hashed by " + text(json, "identity") + "\n\n";
-  Rows rows{{"NAME", "ADDRESS", "WEIGHT", "KEYS"}};
-  for (const Json& member : members)
-    rows.push_back({text(member, "name"), text(member, "address"), number(member, "weight"),
-                    percent(member.at("share").get<double>())});
-  out += table(rows);
+  const std::string out =
+      "version " + text_at(json, "version") + ", checksum " + text_at(json, "checksum") + ", " +
+      plural(members.size(), "member") + ", " + text_at(json, "points") + " points each, hashed by " +
+      text_at(json, "identity") + "\n\n" +
+      table_of(
+          members,
+          {{"NAME", "name"}, {"ADDRESS", "address"}, {"WEIGHT", "weight"}, {"KEYS", percent_at("share")}});
   if (!json.contains("point_list")) return out;
-  Rows points{{"HASH", "MEMBER"}};
-  for (const Json& point : json.at("point_list"))
-    points.push_back({text(point, "hash"), text(point, "member")});
-  return out + "\nreplica checksum " + text(json, "replica_checksum") + "\n\n" + table(points);
+  return out + "\nreplica checksum " + text_at(json, "replica_checksum") + "\n\n" +
+         table_of(json.at("point_list"), {{"HASH", "hash"}, {"MEMBER", "member"}});
 }
 
-std::string render_partitions(std::string_view partitions_json) {
-  const Json json = Json::parse(partitions_json);
-  Rows rows{{"CHECKSUM", "COUNT", "MEMBERS"}};
+std::string render_partitions(const Json& json) {
+  std::vector<std::vector<std::string>> rows{{"CHECKSUM", "COUNT", "MEMBERS"}};
   for (const Json& group : json.at("groups"))
-    rows.push_back({text(group, "checksum"), std::to_string(group.at("members").size()),
-                    joined(group.at("members"), "none")});
+    rows.push_back({text_at(group, "checksum"), std::to_string(group.at("members").size()),
+                    list_or(group.at("members"), "none")});
   if (const Json& silent = json.at("silent"); !silent.empty())
-    rows.push_back({"no answer", std::to_string(silent.size()), joined(silent, "none")});
+    rows.push_back({"no answer", std::to_string(silent.size()), list_or(silent, "none")});
   const bool agree = json.at("agree") == true;
-  return table(rows) + (agree ? "\nall members that answered see the same cluster\n"
-                              : "\nthe members see different clusters; if this lasts, use `ringside heal`\n");
+  return table(rows) +
+         (agree ? "\nall members that answered see the same cluster\n"
+                : "\nthe members see different clusters; if this lasts, use `ringside partitions --heal`\n");
 }
 
-std::string render_self(std::string_view self_json) {
-  const Json json = Json::parse(self_json);
+std::string render_self(const Json& json) {
   const Json& ring = json.at("ring");
-  std::string phase = text(json, "phase");
-  if (json.contains("reason")) phase += ": " + text(json, "reason");
-  Rows rows{
-      {"node", text(json, "name") + " at " + text(json, "address") + ", cluster " + text(json, "cluster")},
+  std::string phase = text_at(json, "phase");
+  if (json.contains("reason")) phase += ": " + text_at(json, "reason");
+  std::vector<std::vector<std::string>> rows{
+      {"node",
+       text_at(json, "name") + " at " + text_at(json, "address") + ", cluster " + text_at(json, "cluster")},
       {"phase", phase},
-      {"ring", "version " + number(ring, "version") + ", checksum " + text(ring, "checksum") + ", " +
-                   plural(ring.at("members").get<std::size_t>(), "member") + ", " + number(ring, "points") +
+      {"ring", "version " + text_at(ring, "version") + ", checksum " + text_at(ring, "checksum") + ", " +
+                   plural(ring.at("members").get<std::size_t>(), "member") + ", " + text_at(ring, "points") +
                    " points each"},
       {"members", by_status(json.at("membership").at("by_status")) + ", checksum " +
-                      text(json.at("membership"), "checksum")},
+                      text_at(json.at("membership"), "checksum")},
       {"app", app_line(json.at("app"))},
       {"health", health_line(json.at("local_health"))},
-      {"api", joined(json.at("api_listeners"), "none")},
-      {"process", "ringside " + text(json, "ringside_version") + ", pid " + number(json, "pid") + ", up " +
-                      text(json, "uptime")},
+      {"api", list_or(json.at("api_listeners"), "none")},
+      {"process", "ringside " + text_at(json, "ringside_version") + ", pid " + text_at(json, "pid") +
+                      ", up " + text_at(json, "uptime")},
   };
-  if (json.contains("io")) rows.push_back({"io", text(json, "io")});
+  if (json.contains("io")) rows.push_back({"io", text_at(json, "io")});
   if (json.contains("config_digest"))
     rows.push_back(
-        {"config", "digest " + text(json, "config_digest") + "; " + features(json.at("features"))});
-  for (const Json& warning : json.at("warnings")) rows.push_back({"warning", text(warning, "detail")});
+        {"config", "digest " + text_at(json, "config_digest") + "; " + features(json.at("features"))});
+  for (const Json& warning : json.at("warnings")) rows.push_back({"warning", text_at(warning, "detail")});
   return table(rows);
 }
 
-Agreement compare(const std::vector<std::string>& self_jsons) {
-  Agreement result;
-  Rows rows{{"NODE", "RING", "MEMBERSHIP"}};
-  std::vector<std::string> first;
-  for (const std::string& self : self_jsons) {
-    const Json json = Json::parse(self);
-    rows.push_back(
-        {text(json, "name"), text(json.at("ring"), "checksum"), text(json.at("membership"), "checksum")});
-    const std::vector<std::string> sums(rows.back().begin() + 1, rows.back().end());
-    if (first.empty()) first = sums;
-    result.agrees = result.agrees && sums == first;
-  }
-  result.text =
-      table(rows) + (result.agrees ? "the nodes agree\n"
-                                   : "the nodes disagree; if this lasts for more than a few seconds, "
-                                     "check that they can connect to each other's peer address\n");
-  return result;
+Agreement compare(const Json& selves) {
+  const auto ring = [](const Json& self) { return text_at(self.at("ring"), "checksum"); };
+  const auto membership = [](const Json& self) { return text_at(self.at("membership"), "checksum"); };
+  const bool agrees = std::ranges::all_of(selves, [&](const Json& self) {
+    return ring(self) == ring(selves.front()) && membership(self) == membership(selves.front());
+  });
+  return {agrees, table_of(selves, {{"NODE", "name"}, {"RING", ring}, {"MEMBERSHIP", membership}}) +
+                      (agrees ? "the nodes agree\n"
+                              : "the nodes disagree; if this lasts for more than a few seconds, check that "
+                                "they can connect to each other's peer address\n")};
 }
 
 }  // namespace ringside::cli

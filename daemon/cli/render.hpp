@@ -3,26 +3,25 @@
 #pragma once
 
 #include <string>
-#include <string_view>
-#include <vector>
+
+#include "daemon/cli/output.hpp"
 
 namespace ringside::cli {
 
-// `wide`: with measurements, version and incarnation of each member.
-[[nodiscard]] std::string render_members(std::string_view members_json, bool wide = false);
-[[nodiscard]] std::string render_member(std::string_view member_json, bool wide = false);
+// `members` is an array. `wide`: with measurements, version and incarnation of each member.
+[[nodiscard]] std::string render_members(const Json& members, bool wide = false);
 // With `wanted` 1 the next owner is shown too, if the JSON has it.
-[[nodiscard]] std::string render_lookup(std::string_view lookup_json, std::size_t wanted);
-[[nodiscard]] std::string render_owners(std::string_view owners_json);
-[[nodiscard]] std::string render_ring(std::string_view ring_json);
-[[nodiscard]] std::string render_partitions(std::string_view partitions_json);
-[[nodiscard]] std::string render_keys(std::string_view keyring_json);
-[[nodiscard]] std::string render_self(std::string_view self_json);
-// Whether nodes agree, from their /v1/self.
+[[nodiscard]] std::string render_lookup(const Json& lookup, std::size_t wanted);
+[[nodiscard]] std::string render_owners(const Json& owners);
+[[nodiscard]] std::string render_ring(const Json& ring);
+[[nodiscard]] std::string render_partitions(const Json& partitions);
+[[nodiscard]] std::string render_keys(const Json& keyring);
+[[nodiscard]] std::string render_self(const Json& self);
+// Whether nodes agree, from an array of their /v1/self.
 struct Agreement {
   bool agrees = true;
   std::string text;
 };
-[[nodiscard]] Agreement compare(const std::vector<std::string>& self_jsons);
+[[nodiscard]] Agreement compare(const Json& selves);
 
 }  // namespace ringside::cli

@@ -1,52 +1,33 @@
-// lookup, ring, ranges, plan, dist: show the owners of keys, and which keys would move.
+// lookup, ring, plan: show the owners of keys, and which keys would move.
 #include <algorithm>
 #include <cmath>
 #include <fstream>
 #include <map>
-#include <nlohmann/json.hpp>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/cli/api_client.hpp"
-#include "daemon/cli/output.hpp"
 #include "daemon/cli/render.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::cli {
 namespace {
 
-using Json = nlohmann::ordered_json;
-
-std::string share_text(const Json& share) {
-  return percent(share.get<double>(), 2);
-}
-
-std::string name_or_none(const Json& name) {
-  return name.is_null() ? "(none)" : name.get<std::string>();
-}
-
-std::string render_ranges(const std::string& body) {
-  const Json json = Json::parse(body);
+std::string render_ranges(const Json& json) {
   const Json& owned = json.at("ranges");
-  std::vector<std::vector<std::string>> rows{{"FROM", "TO"}};
-  for (const Json& range : owned)
-    rows.push_back({name_or_none(range.at("from")), name_or_none(range.at("to"))});
-  return name_or_none(json.at("node")) + " owns " + share_text(json.at("share")) + " of the hash space in " +
-         plural(owned.size(), "range") + "\n\n" + table(rows);
+  return text_or(json, "node", "(none)") + " owns " + percent(json.at("share").get<double>(), 2) +
+         " of the hash space in " + plural(owned.size(), "range") + "\n\n" +
+         table_of(owned, {{"FROM", "from"}, {"TO", "to"}});
 }
 
-std::string render_plan(const std::string& body) {
-  const Json json = Json::parse(body);
-  std::vector<std::vector<std::string>> moves{{"FROM", "TO", "KEYS"}};
-  for (const Json& move : json.at("moves"))
-    moves.push_back(
-        {name_or_none(move.at("from")), name_or_none(move.at("to")), share_text(move.at("fraction"))});
-  std::vector<std::vector<std::string>> members{{"NAME", "BEFORE", "AFTER"}};
-  for (const Json& member : json.at("members"))
-    members.push_back(
-        {name_or_none(member.at("name")), share_text(member.at("before")), share_text(member.at("after"))});
-  return (moves.size() > 1 ? table(moves) + "\n" : "") + table(members) + "\n" +
-         share_text(json.at("moved").at("fraction")) + " of the keys would move\n";
+std::string render_plan(const Json& json) {
+  const std::vector<Column> moves{
+      {"FROM", "from", "(none)"}, {"TO", "to", "(none)"}, {"KEYS", percent_at("fraction", 2)}};
+  const std::vector<Column> members{
+      {"NAME", "name"}, {"BEFORE", percent_at("before", 2)}, {"AFTER", percent_at("after", 2)}};
+  return (json.at("moves").empty() ? "" : table_of(json.at("moves"), moves) + "\n") +
+         table_of(json.at("members"), members) + "\n" +
+         percent(json.at("moved").at("fraction").get<double>(), 2) + " of the keys would move\n";
 }
 
 // Parses "d", "d:2" (weight 2), "host:port" or "host:port:2". A number too large for a weight is a port.
@@ -77,9 +58,8 @@ std::map<std::string, std::uint64_t> count_keys(const Terminal& terminal, const 
   Json batch = Json::array();
   std::size_t bytes = 0;
   const auto look_up = [&] {
-    const Json answer = Json::parse(
-        tell(terminal, arguments, "POST", "/v1/lookup",
-             Json{{"keys", std::exchange(batch, Json::array())}, {"key_encoding", "percent"}}.dump()));
+    const Json body{{"keys", std::exchange(batch, Json::array())}, {"key_encoding", "percent"}};
+    const Json answer = ask(terminal, arguments, {"/v1/lookup", "POST", body});
     for (const auto& [owner, owned] : answer.at("by_owner").items()) counts[owner] += owned.size();
     bytes = 0;
   };
@@ -94,38 +74,66 @@ std::map<std::string, std::uint64_t> count_keys(const Terminal& terminal, const 
   return counts;
 }
 
+void show_distribution(Terminal& terminal, const Arguments& arguments) {
+  const Json ring = ask(terminal, arguments, {"/v1/ring"});
+  std::vector<Column> columns{{"NAME", "name"}, {"HASHES", percent_at("share", 2)}};
+  std::map<std::string, std::uint64_t> counts;
+  const auto file = arguments.get("--keys");
+  if (file) {
+    std::ifstream opened;
+    if (*file != "-") opened.open(*file);
+    if (!opened) throw Stop(failed, "cannot read " + *file + ", the file of --keys");
+    counts = count_keys(terminal, arguments, *file == "-" ? terminal.in : opened);
+    columns.insert(columns.end(), {{"KEYS", "keys"}, {"SHARE", percent_at("share_of_keys", 2)}});
+  }
+  std::uint64_t all = 0;
+  for (const auto& [name, count] : counts) all += count;
+
+  std::vector<double> shares;
+  Json members = Json::array();
+  for (const Json& member : ring.at("members")) {
+    const std::uint64_t keys = counts[text_at(member, "name")];
+    const double share = all == 0 ? 0 : static_cast<double>(keys) / static_cast<double>(all);
+    shares.push_back(file ? share : member.at("share").get<double>());
+    members.push_back({{"name", member.at("name")}, {"share", member.at("share")}});
+    if (file) members.back().update({{"keys", keys}, {"share_of_keys", share}});
+  }
+  print(terminal, arguments, Json{{"members", members}, {"keys", all}}.dump(), "members",
+        [&] { return table_of(members, columns) + "\n" + evenness(shares); });
+}
+
 }  // namespace
 
 int lookup(Terminal& terminal, const Arguments& arguments) {
+  for (const char* other : {"--owners", "--explain"}) arguments.allow_one_of({"--all-nodes", other});
   const std::string key = http::percent_encode(arguments.words[0]);
-  const auto wanted = arguments.number("--owners", 1, 1);
+  const auto wanted = static_cast<std::size_t>(arguments.number("--owners", 1, 1));
   if (!arguments.has("--all-nodes")) {
     // The human-readable output also shows the next owner.
-    const auto asked = for_people(arguments) ? std::max<std::int64_t>(wanted, 2) : wanted;
-    show(terminal, arguments,
-         "/v1/lookup?key=" + key + "&n=" + std::to_string(asked) +
-             (arguments.has("--explain") ? "&explain=true" : ""),
-         "", [&](const std::string& body) { return render_lookup(body, static_cast<std::size_t>(wanted)); });
+    const auto asked = wants_text(arguments) ? std::max<std::size_t>(wanted, 2) : wanted;
+    const std::string explain = arguments.has("--explain") ? "&explain=true" : "";
+    show(terminal, arguments, {"/v1/lookup?key=" + key + "&n=" + std::to_string(asked) + explain}, "",
+         [&](const Json& found) { return render_lookup(found, wanted); });
     return ok;
   }
-  if (arguments.has("--owners") || arguments.has("--explain"))
-    throw Stop(usage, "--all-nodes cannot be combined with --owners or --explain");
-  const std::string body = show(terminal, arguments, "/v1/owners?key=" + key, "nodes", render_owners);
-  if (Json::parse(body).at("agree") == true) return ok;
+  if (show(terminal, arguments, {"/v1/owners?key=" + key}, "nodes", render_owners).at("agree") == true)
+    return ok;
   throw Stop(failed, "the nodes disagree on the owner of " + arguments.words[0] +
                          "; if this lasts for more than a few seconds, see `ringside partitions`");
 }
 
 int ring(Terminal& terminal, const Arguments& arguments) {
-  const bool points = arguments.has("--points");
-  show(terminal, arguments, points ? "/v1/ring?points=true" : "/v1/ring", points ? "point_list" : "members",
-       render_ring);
-  return ok;
-}
-
-int ranges(Terminal& terminal, const Arguments& arguments) {
-  const std::string node = arguments.words.empty() ? "self" : arguments.words[0];
-  show(terminal, arguments, "/v1/ring/ranges?node=" + http::percent_encode(node), "ranges", render_ranges);
+  for (const char* other : {"--distribution", "--keys"})
+    arguments.allow_one_of({"--points", "--ranges", other});
+  if (const auto node = arguments.get("--ranges"))
+    show(terminal, arguments, {"/v1/ring/ranges?node=" + http::percent_encode(*node)}, "ranges",
+         render_ranges);
+  else if (arguments.has("--distribution") || arguments.has("--keys"))
+    show_distribution(terminal, arguments);
+  else if (arguments.has("--points"))
+    show(terminal, arguments, {"/v1/ring?points=true"}, "point_list", render_ring);
+  else
+    show(terminal, arguments, {"/v1/ring"}, "members", render_ring);
   return ok;
 }
 
@@ -135,43 +143,8 @@ int plan(Terminal& terminal, const Arguments& arguments) {
   const auto remove = arguments.all("--remove");
   if (add.empty() && remove.empty())
     throw Stop(usage, "name the members that join or leave: --add NAME, --remove NAME");
-  const std::string body =
-      tell(terminal, arguments, "POST", "/v1/ring/plan", Json{{"add", add}, {"remove", remove}}.dump());
-  print(terminal, arguments, body, "moves", [&] { return render_plan(body); });
-  return ok;
-}
-
-int dist(Terminal& terminal, const Arguments& arguments) {
-  const Json ring = Json::parse(ask(terminal, arguments, "/v1/ring"));
-  std::map<std::string, std::uint64_t> counts;
-  const auto file = arguments.get("--keys");
-  if (file) {
-    std::ifstream opened;
-    if (*file != "-") opened.open(*file);
-    if (!opened) throw Stop(failed, "cannot read " + *file + ", the file of --keys");
-    counts = count_keys(terminal, arguments, *file == "-" ? terminal.in : opened);
-  }
-  std::uint64_t all = 0;
-  for (const auto& [name, count] : counts) all += count;
-
-  std::vector<double> shares;
-  Json members = Json::array();
-  std::vector<std::vector<std::string>> rows{{"NAME", "HASHES"}};
-  if (file) rows[0].insert(rows[0].end(), {"KEYS", "SHARE"});
-  for (const Json& member : ring.at("members")) {
-    const auto name = member.at("name").get<std::string>();
-    const std::uint64_t keys = counts[name];
-    const double share = all == 0 ? 0 : static_cast<double>(keys) / static_cast<double>(all);
-    shares.push_back(file ? share : member.at("share").get<double>());
-    rows.push_back({name, share_text(member.at("share"))});
-    members.push_back({{"name", name}, {"share", member.at("share")}});
-    if (!file) continue;
-    rows.back().insert(rows.back().end(), {std::to_string(keys), percent(share, 2)});
-    members.back()["keys"] = keys;
-    members.back()["share_of_keys"] = share;
-  }
-  print(terminal, arguments, Json{{"members", members}, {"keys", all}}.dump(), "members",
-        [&] { return table(rows) + "\n" + evenness(shares); });
+  show(terminal, arguments, {"/v1/ring/plan", "POST", {{"add", add}, {"remove", remove}}}, "moves",
+       render_plan);
   return ok;
 }
 

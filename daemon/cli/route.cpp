@@ -1,13 +1,11 @@
 // route: which route of the ingress listener matches a request, its key and the owner. Reads the settings as
 // `ringside agent` does and decides as the workers do (routes::decide); a daemon is asked only for the owner.
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
 #include "daemon/api/json_body.hpp"
-#include "daemon/api/key_text.hpp"
+#include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/cli/api_client.hpp"
-#include "daemon/cli/output.hpp"
 #include "daemon/config/callbacks.hpp"
 #include "daemon/routes/decide.hpp"
 #include "proto/http/message.hpp"
@@ -16,7 +14,6 @@
 namespace ringside::cli {
 namespace {
 
-using Json = nlohmann::ordered_json;
 using Kind = routes::Decision::Kind;
 
 // A request as listen.ingress would receive it. head() returns views into this object.
@@ -59,13 +56,11 @@ SampleRequest read_request(const std::string& method, std::string url,
 }
 
 std::string shown_route(const routes::Rule& rule) {
-  std::string methods;
-  for (const auto& method : rule.methods) methods += (methods.empty() ? "" : ",") + method;
-  return methods.empty() ? rule.match : methods + " " + rule.match;
+  return rule.methods.empty() ? rule.match : joined(rule.methods, ",") + " " + rule.match;
 }
 
 // Each route that was compared, up to the one that matches.
-Json tried(const http::RequestHead& head, const routes::Table& table) {
+Json compared_routes(const http::RequestHead& head, const routes::Table& table) {
   Json all = Json::array();
   routes::Values values;
   for (const auto& entry : table.entries()) {
@@ -96,10 +91,6 @@ std::string place_of(Kind kind) {
   return {};
 }
 
-std::string source_of(const routes::Decision& decision) {
-  return decision.entry == nullptr ? "the header Ringside-Key" : decision.entry->rule.key;
-}
-
 Json limits_of(const routes::Decision& decision, const config::Config& config) {
   const routes::Rule general{};
   const auto& rule = decision.entry == nullptr ? general : decision.entry->rule;
@@ -113,8 +104,8 @@ Json limits_of(const routes::Decision& decision, const config::Config& config) {
   return limits;
 }
 
-Json explained(const SampleRequest& request, const config::Config& config, const routes::Table& table,
-               std::string& key) {
+Json explain_request(const SampleRequest& request, const config::Config& config, const routes::Table& table,
+                     std::string& key) {
   const auto head = request.head();
   routes::Decision decision;
   // X-Forwarded-For or the loopback address stands in for the client address, which only the daemon sees.
@@ -123,7 +114,7 @@ Json explained(const SampleRequest& request, const config::Config& config, const
   Json out;
   out["method"] = request.method;
   out["target"] = request.target;
-  out["routes"] = decision.kind == Kind::wrong_host ? Json::array() : tried(head, table);
+  out["routes"] = decision.kind == Kind::wrong_host ? Json::array() : compared_routes(head, table);
   const auto callbacks = config::callbacks_of(config);
   if (const auto* callback = routes::find_callback(callbacks, head);
       callback != nullptr && decision.is_for_an_app()) {
@@ -134,10 +125,8 @@ Json explained(const SampleRequest& request, const config::Config& config, const
   out["goes_to"] = place_of(decision.kind);
   switch (decision.kind) {
     case Kind::key: {
-      const auto text = api::key_text(decision.text);
-      out["key"] = text.text;
-      if (text.percent) out["key_encoding"] = "percent";
-      out["key_from"] = source_of(decision);
+      api::put_key(out, decision.text);
+      out["key_from"] = decision.entry == nullptr ? "the header Ringside-Key" : decision.entry->rule.key;
       key = decision.text;
       break;
     }
@@ -158,7 +147,7 @@ Json explained(const SampleRequest& request, const config::Config& config, const
 // Adds the owner of the key to `out`, or the reason why it is unknown.
 void add_owner(const Terminal& terminal, const Endpoint& api, const std::string& key, Json& out) {
   const auto response =
-      fetch(api, request_for(terminal, "/v1/lookup?key=" + http::percent_encode(key)), ask_timeout);
+      fetch(api, request_for(terminal, {"/v1/lookup?key=" + http::percent_encode(key)}), ask_timeout);
   const Json body = response ? Json::parse(response->body, nullptr, false) : Json();
   out["owner"] = nullptr;
   if (response && response->status == 200 && body.is_object())
@@ -167,42 +156,33 @@ void add_owner(const Terminal& terminal, const Endpoint& api, const std::string&
     out["owner_unknown"] = response ? problem_text(*response) : response.error().text;
 }
 
-std::string text_of(const Json& value) {
-  return value.is_string() ? value.get<std::string>() : api::dump(value);
-}
-
 std::string render_route(const Json& out, bool explain) {
   std::string text;
-  const auto row = [&text](std::string name, const std::string& value) {
-    name.resize(std::max<std::size_t>(name.size() + 1, 10), ' ');
-    text += name + value + "\n";
+  const auto row = [&text](const std::string& name, const std::string& value) {
+    text += padded(name, 9) + " " + value + "\n";
   };
   if (explain) {
-    row("request", text_of(out["method"]) + " " + text_of(out["target"]));
+    row("request", text_at(out, "method") + " " + text_at(out, "target"));
     std::size_t width = 0;
-    for (const auto& route : out["routes"]) width = std::max(width, text_of(route["match"]).size());
-    for (const auto& route : out["routes"]) {
-      std::string match = text_of(route["match"]);
-      match.resize(width + 2, ' ');
-      row("route " + text_of(route["route"]),
-          match + (route["taken"].get<bool>() ? "takes it" : "no: " + text_of(route["why_not"])));
-    }
+    for (const auto& route : out["routes"]) width = std::max(width, text_at(route, "match").size());
+    for (const auto& route : out["routes"])
+      row("route " + text_at(route, "route"),
+          padded(text_at(route, "match"), width + 2) +
+              (route["taken"].get<bool>() ? "takes it" : "no: " + text_at(route, "why_not")));
     if (out["routes"].empty() || !out["routes"].back()["taken"].get<bool>()) row("route", "none takes it");
   }
-  row("goes to", text_of(out["goes_to"]));
-  if (out.contains("refused")) row("because", text_of(out["refused"]));
+  row("goes to", text_at(out, "goes_to"));
+  if (out.contains("refused")) row("because", text_at(out, "refused"));
   if (out.contains("key"))
-    row("key", text_of(out["key"]) + (explain ? "  from " + text_of(out["key_from"]) : ""));
-  if (out.contains("node")) row("node", text_of(out["node"]));
+    row("key", text_at(out, "key") + (explain ? "  from " + text_at(out, "key_from") : ""));
+  if (out.contains("node")) row("node", text_at(out, "node"));
   if (out.contains("owner"))
     row("owner",
-        out["owner"].is_null() ? "not known: " + text_of(out["owner_unknown"]) : text_of(out["owner"]));
-  if (explain && out.contains("limits")) {
-    std::string limits;
-    for (const auto& [name, value] : out["limits"].items())
-      limits += (limits.empty() ? "" : ", ") + name + " " + text_of(value);
-    row("limits", limits);
-  }
+        out["owner"].is_null() ? "not known: " + text_at(out, "owner_unknown") : text_at(out, "owner"));
+  const auto limit = [&](const auto& item) {
+    return item.key() + " " + text_at(out["limits"], item.key().c_str());
+  };
+  if (explain && out.contains("limits")) row("limits", joined(out["limits"].items(), ", ", limit));
   return text;
 }
 
@@ -216,7 +196,7 @@ int route(Terminal& terminal, const Arguments& arguments) {
   const SampleRequest request = read_request(words[0], words[1], arguments.all("--header"));
   const auto loaded = load_settings(terminal, std::span(words).subspan(2));
   std::string key;
-  Json out = explained(request, loaded.config, *routes::Table::compile(loaded.config.routes), key);
+  Json out = explain_request(request, loaded.config, *routes::Table::compile(loaded.config.routes), key);
   if (!key.empty()) add_owner(terminal, api, key, out);
   print(terminal, arguments, out.dump(2, ' ', false, Json::error_handler_t::replace), "",
         [&] { return render_route(out, arguments.has("--explain")); });

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <csignal>
 #include <filesystem>
 #include <optional>
@@ -19,12 +18,6 @@
 
 namespace ringside::cli {
 namespace {
-
-std::string host_name() {
-  std::array<char, 256> name{};
-  if (::gethostname(name.data(), name.size() - 1) != 0 || name[0] == 0) return "node";
-  return name.data();
-}
 
 // The instances on this machine that discover each other: those with the same app-id or, without one, those
 // started in the same folder. `group` distinguishes folders of the same name by their paths.
@@ -67,7 +60,7 @@ int run_with_app(Terminal& terminal, const Arguments& arguments) {
         "missing argument; usage: ringside run [FLAGS] -- CMD..., e.g. ringside run -- python3 app.py");
   const config::Loaded loaded = load_settings(terminal, arguments.rest);
   const auto [id, group] = group_of(arguments.get("--app-id").value_or(loaded.config.app.id));
-  if (id.empty() || id.front() == '.' || run::plain(id, limits::name_bytes) != id)
+  if (id.empty() || id.front() == '.' || run::as_name(id, limits::name_bytes) != id)
     throw Stop(usage,
                "--app-id takes 1 to 63 letters, digits, '.', '_' or '-', not beginning with a dot, not '" +
                    id + "'");
@@ -78,19 +71,19 @@ int run_with_app(Terminal& terminal, const Arguments& arguments) {
   std::string data_dir;
   if (!slot) {
     terminal.err << "ringside: other instances on this machine are not found: " << slot.error() << "\n";
-  } else if (run::keeps_by_itself(loaded)) {
+  } else if (run::uses_slot_folder(loaded)) {
     const auto folder = run::state_folder(terminal.environment, group, slot->number());
     if (folder)
       data_dir = *folder;
     else
       terminal.err << "ringside: nothing is stored for the next start: " << folder.error() << "\n";
   }
-  run::Slot* const found_by = slot && run::finds_by_itself(loaded) ? &*slot : nullptr;
+  run::Slot* const found_by = slot && run::uses_local_seeds(loaded) ? &*slot : nullptr;
   const auto is_free = [&](std::uint16_t port) {
     return run::port_is_free(port) && (!slot || slot->reserve(port));
   };
   const auto plan = value_of(
-      run::make_plan({arguments.rest, loaded, terminal.environment, id, group, host_name(),
+      run::make_plan({arguments.rest, loaded, terminal.environment, id, group, run::host_name(),
                       slot ? slot->number() : 1, found_by != nullptr ? found_by->seeds_file() : "", data_dir},
                      {is_free, run::free_port}));
   if (slot) slot->announce({0, plan.name, found_by != nullptr ? plan.peer : "", plan.api, ::getpid()});

@@ -3,12 +3,11 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 #include <tuple>
 
 #include "daemon/cli/api_client.hpp"
-#include "daemon/cli/output.hpp"
 #include "daemon/cli/render.hpp"
+#include "daemon/config/syntax.hpp"
 #include "daemon/security/certificate.hpp"
 #include "daemon/security/cluster_key.hpp"
 #include "daemon/security/secret.hpp"
@@ -17,13 +16,9 @@
 namespace ringside::cli {
 namespace {
 
-using Json = nlohmann::ordered_json;
-
-// Follows the rules for node.name (daemon/config). The name becomes a file name.
-bool is_node_name(std::string_view text) {
-  return !text.empty() && text.size() <= 63 && text.front() != '.' &&
-         text.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") ==
-             text.npos;
+// The name becomes a file name, so it must not begin with a dot.
+bool is_node_name(const std::string& text) {
+  return !text.empty() && text.front() != '.' && config::check_name(text).empty();
 }
 
 int write_identity(Terminal& terminal, const std::string& stem, const security::Identity& made) {
@@ -35,10 +30,8 @@ int write_identity(Terminal& terminal, const std::string& stem, const security::
   return ok;
 }
 
-security::ClusterKey read_only_key(const std::string& file) {
-  const auto text = security::read_secret_file(file);
-  if (!text) throw Stop(failed, text.error());
-  const auto keys = security::parse_cluster_keys(text->text);
+security::ClusterKey read_single_key(const std::string& file) {
+  const auto keys = security::parse_cluster_keys(value_of(security::read_secret_file(file), failed).text);
   if (!keys) throw Stop(failed, file + ": " + keys.error());
   if (keys->size() != 1)
     throw Stop(failed, file + " contains " + std::to_string(keys->size()) + " keys; use a file with one key");
@@ -49,18 +42,18 @@ bool is_key_id(std::string_view text) {
   return text.size() == 8 && text.find_first_not_of("0123456789abcdef") == text.npos;
 }
 
-std::string install_key(Terminal& terminal, const Arguments& arguments) {
-  const auto key = read_only_key(arguments.words[1]);
+ApiCall install_call(Terminal& terminal, const Arguments& arguments) {
+  const auto key = read_single_key(arguments.words[1]);
   const Endpoint api = api_address(terminal, arguments);
   if (!api.tls && !api.address.is_loopback())
     throw Stop(usage, "the key would be readable on its way to " + api.address.to_string() +
                           "; use https://, or run this on the node's own host");
-  return tell(terminal, arguments, "POST", "/v1/keyring", Json{{"key", security::hex(key.bytes)}}.dump());
+  return {"/v1/keyring", "POST", {{"key", security::hex(key.bytes)}}};
 }
 
 // Writes the secret to standard output or to a new file. A file that already has a secret is left unchanged,
 // so that a service can run the command at each start.
-int give_secret(Terminal& terminal, const Arguments& arguments, const std::string& text) {
+int write_secret(Terminal& terminal, const Arguments& arguments, const std::string& text) {
   const auto file = arguments.get("--to");
   struct stat there{};
   if (!file) {
@@ -77,7 +70,7 @@ int give_secret(Terminal& terminal, const Arguments& arguments, const std::strin
 }  // namespace
 
 int keygen(Terminal& terminal, const Arguments& arguments) {
-  return give_secret(terminal, arguments, security::new_key_text());
+  return write_secret(terminal, arguments, security::new_key_text());
 }
 
 int token(Terminal& terminal, const Arguments& arguments) {
@@ -85,7 +78,7 @@ int token(Terminal& terminal, const Arguments& arguments) {
   const std::string role = arguments.get("--role").value_or("app");
   if (role != "app" && role != "read" && role != "ops")
     throw Stop(usage, "--role is app, read or ops, not '" + role + "'");
-  return give_secret(terminal, arguments, (role == "app" ? "" : role + " ") + security::new_token() + "\n");
+  return write_secret(terminal, arguments, (role == "app" ? "" : role + " ") + security::new_token() + "\n");
 }
 
 int cert(Terminal& terminal, const Arguments& arguments) {
@@ -100,11 +93,9 @@ int cert(Terminal& terminal, const Arguments& arguments) {
     throw Stop(usage, "'" + name + "' is not a valid node.name: 1 to 63 letters, digits, '.', '_' or '-'");
   const auto certificate = security::read_public_file(folder + "ca.pem");
   if (!certificate) throw Stop(failed, certificate.error() + "; `ringside cert ca` creates it");
-  const auto key = security::read_secret_file(folder + "ca-key.pem");
-  if (!key) throw Stop(failed, key.error());
-  const auto made = security::make_member({certificate->text, key->text}, name, days);
-  if (!made) throw Stop(failed, made.error());
-  return write_identity(terminal, folder + name, *made);
+  const auto key = value_of(security::read_secret_file(folder + "ca-key.pem"), failed);
+  const auto made = value_of(security::make_member({certificate->text, key.text}, name, days), failed);
+  return write_identity(terminal, folder + name, made);
 }
 
 int keys(Terminal& terminal, const Arguments& arguments) {
@@ -115,15 +106,13 @@ int keys(Terminal& terminal, const Arguments& arguments) {
         usage,
         "use `ringside keys list`, or `ringside keys install|use|remove` with the file or id of a key");
   const auto id = [&] {
-    return is_key_id(arguments.words[1]) ? arguments.words[1] : read_only_key(arguments.words[1]).id;
+    return is_key_id(arguments.words[1]) ? arguments.words[1] : read_single_key(arguments.words[1]).id;
   };
-  const std::string body =
-      what == "list"      ? ask(terminal, arguments, "/v1/keyring")
-      : what == "install" ? install_key(terminal, arguments)
-      : what == "use"     ? tell(terminal, arguments, "PUT", "/v1/keyring/primary", Json{{"id", id()}}.dump())
-                          : tell(terminal, arguments, "DELETE", "/v1/keyring/" + id());
-  print(terminal, arguments, body, "nodes", [&] { return render_keys(body); });
-  const Json nodes = Json::parse(body).at("nodes");
+  const ApiCall call = what == "list"      ? ApiCall{"/v1/keyring"}
+                       : what == "install" ? install_call(terminal, arguments)
+                       : what == "use"     ? ApiCall{"/v1/keyring/primary", "PUT", {{"id", id()}}}
+                                           : ApiCall{"/v1/keyring/" + id(), "DELETE"};
+  const Json nodes = show(terminal, arguments, call, "nodes", render_keys).at("nodes");
   return std::ranges::all_of(nodes, [](const Json& node) { return node.at("ok") == true; }) ? ok : failed;
 }
 

@@ -2,12 +2,10 @@
 #include <algorithm>
 #include <filesystem>
 #include <memory>
-#include <nlohmann/json.hpp>
 #include <random>
 
 #include "daemon/base/text.hpp"
 #include "daemon/cli/api_client.hpp"
-#include "daemon/cli/output.hpp"
 #include "daemon/cli/state_import.hpp"
 #include "daemon/config/syntax.hpp"
 #include "daemon/net/clock.hpp"
@@ -17,27 +15,22 @@
 namespace ringside::cli {
 namespace {
 
-using Json = nlohmann::ordered_json;
-
 HttpRequest request_for_key(const Terminal& terminal, const std::string& key) {
   if (key.empty()) throw Stop(usage, "the key is empty");
-  return request_for(terminal, "/v1/state/" + http::percent_encode(key));
+  return request_for(terminal, {"/v1/state/" + http::percent_encode(key)});
 }
 
-HttpResponse send(const Terminal& terminal, const Arguments& arguments, const HttpRequest& request) {
-  auto response = fetch(api_address(terminal, arguments), request, ask_timeout);
-  if (!response) throw stop_for(response.error());
-  if (response->status == 404) throw Stop(not_found, problem_text(*response));
-  if (response->status == 405)
+std::string send(const Terminal& terminal, const Arguments& arguments, const HttpRequest& request) {
+  auto response = fetch_or_stop(api_address(terminal, arguments), request);
+  if (response.status == 405)
     throw Stop(failed,
                "the key's owner is an earlier version of ringside, which cannot do this; nothing was "
                "changed. Upgrade it, and try again");
-  if (response->status / 100 != 2) throw Stop(failed, problem_text(*response));
-  return std::move(*response);
+  return body_of(std::move(response));
 }
 
 int get(Terminal& terminal, const Arguments& arguments, const std::string& key) {
-  terminal.out << send(terminal, arguments, request_for_key(terminal, key)).body << std::flush;
+  terminal.out << send(terminal, arguments, request_for_key(terminal, key)) << std::flush;
   return ok;
 }
 
@@ -51,7 +44,7 @@ int set(Terminal& terminal, const Arguments& arguments, const std::string& key, 
                                 *version == "0" ? "*" : '"' + *version + '"');
   if (arguments.has("--ttl"))
     request.fields.emplace_back("Ringside-State-TTL", print_duration(arguments.duration("--ttl", Millis{})));
-  (void)send(terminal, arguments, request);
+  send(terminal, arguments, request);
   return ok;
 }
 
@@ -60,45 +53,27 @@ int remove(Terminal& terminal, const Arguments& arguments, const std::string& ke
   const bool erases = arguments.has("--all");
   request.method = erases ? "POST" : "DELETE";
   if (erases) request.target += "?erase=true";
-  (void)send(terminal, arguments, request);
+  send(terminal, arguments, request);
+  return ok;
+}
+
+// Prints the array `field` of all pages of a list, beginning at `path`.
+int list_all(Terminal& terminal, const Arguments& arguments, std::string path, const char* field,
+             const std::vector<Column>& columns) {
+  Json all = Json::array();
+  while (!path.empty()) {
+    const Json part = ask(terminal, arguments, {path});
+    for (const Json& each : part.at(field)) all.push_back(each);
+    path = part.value("next", "");
+  }
+  print(terminal, arguments, Json{{field, all}}.dump(), field, [&] { return table_of(all, columns); });
   return ok;
 }
 
 int list(Terminal& terminal, const Arguments& arguments, const std::string& prefix) {
-  Json keys = Json::array();
-  for (std::string path = "/v1/state?prefix=" + http::percent_encode(prefix); !path.empty();) {
-    const Json part = Json::parse(ask(terminal, arguments, path));
-    for (const Json& each : part.at("keys")) keys.push_back(each);
-    path = part.value("next", "");
-  }
-  print(terminal, arguments, Json{{"keys", keys}}.dump() + "\n", "keys", [&] {
-    std::vector<std::vector<std::string>> rows{{"KEY", "VERSION", "BYTES"}};
-    for (const Json& each : keys)
-      rows.push_back({printable(each.at("key")), each.at("version"),
-                      std::to_string(each.at("bytes").get<std::uint64_t>())});
-    return table(rows);
-  });
-  return ok;
+  return list_all(terminal, arguments, "/v1/state?prefix=" + http::percent_encode(prefix), "keys",
+                  {{"KEY", "key"}, {"VERSION", "version"}, {"BYTES", "bytes"}});
 }
-
-}  // namespace
-
-int alarms(Terminal& terminal, const Arguments& arguments) {
-  Json all = Json::array();
-  for (std::string path = "/v1/alarms"; !path.empty();) {
-    const Json part = Json::parse(ask(terminal, arguments, path));
-    for (const Json& each : part.at("alarms")) all.push_back(each);
-    path = part.value("next", "");
-  }
-  print(terminal, arguments, Json{{"alarms", all}}.dump() + "\n", "alarms", [&] {
-    std::vector<std::vector<std::string>> rows{{"DUE", "KEY"}};
-    for (const Json& each : all) rows.push_back({each.at("due"), printable(each.at("key"))});
-    return table(rows);
-  });
-  return ok;
-}
-
-namespace {
 
 // --- copies of stores
 
@@ -230,6 +205,10 @@ int copy_store(Terminal& terminal, const Arguments& arguments, const std::string
 }
 
 }  // namespace
+
+int alarms(Terminal& terminal, const Arguments& arguments) {
+  return list_all(terminal, arguments, "/v1/alarms", "alarms", {{"DUE", "due"}, {"KEY", "key"}});
+}
 
 int state(Terminal& terminal, const Arguments& arguments) {
   const auto& words = arguments.words;

@@ -2,9 +2,7 @@
 
 #include <algorithm>
 #include <boost/asio/ip/tcp.hpp>
-#include <charconv>
 #include <map>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <random>
 #include <set>
@@ -21,14 +19,12 @@
 namespace ringside::cli {
 namespace {
 
-using Json = nlohmann::ordered_json;
 constexpr std::size_t rows_at_once = 500;
 constexpr auto source_time = std::chrono::seconds(10);
 
-std::optional<std::int64_t> whole_number(std::string_view text) {
-  std::int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
+std::int64_t integer_or(std::string_view text, std::int64_t otherwise) {
+  const auto number = parse_integer(text);
+  return number ? *number : otherwise;
 }
 
 // A minimal Redis client (RESP, version 2), sufficient to read keys.
@@ -80,7 +76,7 @@ class Redis {
     const char kind = line.front();
     const std::string rest = line.substr(1, line.size() - 2);
     if (kind == '+' || kind == ':' || kind == '-') return {.text = rest, .is_error = kind == '-'};
-    const std::int64_t size = whole_number(rest).value_or(-2);
+    const std::int64_t size = integer_or(rest, -2);
     expect_protocol((kind == '$' || kind == '*') && size >= -1 && size <= longest_text);
     Reply reply;
     if (kind == '*') {
@@ -171,7 +167,7 @@ void read_redis_key(Redis& redis, const std::string& key, dapr::Import& import) 
   if (value.is_error) return import.add_problem(key, "Redis refuses to read it: " + *value.text);
   const auto left = redis.ask({"PTTL", key});
   constexpr std::int64_t for_ever = -1, gone = -2, longest = std::int64_t{1} << 48;
-  const std::int64_t millis = whole_number(left.text.value_or("")).value_or(gone - 1);
+  const std::int64_t millis = integer_or(left.text.value_or(""), gone - 1);
   if (left.is_error || millis < gone || millis > longest)
     return import.add_problem(key, "Redis gives no usable time to live for it: " + left.text.value_or(""));
   if (millis == gone)
@@ -246,15 +242,14 @@ void read_scheduler(const DaprStore& source, dapr::Import& import) {
       const Json question{{"key", encode_padded_base64(from)},
                           {"range_end", encode_padded_base64(end)},
                           {"limit", rows_at_once}};
-      const auto response =
-          fetch({source.at},
-                {.method = "POST", .target = "/v3/kv/range", .body = question.dump(), .has_body = true},
-                source_time);
-      if (!response) throw stop_for(response.error());
-      auto next = response->status == 200 ? read_etcd_page(response->body, from, import) : std::nullopt;
+      const auto response = fetch_or_stop(
+          {source.at},
+          {.method = "POST", .target = "/v3/kv/range", .body = question.dump(), .has_body = true},
+          source_time);
+      auto next = response.status == 200 ? read_etcd_page(response.body, from, import) : std::nullopt;
       if (!next)
         throw Stop(failed,
-                   source.at.to_string() + " answers with status " + std::to_string(response->status) +
+                   source.at.to_string() + " answers with status " + std::to_string(response.status) +
                        " and no complete page of etcd's keys; name the scheduler's --etcd-client-port");
       from = std::move(*next);
     }
@@ -402,17 +397,17 @@ int import_state(Terminal& terminal, const Arguments& arguments) {
                << plural(counts.reminders, "reminder") << "\n";
   if (counts.expired > 0) terminal.err << "left out: " << counts.expired << " that are over\n";
   // Problems are printed before each next step, because that step may end the command.
-  std::set<std::string> told;
-  const auto tell_problems = [&] {
+  std::set<std::string> printed;
+  const auto print_problems = [&] {
     for (const std::string& problem : import.problems())
-      if (told.insert(problem).second) terminal.err << "problem: " << printable(problem) << "\n";
+      if (printed.insert(problem).second) terminal.err << "problem: " << printable(problem) << "\n";
   };
   const auto stop = [&](Exit code, const std::string& outcome) {
     return Stop(code, plural(import.problems().size(), "problem") + "; " + outcome);
   };
-  tell_problems();
+  print_problems();
   if (of_sources != ok) throw stop(of_sources, "nothing was written");
-  if (!told.empty() && !(arguments.has("--write") && arguments.has("--incomplete")))
+  if (!printed.empty() && !(arguments.has("--write") && arguments.has("--incomplete")))
     throw stop(failed, "nothing was written; --write --incomplete copies what can be taken over");
   if (!arguments.has("--write")) {
     terminal.err << "nothing was written; --write copies them\n";
@@ -420,10 +415,10 @@ int import_state(Terminal& terminal, const Arguments& arguments) {
   }
   ImportTarget target(words.back());
   const bool takes = target.takes(import, arguments.has("--replace"));
-  tell_problems();
+  print_problems();
   if (!takes) throw stop(failed, "nothing was written");
   target.write(import);
-  if (!told.empty()) throw stop(failed, "copied " + actors + " all the same");
+  if (!printed.empty()) throw stop(failed, "copied " + actors + " all the same");
   terminal.err << "copied " << actors << "\n";
   return ok;
 }

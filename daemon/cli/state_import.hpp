@@ -5,7 +5,6 @@
 #include <span>
 #include <string>
 
-#include "daemon/cli/arguments.hpp"
 #include "daemon/cli/output.hpp"
 #include "daemon/store/store.hpp"
 

@@ -10,16 +10,11 @@ namespace ringside::config {
 namespace {
 
 // FNV-1a, 64 bits (Fowler, Noll, Vo). Unlike std::hash it is the same on every machine.
-class Fnv {
- public:
-  void add(std::string_view text) {
-    for (const char c : text) hash_ = (hash_ ^ static_cast<unsigned char>(c)) * 0x100000001b3;
-  }
-  [[nodiscard]] std::uint64_t value() const { return hash_; }
-
- private:
-  std::uint64_t hash_ = 0xcbf29ce484222325;
-};
+std::uint64_t fnv(std::string_view text) {
+  std::uint64_t hash = 0xcbf29ce484222325;
+  for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
+  return hash;
+}
 
 const char* on(bool is_on) {
   return is_on ? "on" : "off";
@@ -32,33 +27,24 @@ const char* tls(const Config& config) {
   return security.tls.mode == TlsMode::automatic && !security.cluster_key_file.empty() ? "key" : "off";
 }
 
-const char* plain_peers(PlainPeers plain) {
-  switch (plain) {
-    case PlainPeers::refuse: return "refuse";
-    case PlainPeers::accept: return "accept";
-    case PlainPeers::dial: return "dial";
-  }
-  return "";
-}
-
 }  // namespace
 
 std::string digest(const Config& config) {
-  Fnv fnv;
+  std::string shared;
   for (const Option& option : options())
-    if (!option.own) fnv.add(std::string(option.path) + ": " + show_value(option, config) + "\n");
-  return hex(fnv.value(), 16);
+    if (!option.per_member) shared += std::string(option.path) + ": " + show_value(option, config) + "\n";
+  return hex(fnv(shared), 16);
 }
 
 std::vector<std::pair<std::string, std::string>> features(const Config& config) {
   const auto& gossip = config.gossip;
   const auto& observability = config.observability;
   return {{"tls", tls(config)},
-          {"plain_peers", plain_peers(config.security.tls.plain)},
+          {"plain_peers", text_of("security.tls.plain", config)},
           {"insecure", on(config.security.insecure)},
           {"api_tokens", on(!config.security.api_token_file.empty())},
-          {"checksum", gossip.checksum == ChecksumDialect::go ? "go" : "node"},
-          {"verify_newcomers", on(gossip.verify_newcomers)},
+          {"checksum", text_of("gossip.checksum", config)},
+          {"ringpop_profile", on(gossip.profile == GossipProfile::ringpop)},
           {"proof_of_death", on(gossip.proof_of_death)},
           {"damping", on(gossip.damping.enabled)},
           {"data_dir", on(!config.node.data_dir.empty())},

@@ -10,7 +10,7 @@
 
 namespace ringside::config {
 
-// 16 hex digits, equal if all settings are equal except a member's own ones (Option::own), whatever their
+// 16 hex digits, equal if all settings are equal except those of one member (Option::per_member), whatever their
 // source. Not resistant to deliberate collisions.
 [[nodiscard]] std::string digest(const Config&);
 

@@ -18,19 +18,19 @@ std::vector<Change> changes(const Loaded& in_force, const Loaded& wanted) {
 }
 
 Result<Loaded, std::vector<Problem>> with_live(const Loaded& in_force, const Loaded& wanted) {
-  Loaded mix = in_force;
+  Loaded merged = in_force;
   for (std::size_t i = 0; i < options().size(); ++i) {
     const Option& option = options()[i];
     if (!option.live) continue;
     // A loaded value can always be assigned.
-    static_cast<void>(assign(option, mix.config, value_of(option, wanted.config)));
-    mix.origins[i] = wanted.origins[i];
+    static_cast<void>(assign(option, merged.config, value_of(option, wanted.config)));
+    merged.origins[i] = wanted.origins[i];
   }
-  auto problems = find_clashes(mix, {});
-  if (problems.empty()) return mix;
+  auto problems = find_clashes(merged, {});
+  if (problems.empty()) return merged;
   for (auto& problem : problems)
     problem.suggestion += std::string(problem.suggestion.empty() ? "" : "; ") +
-                          "the other half is still in force until a restart";
+                          "the other option keeps its old value until a restart";
   return problems;
 }
 

@@ -1,5 +1,6 @@
-// The configuration as one plain value. Defaults are here; meanings and ranges are in options.cpp, the only
-// table of options. It is read once at startup on the main thread, then shared as a constant.
+// The configuration as one plain value. Defaults are here; meanings and ranges are in the table of options
+// (options.hpp). Only tests change a field that has no option. It is read once at startup on the main thread,
+// then shared as a constant.
 #pragma once
 
 #include <cstdint>
@@ -16,6 +17,7 @@
 namespace ringside::config {
 
 using swim::ChecksumDialect;
+enum class GossipProfile : std::uint8_t { ringside, ringpop };
 enum class Identity : std::uint8_t { name, address };
 enum class GoodbyeStatus : std::uint8_t { leave, faulty };
 enum class AppProtocol : std::uint8_t { http1, tchannel, h2c };
@@ -39,6 +41,10 @@ struct Webhook {
   std::string secret_file;         // empty: requests are not signed
   std::string ca_file;             // authorities for https; empty: those of this host
   friend bool operator==(const Webhook&, const Webhook&) = default;
+};
+
+struct GossipSettings : swim::Settings {
+  GossipProfile profile = GossipProfile::ringside;  // load() applies it to the settings that are no options
 };
 
 // The app beside this node. Everything but the limits can also be registered at run time (PUT /v1/app).
@@ -96,7 +102,7 @@ struct Config {
     int min_members = 1;             // serve only when the ring has seen this many
     Millis timeout{0};               // exit if no seed has answered by then; 0: never
   } join;
-  swim::Settings gossip;
+  GossipSettings gossip;
   struct {
     int points = 100;
     Identity identity = Identity::name;
@@ -119,9 +125,9 @@ struct Config {
     UpgradeOnMove upgrade_on_move = UpgradeOnMove::close;
     struct {
       int max = 2;
-      Percent budget{20};  // share of a worker's requests, over ten seconds
-      Millis backoff{25};  // delay before the first retry, jittered to 50-100%; 0: none
-      Millis backoff_max{1000};
+      Percent budget{20};        // share of a worker's requests, over ten seconds
+      Millis backoff{25};        // delay before the first retry, jittered to 50-100%; 0: none
+      Millis backoff_max{1000};  // the delay doubles up to this
       std::int64_t buffer = limits::replay_bytes;  // body bytes kept until the request is accepted
     } retry;
     struct {
@@ -146,8 +152,7 @@ struct Config {
     bool only = false;                   // a request's only effect is the state in its response
   } state;
   struct {
-    std::vector<std::pair<std::string, std::string>>
-        apps;  // other apps, and listen.dapr of a ringside of each
+    std::vector<std::pair<std::string, std::string>> apps;  // id and listen.dapr of other apps
   } dapr;
   struct {
     bool enforce_checksum = true;

@@ -11,7 +11,8 @@ namespace {
 
 constexpr std::string_view prefix = "RINGSIDE_";
 // Variables that are not options: they belong to the CLI, the app or the tests.
-constexpr std::array<std::string_view, 3> foreign = {"RINGSIDE_ADDR", "RINGSIDE_CA_FILE", "RINGSIDE_SEED"};
+constexpr std::array<std::string_view, 3> other_variables = {"RINGSIDE_ADDR", "RINGSIDE_CA_FILE",
+                                                             "RINGSIDE_SEED"};
 
 // Kubernetes sets variables for each Service in each container (enableServiceLinks), and Docker for each
 // link. For a Service `ringside`:
@@ -19,7 +20,7 @@ constexpr std::array<std::string_view, 3> foreign = {"RINGSIDE_ADDR", "RINGSIDE_
 //   RINGSIDE_PORT=tcp://10.0.0.1:7600, RINGSIDE_PORT_7600_TCP=tcp://10.0.0.1:7600
 //   RINGSIDE_PORT_7600_TCP_PROTO=tcp, RINGSIDE_PORT_7600_TCP_PORT=7600, RINGSIDE_PORT_7600_TCP_ADDR=10.0.0.1
 // The Service's name may be longer and hold any of these words itself.
-bool of_kubernetes(std::string_view name, std::string_view value) {
+bool is_service_link(std::string_view name, std::string_view value) {
   if (name.find("_SERVICE_HOST") != name.npos || name.find("_SERVICE_PORT") != name.npos) return true;
   if (name.ends_with("_PORT") && value.find("://") != value.npos) return true;
   for (const std::string_view protocol : {"_TCP", "_UDP", "_SCTP"}) {
@@ -31,32 +32,34 @@ bool of_kubernetes(std::string_view name, std::string_view value) {
   return false;
 }
 
-// `known` has the order of options().
-auto by_second_name(std::string_view name, std::vector<std::string>& known) {
-  const auto option =
-      std::ranges::find_if(options(), [&](const Option& each) { return each.variable == name; });
-  return known.begin() + (option - options().begin());
+Problem unknown_variable(const std::string& name) {
+  if (const auto removed = removed_option(name)) return *removed;
+  std::vector<std::string> known;  // without the prefix, which would make all names similar
+  for (const auto& option : options()) known.push_back(variable_of(option.path).substr(prefix.size()));
+  const auto near = closest(name.substr(prefix.size()), known);
+  return {name,
+          0,
+          0,
+          "",
+          "unknown variable",
+          near.empty() ? "unset it" : "did you mean " + std::string(prefix) + near + "?"};
 }
 
 }  // namespace
 
 Findings read_environment(const Environment& environment) {
   Findings findings;
-  std::vector<std::string> known;  // without the prefix, which would make all names similar
-  for (const auto& option : options()) known.push_back(variable_of(option).substr(prefix.size()));
-  for (const auto& [name, value] : environment) {
+  for (const auto& variable : environment) {
+    const std::string& name = variable.first;
     if (!name.starts_with(prefix)) continue;
-    auto found = std::ranges::find(known, name.substr(prefix.size()));
-    if (found == known.end()) found = by_second_name(name, known);
-    if (found != known.end()) {
-      findings.given.push_back(
-          {&options()[static_cast<std::size_t>(found - known.begin())], value, {Source::environment, name}});
-    } else if (std::ranges::find(foreign, name) == foreign.end() && !of_kubernetes(name, value)) {
-      const auto near = closest(name.substr(prefix.size()), known);
-      findings.problems.push_back(
-          {name, 0, 0, "", "unknown variable",
-           near.empty() ? "unset it" : "did you mean " + std::string(prefix) + near + "?"});
-    }
+    const auto option = std::ranges::find_if(options(), [&](const Option& each) {
+      return name == variable_of(each.path) || name == each.variable;
+    });
+    if (option != options().end())
+      findings.given.push_back({&*option, variable.second, {Source::environment, name}});
+    else if (std::ranges::find(other_variables, name) == other_variables.end() &&
+             !is_service_link(name, variable.second))
+      findings.problems.push_back(unknown_variable(name));
   }
   return findings;
 }

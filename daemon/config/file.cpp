@@ -6,15 +6,14 @@
 #include <map>
 
 #include "daemon/config/sources.hpp"
-#include "daemon/config/webhooks.hpp"
 #include "daemon/config/yaml.hpp"
 
 namespace ringside::config {
 namespace {
 
-class Walker {
+class FileParser {
  public:
-  explicit Walker(const std::string& file) : file_(file) {}
+  explicit FileParser(const std::string& file) : file_(file) {}
 
   Findings run(const std::string& text) {
     try {
@@ -56,9 +55,9 @@ class Walker {
   void entry(const std::string& path, const YAML::Mark& key, const YAML::Node& value, bool dotted) {
     if (dotted) return refuse(key, path, "unknown option", "sections are nested, not written with dots");
     if (const auto* option = find_option(path)) return take(*option, key, value);
-    const auto below = path + ".";
-    const auto inside = [&](const Option& option) { return option.path.starts_with(below); };
-    if (std::ranges::any_of(options(), inside)) {
+    if (const auto removed = removed_option(path))
+      return refuse(key, path, removed->message, removed->suggestion);
+    if (is_section(path)) {
       if (value.IsMap()) return section(path, value);
       if (value.IsNull()) return;  // a section whose options are all commented out
       return refuse(value.Mark(), path, "is a section; expected options below it", "");
@@ -70,10 +69,10 @@ class Walker {
   void take(const Option& option, const YAML::Mark& key, const YAML::Node& value) {
     const std::string path(option.path);
     if (value.IsNull()) return refuse(key, path, "has no value", "give one or leave the line out");
-    if (is_list(option)) return take_list(option, key, value);
-    if (is_map(option)) return take_map(option, key, value);
-    if (is_routes(option)) return take_routes(option, key, value);
-    if (is_webhooks(option)) return take_webhooks(option, key, value);
+    if (has_type<List>(option)) return take_list(option, key, value);
+    if (has_type<Map>(option)) return take_map(option, key, value);
+    if (has_type<routes::Rules>(option)) return take_found(option, key, read_routes(value));
+    if (has_type<Webhooks>(option)) return take_found(option, key, read_webhooks(value));
     if (!value.IsScalar())
       return refuse(value.Mark(), path,
                     "expected " + form_of(option) + ", found a " + (value.IsMap() ? "section" : "list"), "");
@@ -87,54 +86,40 @@ class Walker {
     std::vector<YAML::Node> nodes(value.begin(), value.end());
     if (value.IsScalar() && !value.Scalar().empty()) nodes.push_back(value);  // a single value
     List list;
-    bool good = true;
+    const std::size_t problems = findings_.problems.size();
     for (const auto& node : nodes) {
-      const auto wrong = node.IsScalar() ? try_alone(option, List{node.Scalar()}) : "a list holds texts";
+      const auto wrong = node.IsScalar() ? check_entry(option, List{node.Scalar()}) : "a list holds texts";
       if (!wrong.empty()) refuse(node.Mark(), path, wrong, "");
-      good = good && wrong.empty();
       if (node.IsScalar()) list.push_back(node.Scalar());
     }
-    if (good) give(option, key, list);
+    if (findings_.problems.size() == problems) give(option, key, list);
   }
 
   void take_map(const Option& option, const YAML::Mark& key, const YAML::Node& value) {
     const std::string path(option.path);
     if (!value.IsMap()) return refuse(value.Mark(), path, "expected a map", "e.g. {zone: eu, rack: r1}");
     Map map;
-    bool good = true;
+    const std::size_t problems = findings_.problems.size();
     for (const auto& pair : value) {
       const auto &name = pair.first, &text = pair.second;
       std::string wrong = "a map holds texts";
       if (name.IsScalar() && text.IsScalar()) {
-        wrong = try_alone(option, Map{std::pair(name.Scalar(), text.Scalar())});
+        wrong = check_entry(option, Map{std::pair(name.Scalar(), text.Scalar())});
         map.emplace_back(name.Scalar(), text.Scalar());
       }
       if (!wrong.empty()) refuse(name.Mark(), path, wrong, "");
-      good = good && wrong.empty();
     }
-    if (good) give(option, key, map);
+    if (findings_.problems.size() == problems) give(option, key, map);
   }
 
-  void take_routes(const Option& option, const YAML::Mark& key, const YAML::Node& value) {
-    auto found = read_routes(value);
-    for (auto& problem : found.problems) {
-      problem.source = file_;
-      findings_.problems.push_back(problem);
-    }
-    if (found.problems.empty()) give(option, key, std::move(found.rules));
-  }
-
-  void take_webhooks(const Option& option, const YAML::Mark& key, const YAML::Node& value) {
-    auto found = read_webhooks(value);
-    for (auto& problem : found.problems) {
-      problem.source = file_;
-      findings_.problems.push_back(problem);
-    }
-    if (found.problems.empty()) give(option, key, std::move(found.webhooks));
+  template <class T>
+  void take_found(const Option& option, const YAML::Mark& key, Found<T> found) {
+    for (const Problem& problem : found.problems) report(problem);
+    if (found.problems.empty()) give(option, key, std::move(found.value));
   }
 
   // Checks one entry alone, so that the error has its position. load.cpp checks the whole value.
-  static std::string try_alone(const Option& option, const Raw& value) {
+  static std::string check_entry(const Option& option, const Raw& value) {
     Config scratch;
     return assign(option, scratch, value).value_or("");
   }
@@ -146,9 +131,12 @@ class Walker {
 
   void refuse(const YAML::Mark& mark, const std::string& path, const std::string& message,
               const std::string& suggestion) {
-    const bool known = !mark.is_null();
-    findings_.problems.push_back(
-        {file_, known ? mark.line + 1 : 0, known ? mark.column + 1 : 0, path, message, suggestion});
+    report(problem_at(mark, path, message, suggestion));
+  }
+
+  void report(Problem problem) {
+    problem.source = file_;
+    findings_.problems.push_back(std::move(problem));
   }
 
   std::string file_;
@@ -158,7 +146,7 @@ class Walker {
 }  // namespace
 
 Findings read_yaml(const std::string& name, const std::string& text) {
-  return Walker(name).run(text);
+  return FileParser(name).run(text);
 }
 
 }  // namespace ringside::config

@@ -6,7 +6,6 @@
 #include <cstdio>
 #include <iterator>
 #include <limits>
-#include <map>
 #include <memory>
 
 #include "daemon/base/text.hpp"
@@ -18,12 +17,12 @@ namespace {
 
 // The configuration while it is loaded. Sources are applied in the order of their precedence; the last one
 // wins.
-struct Sheet {
+struct Loader {
   Loaded loaded;
   std::vector<Problem> problems;
   std::vector<std::string_view> failed;  // options whose last value was refused
 
-  Sheet() { loaded.origins.resize(options().size()); }
+  Loader() { loaded.origins.resize(options().size()); }
 
   void apply(const Findings& findings) {
     problems.insert(problems.end(), findings.problems.begin(), findings.problems.end());
@@ -46,15 +45,20 @@ struct Sheet {
 };
 
 // Sorts the problems of the file by line. The other problems follow in their original order.
-std::vector<Problem> in_order(const std::vector<Problem>& problems) {
-  std::multimap<std::pair<int, int>, Problem> sorted;  // keeps the order of equal keys
-  for (const auto& problem : problems)
-    sorted.emplace(
-        std::pair(problem.line == 0 ? std::numeric_limits<int>::max() : problem.line, problem.column),
-        problem);
-  std::vector<Problem> result;
-  for (const auto& [place, problem] : sorted) result.push_back(problem);
-  return result;
+std::vector<Problem> sorted_by_line(std::vector<Problem> problems) {
+  std::ranges::stable_sort(problems, {}, [](const Problem& problem) {
+    return std::pair(problem.line == 0 ? std::numeric_limits<int>::max() : problem.line, problem.column);
+  });
+  return problems;
+}
+
+// It changes no setting that is an option, so it cannot override what the user has set.
+void apply_profile(GossipSettings& gossip) {
+  if (gossip.profile != GossipProfile::ringpop) return;
+  swim::use_ringpop_messages(gossip);
+  gossip.lifeguard = swim::plain_swim;
+  gossip.newcomers = 0;
+  gossip.label_nonce = false;
 }
 
 Findings read_config_file(const std::string& path, const FileReader& reader) {
@@ -68,13 +72,8 @@ Findings read_config_file(const std::string& path, const FileReader& reader) {
 }  // namespace
 
 std::string Origin::to_string() const {
-  switch (source) {
-    case Source::built_in: return "default";
-    case Source::file: return name + ":" + std::to_string(line);
-    case Source::environment:
-    case Source::flag: return name;
-  }
-  return name;
+  if (source == Source::built_in) return "default";
+  return source == Source::file ? name + ":" + std::to_string(line) : name;
 }
 
 const Origin& Loaded::origin_of(std::string_view path) const {
@@ -99,13 +98,14 @@ std::string closest_path(const std::string& path) {
 Result<Loaded, std::vector<Problem>> load(std::span<const std::string> arguments,
                                           const Environment& environment, const FileReader& reader) {
   const auto flags = read_flags(arguments);
-  Sheet sheet;
-  if (!flags.config_file.empty()) sheet.apply(read_config_file(flags.config_file, reader));
-  sheet.apply(read_environment(environment));
-  sheet.apply(flags.findings);
-  std::ranges::move(find_clashes(sheet.loaded, sheet.failed), std::back_inserter(sheet.problems));
-  if (!sheet.problems.empty()) return in_order(sheet.problems);
-  return std::move(sheet.loaded);
+  Loader loader;
+  if (!flags.config_file.empty()) loader.apply(read_config_file(flags.config_file, reader));
+  loader.apply(read_environment(environment));
+  loader.apply(flags.findings);
+  std::ranges::move(find_clashes(loader.loaded, loader.failed), std::back_inserter(loader.problems));
+  if (!loader.problems.empty()) return sorted_by_line(loader.problems);
+  apply_profile(loader.loaded.config.gossip);
+  return std::move(loader.loaded);
 }
 
 Result<std::string> read_file(const std::string& path) {

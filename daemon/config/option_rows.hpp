@@ -6,8 +6,9 @@
 
 #include "daemon/config/options.hpp"
 
-// A captureless lambda that returns a reference to a field. Its type selects the alternative of Field.
-#define RINGSIDE_FIELD(member) +[](Config& c) -> auto& { return c.member; }
+// Initializes Option::path and Option::field, because the path of an option is that of its field in Config.
+// The type of the captureless lambda selects the alternative of Field.
+#define RINGSIDE_OPTION(member) #member, .field = +[](Config& c) -> auto& { return c.member; }
 
 namespace ringside::config {
 

@@ -14,50 +14,43 @@ namespace ringside::config {
 namespace {
 
 const std::array node_options = {
-    Option{.path = "app.id",
-           .field = RINGSIDE_FIELD(app.id),
+    Option{.path = RINGSIDE_OPTION(app.id),
            .help = "Name of the app. Requests for another app (header Ringside-App) get 404. Empty: no name.",
            .reason = "most nodes have one app.",
            .check = check_name,
            .unit = "NAME"},
     Option{
-        .path = "app.address",
-        .field = RINGSIDE_FIELD(app.address),
+        .path = RINGSIDE_OPTION(app.address),
         .help = "Address of the app beside this daemon. Empty: this member owns no keys and only forwards.",
         .reason = "there is no usual port.",
         .check = check_app_address,
         .unit = "ADDRESS",
         .alias = "app-port",
         .alias_prefix = "localhost:",
-        .own = true},
-    Option{.path = "app.protocol",
-           .field = RINGSIDE_FIELD(app.protocol),
+        .per_member = true},
+    Option{.path = RINGSIDE_OPTION(app.protocol),
            .help = "Protocol of the app: HTTP/1.1, HTTP/2 without TLS (gRPC), or TChannel. TChannel calls "
                    "reach only TChannel apps, HTTP requests only the others.",
            .reason = "most apps speak HTTP/1.1."},
-    Option{.path = "app.connect_timeout",
-           .field = RINGSIDE_FIELD(app.connect_timeout),
+    Option{.path = RINGSIDE_OPTION(app.connect_timeout),
            .help = "Timeout of one attempt to connect to the app. While the app is up, further attempts "
                    "follow until the request times out.",
            .reason = "the app is on the same host. A connect takes microseconds or fails.",
            .range = {10, minute}},
-    Option{.path = "app.max_concurrency",
-           .field = RINGSIDE_FIELD(app.max_concurrency),
+    Option{.path = RINGSIDE_OPTION(app.max_concurrency),
            .help =
                "Maximum number of requests that the app receives at the same time from all workers, and of "
                "connections that are kept open to it. Further requests wait in app.queue. 0: no limit.",
            .reason = "only the app knows the number of its threads or processes.",
            .range = {0, 1'000'000},
            .unit = "requests"},
-    Option{.path = "app.queue",
-           .field = RINGSIDE_FIELD(app.queue),
+    Option{.path = RINGSIDE_OPTION(app.queue),
            .help = "Maximum number of requests per worker that wait for app.max_concurrency. Further "
                    "requests get 503.",
            .reason = "forward.queue_wait limits the waiting time. This limits bursts.",
            .range = {0, 100'000},
            .unit = "requests"},
-    Option{.path = "app.key_concurrency",
-           .field = RINGSIDE_FIELD(app.key_concurrency),
+    Option{.path = RINGSIDE_OPTION(app.key_concurrency),
            .help =
                "Maximum number of requests for one key that the app receives at the same time. Further "
                "requests wait, at most forward.queue_per_key for each worker. 0: one if state.store is set, "
@@ -65,221 +58,173 @@ const std::array node_options = {
            .reason = "an app that reads and changes the state of a key needs it for itself.",
            .range = {0, 1'000'000},
            .unit = "requests"},
-    Option{.path = "app.alarm_path",
-           .field = RINGSIDE_FIELD(app.alarm_path),
+    Option{.path = RINGSIDE_OPTION(app.alarm_path),
            .help = "Path of the POST request that the app gets when the alarm of a key is due "
                    "(Ringside-Alarm). With state.store, requests of clients for this path are refused. "
                    "With app.protocol h2c, a path such as /shop.Cart/Alarm is called by gRPC.",
            .reason = "it names what it is for.",
            .check = check_path,
            .unit = "PATH"},
-    Option{.path = "app.grace",
-           .field = RINGSIDE_FIELD(app.grace),
+    Option{.path = RINGSIDE_OPTION(app.grace),
            .help = "Time that requests wait for a restarting app before its keys move to other members.",
            .reason = "most apps restart faster. It equals gossip.suspect_timeout, the time a dead host keeps "
                      "its keys.",
            .range = {0, 10 * minute}},
-    Option{.path = "app.health.path",
-           .field = RINGSIDE_FIELD(app.health.path),
+    Option{.path = RINGSIDE_OPTION(app.health.path),
            .help = "Path of the health check, which must return a status of 200 to 399. Empty: any answer to "
                    "GET / passes.",
            .reason = "an app without a health page works too.",
            .check = check_path,
            .unit = "PATH"},
-    Option{.path = "app.health.host",
-           .field = RINGSIDE_FIELD(app.health.host),
+    Option{.path = RINGSIDE_OPTION(app.health.host),
            .help = "Host header of health checks.",
            .reason = "most apps accept any host or localhost.",
            .check = check_host_field,
            .unit = "HOST"},
-    Option{.path = "app.health.check",
-           .field = RINGSIDE_FIELD(app.health.check),
+    Option{.path = RINGSIDE_OPTION(app.health.check),
            .help = "What shows that the app is healthy: an answer, or an accepted connection. An app that "
                    "answers requests is only checked while there are none.",
            .reason = "an app that hangs still accepts connections, and so does another program on its port."},
-    Option{.path = "app.health.interval",
-           .field = RINGSIDE_FIELD(app.health.interval),
+    Option{.path = RINGSIDE_OPTION(app.health.interval),
            .help = "Interval of health checks while the app is up.",
            .reason =
                "a refused request triggers a check immediately, so the interval matters for idle apps only.",
            .range = {50, hour}},
-    Option{.path = "app.health.timeout",
-           .field = RINGSIDE_FIELD(app.health.timeout),
+    Option{.path = RINGSIDE_OPTION(app.health.timeout),
            .help = "Timeout of a health check.",
            .reason = "most health pages are faster, and one late answer moves no keys.",
            .range = {10, minute}},
-    Option{.path = "app.health.fail",
-           .field = RINGSIDE_FIELD(app.health.fail),
+    Option{.path = RINGSIDE_OPTION(app.health.fail),
            .help = "Number of consecutive failures after which the app counts as down.",
            .reason = "one slow answer is no failure.",
            .range = {1, 100},
            .unit = "probes"},
-    Option{.path = "app.health.pass",
-           .field = RINGSIDE_FIELD(app.health.pass),
+    Option{.path = RINGSIDE_OPTION(app.health.pass),
            .help = "Number of consecutive successes after which the app counts as up.",
            .reason = "an app that answers is up.",
            .range = {1, 100},
            .unit = "probes"},
-    Option{.path = "app.health.required",
-           .field = RINGSIDE_FIELD(app.health.required),
+    Option{.path = RINGSIDE_OPTION(app.health.required),
            .help = "Own keys only while the app is up. false: health is reported but moves no keys.",
            .reason = "a key whose app is down is better owned by another member."},
-    Option{.path = "ingress.hosts",
-           .field = RINGSIDE_FIELD(ingress.hosts),
+    Option{.path = RINGSIDE_OPTION(ingress.hosts),
            .help = "Host names that are served on listen.ingress, without port. *.example.com matches all "
                    "subdomains. Others get 421. Empty: any host.",
            .reason = "DNS and the proxies in front decide which names lead here.",
            .check = check_host_name,
            .unit = "NAME"},
-    Option{.path = "ingress.forwarded",
-           .field = RINGSIDE_FIELD(ingress.forwarded),
+    Option{.path = RINGSIDE_OPTION(ingress.forwarded),
            .help = "What happens to X-Forwarded-* and Forwarded headers on listen.ingress. replace: values "
                    "from untrusted clients are dropped, and ours are set. append: received values are kept, "
                    "and ours are added. off: the headers pass unchanged.",
            .reason = "the app can trust the values."},
-    Option{.path = "ingress.trusted",
-           .field = RINGSIDE_FIELD(ingress.trusted),
+    Option{.path = RINGSIDE_OPTION(ingress.trusted),
            .help = "Proxies whose X-Forwarded-* and Forwarded headers are trusted: networks such as "
                    "10.0.0.0/8, addresses, or unix for clients of a unix socket.",
            .reason = "a client can send any value.",
            .check = check_network,
            .unit = "NETWORK"},
-    Option{.path = "ingress.proxy_protocol",
-           .field = RINGSIDE_FIELD(ingress.proxy_protocol),
+    Option{.path = RINGSIDE_OPTION(ingress.proxy_protocol),
            .help = "Expect a PROXY protocol header (version 1 or 2) on connections from ingress.trusted. "
                    "Connections from other addresses have none.",
            .reason = "HTTP proxies use X-Forwarded-For. This is for load balancers that pass on TCP."},
-    Option{.path = "routes",
-           .field = RINGSIDE_FIELD(routes),
+    Option{.path = RINGSIDE_OPTION(routes),
            .help = "Requests that listen.ingress serves, and the key of each, selected by path. The first "
                    "matching route is used. See \"Routes\" in config/README.md. `ringside route --explain` "
                    "shows what a request matches.",
            .reason = "only the app knows which part of a request is its key. Without routes all paths are "
                      "served, and the header Ringside-Key names the key.",
            .live = true},
-    Option{.path = "forward.timeout",
-           .field = RINGSIDE_FIELD(forward.timeout),
+    Option{.path = RINGSIDE_OPTION(forward.timeout),
            .help = "Maximum time from the request to the head of the app's response.",
            .reason = "slow pages, reports and uploads work, as with nginx. Dead apps and members are noticed "
                      "earlier by other means.",
            .range = {10, hour}},
-    Option{.path = "forward.idle_timeout",
-           .field = RINGSIDE_FIELD(forward.idle_timeout),
+    Option{.path = RINGSIDE_OPTION(forward.idle_timeout),
            .help = "Maximum time between two parts of a body.",
            .reason = "twice the usual keep-alive interval of 30 s.",
            .range = {100, 24 * hour}},
-    Option{.path = "forward.max_hops",
-           .field = RINGSIDE_FIELD(forward.max_hops),
+    Option{.path = RINGSIDE_OPTION(forward.max_hops),
            .help = "Maximum number of times that a request is forwarded between members.",
            .reason = "one hop to the owner, and one more when the ring has just changed.",
            .range = {1, 8},
            .unit = "hops"},
-    Option{.path = "forward.check",
-           .field = RINGSIDE_FIELD(forward.check),
+    Option{.path = RINGSIDE_OPTION(forward.check),
            .help = "What the receiving member checks before its app gets the request. key: that it owns the "
                    "key. view: that both members have the same ring. none: nothing. The header "
                    "Ringside-Check overrides it.",
            .reason = "a request that arrives at the wrong member is forwarded again."},
     Option{
-        .path = "forward.without_key",
-        .field = RINGSIDE_FIELD(forward.without_key),
+        .path = RINGSIDE_OPTION(forward.without_key),
         .help = "What happens to a TChannel call without an sk header: an error, or this member's own app.",
         .reason = "a missing key is noticed immediately."},
-    Option{.path = "forward.upgrade_on_move",
-           .field = RINGSIDE_FIELD(forward.upgrade_on_move),
+    Option{.path = RINGSIDE_OPTION(forward.upgrade_on_move),
            .help = "What happens to WebSockets, event streams and long polls when their key moves to another "
                    "member.",
            .reason = "other requests for the key go to the new owner. Clients reconnect to it."},
     Option{
-        .path = "forward.retry.max",
-        .field = RINGSIDE_FIELD(forward.retry.max),
+        .path = RINGSIDE_OPTION(forward.retry.max),
         .help = "Maximum number of retries of a request that may have been executed and is safe to "
-                "repeat. The header Ringside-Retry lowers it.",
+                "repeat. The header Ringside-Retry lowers it. The pause before a retry begins at 25ms and "
+                "doubles.",
         .reason =
             "one retry covers a restart, two cover the loss of two members at once. More multiply the load "
             "of a cluster in trouble.",
         .range = {0, 5},
         .unit = "retries"},
-    Option{.path = "forward.retry.budget",
-           .field = RINGSIDE_FIELD(forward.retry.budget),
+    Option{.path = RINGSIDE_OPTION(forward.retry.budget),
            .help = "Maximum share of such retries among a worker's requests of the last ten seconds. Ten are "
                    "always allowed.",
            .reason = "an app in trouble gets at most a fifth more load.",
            .range = {0, 100}},
-    Option{.path = "forward.retry.backoff",
-           .field = RINGSIDE_FIELD(forward.retry.backoff),
-           .help = "Pause before the first such retry, randomly shortened by up to half. Each further pause "
-                   "is twice as long.",
-           .reason = "a dying app loses its connections shortly before it stops listening.",
-           .range = {0, 10'000}},
-    Option{.path = "forward.retry.backoff_max",
-           .field = RINGSIDE_FIELD(forward.retry.backoff_max),
-           .help = "Maximum pause between retries.",
-           .reason = "clients give up on longer ones.",
-           .range = {0, 60'000}},
-    Option{.path = "forward.retry.buffer",
-           .field = RINGSIDE_FIELD(forward.retry.buffer),
+    Option{.path = RINGSIDE_OPTION(forward.retry.buffer),
            .help = "How much of a request body is kept for a retry until the request has been accepted. "
                    "Larger requests cannot be retried.",
            .reason = "API calls fit. Uploads would only use memory.",
            .range = {0, limits::stream_window_bytes}},
-    Option{
-        .path = "forward.breaker.failures",
-        .field = RINGSIDE_FIELD(forward.breaker.failures),
-        .help =
-            "Number of consecutive failed connections to another member after which no requests are sent "
-            "to it. Its requests wait for the next owner, or go through a third member that can reach it. 0: "
-            "never.",
-        .reason = "one or two lost connections are a restart. Five in a row are a failure.",
-        .range = {0, 1000},
-        .unit = "failures"},
-    Option{.path = "forward.breaker.open",
-           .field = RINGSIDE_FIELD(forward.breaker.open),
-           .help = "Pause before one request is sent to such a member again as a test.",
-           .reason = "it is known whether the member is back when clients retry after Retry-After.",
-           .range = {10, minute}},
-    Option{.path = "forward.in_flight",
-           .field = RINGSIDE_FIELD(forward.in_flight),
+    Option{.path = RINGSIDE_OPTION(forward.breaker.failures),
+           .help =
+               "Number of consecutive failed connections to another member after which no requests are sent "
+               "to it, except for one test a second. Its requests wait for the next owner, or go through a "
+               "third member that can reach it. 0: never.",
+           .reason = "one or two lost connections are a restart. Five in a row are a failure.",
+           .range = {0, 1000},
+           .unit = "failures"},
+    Option{.path = RINGSIDE_OPTION(forward.in_flight),
            .help = "Maximum number of active requests per worker. A request counts until one second after "
                    "the head of its response. Further requests get 503.",
            .reason = "about 0.1 s of work for one core at 85 us a request. More would only wait.",
            .range = {1, 1'000'000},
            .unit = "requests"},
-    Option{.path = "forward.in_flight_per_owner",
-           .field = RINGSIDE_FIELD(forward.in_flight_per_owner),
+    Option{.path = RINGSIDE_OPTION(forward.in_flight_per_owner),
            .help = "Maximum number of unanswered requests from one worker to one other member. Further "
                    "requests get 503.",
            .reason = "a quarter of forward.in_flight, so that one slow member leaves room for the others.",
            .range = {1, 1'000'000},
            .unit = "requests"},
-    Option{.path = "forward.queue_per_key",
-           .field = RINGSIDE_FIELD(forward.queue_per_key),
+    Option{.path = RINGSIDE_OPTION(forward.queue_per_key),
            .help = "Maximum number of unanswered requests for one key per worker of its owner. Further "
                    "requests get 429.",
            .reason = "one app cannot serve more for a single key, and other keys must not suffer.",
            .range = {1, 60'000},
            .unit = "requests"},
-    Option{.path = "forward.queue_wait",
-           .field = RINGSIDE_FIELD(forward.queue_wait),
+    Option{.path = RINGSIDE_OPTION(forward.queue_wait),
            .help = "Maximum time that a request waits for app.max_concurrency. Then it gets 503.",
            .reason = "short bursts are smoothed. Longer waits add to the load of clients that retry.",
            .range = {0, minute}},
-    Option{.path = "forward.streams",
-           .field = RINGSIDE_FIELD(forward.streams),
+    Option{.path = RINGSIDE_OPTION(forward.streams),
            .help = "Maximum number of responses per worker that last longer than a second after their head, "
                    "such as downloads and event streams, and of requests that wait long for their key. "
                    "Further ones count in forward.in_flight.",
            .reason = "an event stream needs memory, not processor time. Ten thousand need some tens of MiB.",
            .range = {0, 1'000'000},
            .unit = "streams"},
-    Option{.path = "forward.body_max",
-           .field = RINGSIDE_FIELD(forward.body_max),
+    Option{.path = RINGSIDE_OPTION(forward.body_max),
            .help = "Maximum size of a request body. Larger requests get 413.",
            .reason = "bodies are streamed, so the limit only stops endless ones.",
            .range = {0, std::numeric_limits<std::int64_t>::max()}},
     Option{
-        .path = "state.store",
-        .field = RINGSIDE_FIELD(state.store),
+        .path = RINGSIDE_OPTION(state.store),
         .help =
             "Where the state of keys is stored. file: a file that all ringsides of this machine and cluster "
             "share. file:/path: that file. postgres://USER@HOST/DATABASE: a database, for several machines. "
@@ -289,128 +234,103 @@ const std::array node_options = {
         .unit = "STORE",
         .alias = "state",
         .alias_value = "file",
-        .own = true},
-    Option{.path = "state.fsync",
-           .field = RINGSIDE_FIELD(state.fsync),
-           .help =
-               "Interval at which a file is made safe from a power cut, which can cost the changes of this "
-               "time. "
-               "0: before each answer. Crashes of apps and ringsides cost nothing in either case. A database "
-               "decides for itself.",
+        .per_member = true},
+    Option{.path = RINGSIDE_OPTION(state.fsync),
+           .help = "Interval at which a file is made safe from a power cut, which can cost the changes of "
+                   "this time. 0: before each answer. Crashes of apps and ringsides cost nothing in either "
+                   "case. A database decides for itself.",
            .reason = "the same as Redis. Power cuts are rare, and waiting for the disk takes milliseconds.",
            .range = {0, minute}},
-    Option{.path = "state.memory",
-           .field = RINGSIDE_FIELD(state.memory),
+    Option{.path = RINGSIDE_OPTION(state.memory),
            .help = "Memory for values that are read again without asking the store.",
            .reason = "it holds the state of some 50,000 keys of 1 KB.",
            .range = {1 << 20, std::int64_t{1} << 40}},
-    Option{.path = "state.value_max",
-           .field = RINGSIDE_FIELD(state.value_max),
+    Option{.path = RINGSIDE_OPTION(state.value_max),
            .help = "Maximum size of one value.",
            .reason = "each change stores the whole value.",
            .range = {1, limits::state_value_max}},
-    Option{.path = "state.ttl",
-           .field = RINGSIDE_FIELD(state.ttl),
+    Option{.path = RINGSIDE_OPTION(state.ttl),
            .help = "Time without a change after which a value is deleted, unless the app sets "
-                   "Ringside-State-TTL. 0: "
-                   "never.",
+                   "Ringside-State-TTL. 0: never.",
            .reason = "only the app knows when its state is worthless.",
            .range = {0, 100 * 365 * 24 * hour}},
-    Option{.path = "state.answer_ttl",
-           .field = RINGSIDE_FIELD(state.answer_ttl),
+    Option{.path = RINGSIDE_OPTION(state.answer_ttl),
            .help = "Time for which the answer to a request with an Idempotency-Key is stored. A repeat of "
-                   "the request "
-                   "gets that answer, and the app does not run again. 0: no answers are stored.",
+                   "the request gets that answer, and the app does not run again. 0: no answers are stored.",
            .reason = "clients that repeat do so within minutes, and jobs within a day.",
            .range = {0, 30 * 24 * hour}},
     Option{
-        .path = "state.answer_max",
-        .field = RINGSIDE_FIELD(state.answer_max),
+        .path = RINGSIDE_OPTION(state.answer_max),
         .help =
             "Maximum size of such an answer. The client gets a larger one once, and a repeat gets an error.",
         .reason = "each answer is stored for a day, and small ones are the rule.",
         .range = {0, limits::state_answer_max}},
-    Option{.path = "state.only",
-           .field = RINGSIDE_FIELD(state.only),
-           .help = "The app's requests change nothing but the state of their key. Then a POST, too, uses a "
-                   "kept connection "
-                   "to the app, which can double the throughput. If the app closes that connection without "
-                   "an answer, it "
-                   "gets the request again. The state changes once in any case.",
+    Option{.path = RINGSIDE_OPTION(state.only),
+           .help =
+               "The app's requests change nothing but the state of their key. Then a POST, too, uses a kept "
+               "connection to the app, which can double the throughput. If the app closes that connection "
+               "without an answer, it gets the request again. The state changes once in any case.",
            .reason = "ringside does not know whether the app also sends a mail."},
-    Option{.path = "dapr.apps",
-           .field = RINGSIDE_FIELD(dapr.apps),
+    Option{.path = RINGSIDE_OPTION(dapr.apps),
            .help = "Other apps that this one calls by Dapr's service invocation: the app.id of each, and the "
                    "listen.dapr of one of its ringsides.",
            .reason = "apps whose ids are not known here cannot be found.",
            .check = check_other_app,
            .unit = "APP"},
-    Option{.path = "ringpop.enforce_checksum",
-           .field = RINGSIDE_FIELD(ringpop.enforce_checksum),
+    Option{.path = RINGSIDE_OPTION(ringpop.enforce_checksum),
            .help = "Refuse requests from ringpop-node members whose ring has another checksum.",
            .reason = "same as ringpop-node's enforceConsistency."},
-    Option{.path = "ringpop.enforce_keys",
-           .field = RINGSIDE_FIELD(ringpop.enforce_keys),
+    Option{.path = RINGSIDE_OPTION(ringpop.enforce_keys),
            .help = "Refuse requests from ringpop-node members for keys that this member does not own.",
            .reason = "same as ringpop-node's enforceKeyConsistency."},
-    Option{.path = "net.io",
-           .field = RINGSIDE_FIELD(net.io),
+    Option{.path = RINGSIDE_OPTION(net.io),
            .help =
                "Kernel interface with which the workers read and write sockets. uring: io_uring, which needs "
                "Linux 6.1. auto: io_uring if the kernel allows it, otherwise epoll.",
            .reason = "io_uring is faster under load, but Docker and some hosts forbid it.",
-           .own = true},
-    Option{.path = "workers",
-           .field = RINGSIDE_FIELD(workers),
+           .per_member = true},
+    Option{.path = RINGSIDE_OPTION(workers),
            .help =
                "Number of threads that forward requests. 0: one for each core, within the CPU limit of the "
                "container.",
            .reason = "forwarding is bound by the processor, and workers share nothing.",
            .range = {0, 256},
            .unit = "threads",
-           .own = true},
-    Option{.path = "dev",
-           .field = RINGSIDE_FIELD(dev),
+           .per_member = true},
+    Option{.path = RINGSIDE_OPTION(dev),
            .help = "Enable fault injection with PUT /v1/faults/{peer}, which drops or delays messages to "
                    "other members.",
            .reason = "it is for tests only."},
-    Option{.path = "drain.timeout",
-           .field = RINGSIDE_FIELD(drain.timeout),
+    Option{.path = RINGSIDE_OPTION(drain.timeout),
            .help = "Maximum time that a draining or leaving member waits for its requests to end. Then they "
                    "are aborted. Streams are closed with a reason if their protocol has one.",
            .reason = "most supervisors kill a process after 30 s or more.",
            .range = {0, 24 * hour}},
-    Option{.path = "drain.notice",
-           .field = RINGSIDE_FIELD(drain.notice),
+    Option{.path = RINGSIDE_OPTION(drain.notice),
            .help = "Minimum time that a leaving member continues to accept requests after it has announced "
                    "that it leaves.",
            .reason = "gossip reaches a small cluster within it, and load balancers check every second or so.",
            .range = {0, 5 * minute}},
-    Option{.path = "drain.app_path",
-           .field = RINGSIDE_FIELD(drain.app_path),
+    Option{.path = RINGSIDE_OPTION(drain.app_path),
            .help = "Path of the app that receives a POST before this member drains or leaves, with the keys "
                    "that the app has served most recently. The keys do not move until the app has answered. "
                    "Requests of clients for this path are refused. Empty: the app is not informed.",
            .reason = "an app without state in memory has nothing to save.",
            .check = check_path,
            .unit = "PATH"},
-    Option{.path = "drain.app_timeout",
-           .field = RINGSIDE_FIELD(drain.app_timeout),
+    Option{.path = RINGSIDE_OPTION(drain.app_timeout),
            .help = "Maximum time that the app may take for this answer. Then its keys move anyway.",
            .reason = "it is enough to save some hundred rooms, and less than the 10 s after which some "
                      "supervisors kill a process.",
            .range = {100, 24 * hour}},
-    Option{.path = "drain.app_first",
-           .field = RINGSIDE_FIELD(drain.app_first),
+    Option{.path = RINGSIDE_OPTION(drain.app_first),
            .help = "Wait until nothing listens at app.address any more before leaving, for at most "
                    "drain.timeout. Requests that the app sends during its shutdown are then still forwarded.",
            .reason = "usually the app is stopped after its ringside."},
-    Option{.path = "drain.status",
-           .field = RINGSIDE_FIELD(drain.status),
+    Option{.path = RINGSIDE_OPTION(drain.status),
            .help = "Status that a leaving member announces: leave, or faulty as in Ringpop's self-eviction.",
            .reason = "leave is correct. Ringpop members forget faulty ones by themselves."},
-    Option{.path = "security.api_hosts",
-           .field = RINGSIDE_FIELD(security.api_hosts),
+    Option{.path = RINGSIDE_OPTION(security.api_hosts),
            .help = "Additional host names that listen.api accepts: name or name:port. *.example.com matches "
                    "all subdomains. localhost, node.name, the host name, the advertised host and the "
                    "listener's own addresses are always accepted. Others get 421. * accepts any name, which "
@@ -418,16 +338,14 @@ const std::array node_options = {
            .reason = "other names are known only where they are assigned, for example in a Compose file.",
            .check = check_api_host,
            .unit = "NAME",
-           .own = true},
-    Option{.path = "security.api_origins",
-           .field = RINGSIDE_FIELD(security.api_origins),
+           .per_member = true},
+    Option{.path = RINGSIDE_OPTION(security.api_origins),
            .help = "Origins of web pages that may use listen.api, such as https://shop.example. Other pages "
                    "get 403. What a page may read of an app's response is decided by the app.",
            .reason = "programs send no Origin header, and the API has no pages of its own.",
            .check = check_origin,
            .unit = "ORIGIN"},
-    Option{.path = "security.cluster_key_file",
-           .field = RINGSIDE_FIELD(security.cluster_key_file),
+    Option{.path = RINGSIDE_OPTION(security.cluster_key_file),
            .help = "File with the cluster key, the same on all members, which then use TLS. `ringside "
                    "keygen` creates a key. The file may hold up to 8 keys, one a line: the first is used for "
                    "outgoing connections, all are accepted. SIGHUP reloads it. Empty: no key.",
@@ -436,53 +354,46 @@ const std::array node_options = {
            .alias = "cluster-key-file",
            .variable = "RINGSIDE_CLUSTER_KEY_FILE",
            .live = true,
-           .own = true},
-    Option{.path = "security.tls.mode",
-           .field = RINGSIDE_FIELD(security.tls.mode),
+           .per_member = true},
+    Option{.path = RINGSIDE_OPTION(security.tls.mode),
            .help = "How members authenticate each other. auto: with the cluster key if there is one. certs: "
                    "with certificates signed by security.tls.ca. off: not at all, as in Ringpop.",
            .reason = "one secret is enough.",
            .live = true},
-    Option{.path = "security.tls.plain",
-           .field = RINGSIDE_FIELD(security.tls.plain),
+    Option{.path = RINGSIDE_OPTION(security.tls.plain),
            .help = "Use of plain connections between members while a cluster moves to TLS. dial: outgoing "
                    "connections are plain, both kinds are accepted. accept: outgoing connections use TLS, "
                    "both kinds are accepted. refuse: TLS only.",
            .reason = "plain connections are needed only during the change, which goes from dial over accept "
                      "to refuse.",
            .live = true},
-    Option{.path = "security.tls.ca",
-           .field = RINGSIDE_FIELD(security.tls.ca),
+    Option{.path = RINGSIDE_OPTION(security.tls.ca),
            .help = "PEM file with the CA certificate that has signed all members' certificates. Used with "
                    "security.tls.mode: certs.",
            .reason = "a cluster key needs none.",
            .unit = "FILE",
            .live = true,
-           .own = true},
-    Option{.path = "security.tls.cert",
-           .field = RINGSIDE_FIELD(security.tls.cert),
+           .per_member = true},
+    Option{.path = RINGSIDE_OPTION(security.tls.cert),
            .help = "PEM file with this member's certificate. node.name must be one of its DNS names.",
            .reason = "a cluster key needs none.",
            .unit = "FILE",
            .live = true,
-           .own = true},
-    Option{.path = "security.tls.key",
-           .field = RINGSIDE_FIELD(security.tls.key),
+           .per_member = true},
+    Option{.path = RINGSIDE_OPTION(security.tls.key),
            .help = "PEM file with the private key of security.tls.cert.",
            .reason = "a cluster key needs none.",
            .unit = "FILE",
            .live = true,
-           .own = true},
-    Option{.path = "security.allow_cidrs",
-           .field = RINGSIDE_FIELD(security.allow_cidrs),
+           .per_member = true},
+    Option{.path = RINGSIDE_OPTION(security.allow_cidrs),
            .help = "Networks from which listen.peer accepts connections, such as 10.0.0.0/8, or single "
                    "addresses. Others are closed immediately. Empty: any network.",
            .reason = "the cluster key authenticates members. This only reduces attempts by others.",
            .check = check_cidr,
            .unit = "NETWORK"},
     Option{
-        .path = "security.api_token_file",
-        .field = RINGSIDE_FIELD(security.api_token_file),
+        .path = RINGSIDE_OPTION(security.api_token_file),
         .help =
             "File with the tokens that listen.api requires, one a line: `ROLE TOKEN`, or only a token for "
             "the role app. `ringside token new` creates a token. SIGHUP reloads the file. Empty: no tokens.",
@@ -491,9 +402,8 @@ const std::array node_options = {
         .alias = "api-token-file",
         .variable = "RINGSIDE_API_TOKEN_FILE",
         .live = true,
-        .own = true},
-    Option{.path = "security.app_token_file",
-           .field = RINGSIDE_FIELD(security.app_token_file),
+        .per_member = true},
+    Option{.path = RINGSIDE_OPTION(security.app_token_file),
            .help = "File with a token that is sent to the app with every request, in Ringside-App-Token. The "
                    "app can refuse requests without it. `ringside token new` creates a token. SIGHUP reloads "
                    "the file. Empty: none.",
@@ -502,79 +412,66 @@ const std::array node_options = {
            .alias = "app-token-file",
            .variable = "RINGSIDE_APP_TOKEN_FILE",
            .live = true,
-           .own = true},
-    Option{.path = "security.insecure",
-           .field = RINGSIDE_FIELD(security.insecure),
+           .per_member = true},
+    Option{.path = RINGSIDE_OPTION(security.insecure),
            .help = "Allow listeners that other machines can reach without encryption or a token.",
            .reason = "no port is opened to a network by accident.",
            .alias = "insecure"},
-    Option{.path = "events.webhooks",
-           .field = RINGSIDE_FIELD(events.webhooks),
+    Option{.path = RINGSIDE_OPTION(events.webhooks),
            .help = "URLs that receive events by POST. Each has a url (https, http on this machine, or a path "
                    "of the app), types (all, or patterns such as ring-*), a secret_file for signatures and a "
                    "ca_file. See \"Events and webhooks\" in config/README.md.",
            .reason = "clients of GET /v1/events need none.",
-           .own = true},
-    Option{.path = "observability.log.level",
-           .field = RINGSIDE_FIELD(observability.log.level),
+           .per_member = true},
+    Option{.path = RINGSIDE_OPTION(observability.log.level),
            .help = "Minimum level of log messages.",
            .reason = "it shows changes of members and ring, and nothing for each request.",
            .live = true},
-    Option{.path = "observability.log.format",
-           .field = RINGSIDE_FIELD(observability.log.format),
+    Option{.path = RINGSIDE_OPTION(observability.log.format),
            .help = "Text for people, or JSON for log collectors. The fields are the same.",
            .reason = "the first readers are people."},
-    Option{.path = "observability.access_log.file",
-           .field = RINGSIDE_FIELD(observability.access_log.file),
+    Option{.path = RINGSIDE_OPTION(observability.access_log.file),
            .help = "File of the access log, with a line for each client request to an app or the API. - is "
                    "the standard output. Empty: no access log. SIGHUP reopens it.",
            .reason = "it costs a write per loop iteration of a worker, and URLs may contain private data.",
            .unit = "FILE",
-           .own = true},
-    Option{.path = "observability.access_log.format",
-           .field = RINGSIDE_FIELD(observability.access_log.format),
+           .per_member = true},
+    Option{.path = RINGSIDE_OPTION(observability.access_log.format),
            .help = "JSON, or the common log format of web servers, which has no fields for owner and hops.",
            .reason = "JSON includes the key's owner, the serving member, attempts and duration."},
-    Option{.path = "observability.access_log.sample",
-           .field = RINGSIDE_FIELD(observability.access_log.sample),
+    Option{.path = RINGSIDE_OPTION(observability.access_log.sample),
            .help = "Share of requests that are logged, chosen at random.",
            .reason = "a new access log should show all requests.",
            .range = {0, 100}},
-    Option{.path = "observability.metrics",
-           .field = RINGSIDE_FIELD(observability.metrics),
+    Option{.path = RINGSIDE_OPTION(observability.metrics),
            .help = "Serve GET /metrics for Prometheus and `ringside dev`.",
            .reason = "it costs nothing until it is requested."},
     Option{
-        .path = "observability.server_timing",
-        .field = RINGSIDE_FIELD(observability.server_timing),
+        .path = RINGSIDE_OPTION(observability.server_timing),
         .help = "Add a Server-Timing header to responses, with the time that the app and this member took.",
         .reason = "it shows internals to every client."},
-    Option{.path = "observability.traceparent",
-           .field = RINGSIDE_FIELD(observability.traceparent),
+    Option{.path = RINGSIDE_OPTION(observability.traceparent),
            .help = "W3C Trace Context. pass: traceparent is forwarded unchanged. make: it is also created "
                    "where it is missing or invalid.",
            .reason = "this member reports no spans, and X-Request-Id identifies requests."},
-    Option{.path = "observability.statsd.address",
-           .field = RINGSIDE_FIELD(observability.statsd.address),
+    Option{.path = RINGSIDE_OPTION(observability.statsd.address),
            .help =
                "StatsD server that receives Ringpop's statistics under Ringpop's names, by UDP. Empty: none.",
            .reason = "/metrics needs no server. This is for existing Ringpop dashboards.",
            .check = check_statsd_address,
            .unit = "HOST:PORT"},
-    Option{.path = "observability.statsd.file",
-           .field = RINGSIDE_FIELD(observability.statsd.file),
+    Option{.path = RINGSIDE_OPTION(observability.statsd.file),
            .help = "File that receives the same statistics, one `<time>: <statistic>` a line, up to 1 GiB.",
            .reason = "it is for tests. The file only grows.",
            .unit = "FILE",
-           .own = true},
-    Option{.path = "observability.statsd.prefix",
-           .field = RINGSIDE_FIELD(observability.statsd.prefix),
+           .per_member = true},
+    Option{.path = RINGSIDE_OPTION(observability.statsd.prefix),
            .help = "Prefix of the names, without the last dot. Empty: ringpop. and the member's address, "
                    "with _ in place of dots and colon.",
            .reason = "same as both Ringpops, so that a replaced host keeps its names.",
            .check = check_statsd_prefix,
            .unit = "PREFIX",
-           .own = true},
+           .per_member = true},
 };
 
 }  // namespace
@@ -595,14 +492,14 @@ const Option* find_option(std::string_view path) {
   return found == options().end() ? nullptr : &*found;
 }
 
-std::string flag_of(const Option& option) {
-  std::string flag = "--" + std::string(option.path);
+std::string flag_of(std::string_view path) {
+  std::string flag = "--" + std::string(path);
   std::ranges::replace_if(flag, [](char c) { return c == '.' || c == '_'; }, '-');
   return flag;
 }
 
-std::string variable_of(const Option& option) {
-  std::string name = "RINGSIDE_" + std::string(option.path);
+std::string variable_of(std::string_view path) {
+  std::string name = "RINGSIDE_" + std::string(path);
   for (char& c : name) c = c == '.' ? '_' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
   return name;
 }

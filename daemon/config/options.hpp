@@ -23,13 +23,13 @@ using Webhooks = std::vector<Webhook>;
 
 template <class T>
 using Access = T& (*)(Config&);
-using Field =
-    std::variant<Access<std::string>, Access<int>, Access<std::int64_t>, Access<bool>, Access<Millis>,
-                 Access<Percent>, Access<List>, Access<Map>, Access<routes::Rules>, Access<Webhooks>,
-                 Access<ChecksumDialect>, Access<Identity>, Access<GoodbyeStatus>, Access<AppProtocol>,
-                 Access<AppCheck>, Access<WithoutKey>, Access<UpgradeOnMove>, Access<ForwardCheck>,
-                 Access<TlsMode>, Access<PlainPeers>, Access<ForwardedFields>, Access<NetIo>,
-                 Access<LogLevel>, Access<LogFormat>, Access<AccessLogFormat>, Access<Traceparent>>;
+using Field = std::variant<Access<std::string>, Access<int>, Access<std::int64_t>, Access<bool>,
+                           Access<Millis>, Access<Percent>, Access<List>, Access<Map>, Access<routes::Rules>,
+                           Access<Webhooks>, Access<ChecksumDialect>, Access<GossipProfile>, Access<Identity>,
+                           Access<GoodbyeStatus>, Access<AppProtocol>, Access<AppCheck>, Access<WithoutKey>,
+                           Access<UpgradeOnMove>, Access<ForwardCheck>, Access<TlsMode>, Access<PlainPeers>,
+                           Access<ForwardedFields>, Access<NetIo>, Access<LogLevel>, Access<LogFormat>,
+                           Access<AccessLogFormat>, Access<Traceparent>>;
 
 struct Range {  // inclusive; milliseconds for durations, bytes for sizes
   std::int64_t least = 0;
@@ -52,22 +52,22 @@ struct Option {
   // A reload applies a live option at once; others need a restart. Workers read the startup configuration, so
   // an option that they use is live only if control passes it to them (app/running_config.cpp).
   bool live = false;
-  bool own = false;  // differs between members: identity, addresses, paths; not in the digest
+  bool per_member = false;  // identity, addresses and paths, which differ; not in the digest
 };
 
 std::span<const Option> options();
 const Option* find_option(std::string_view path);
 
-std::string flag_of(const Option&);      // --gossip-suspect-timeout
-std::string variable_of(const Option&);  // RINGSIDE_GOSSIP_SUSPECT_TIMEOUT
-std::string form_of(const Option&);      // syntax of the value: DURATION, go|node, HOST:PORT,...
-std::string range_of(const Option&);     // "10ms to 1m"; empty if there are no bounds
+std::string flag_of(std::string_view path);      // --gossip-suspect-timeout
+std::string variable_of(std::string_view path);  // RINGSIDE_GOSSIP_SUSPECT_TIMEOUT
+std::string form_of(const Option&);              // syntax of the value: DURATION, go|node, HOST:PORT,...
+std::string range_of(const Option&);             // "10ms to 1m"; empty if there are no bounds
 
-bool is_list(const Option&);
-bool is_map(const Option&);
-bool is_routes(const Option&);
-bool is_webhooks(const Option&);
-bool is_boolean(const Option&);
+// Whether the field of the option has the type T.
+template <class T>
+bool has_type(const Option& option) {
+  return std::holds_alternative<Access<T>>(option.field);
+}
 
 // A value from a source: one text, the separate entries of a list or map ("key=value"), routes, or webhooks.
 using Raw = std::variant<std::string, List, Map, routes::Rules, Webhooks>;
@@ -76,5 +76,7 @@ using Raw = std::variant<std::string, List, Map, routes::Rules, Webhooks>;
 std::optional<std::string> assign(const Option&, Config&, const Raw&);
 // The value in the form that assign() accepts.
 Raw value_of(const Option&, const Config&);
+// The same for the path of an option whose value is one text, number or word.
+std::string text_of(std::string_view path, const Config&);
 
 }  // namespace ringside::config

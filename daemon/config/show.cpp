@@ -1,13 +1,14 @@
 #include "daemon/config/show.hpp"
 
 #include <algorithm>
+#include <boost/algorithm/string/case_conv.hpp>
 #include <cctype>
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/config/options.hpp"
-#include "daemon/config/sources.hpp"
 #include "daemon/config/webhooks.hpp"
 
 namespace ringside::config {
@@ -17,55 +18,20 @@ constexpr std::size_t width = 100;
 
 using Json = nlohmann::ordered_json;
 
-std::string json_text(const std::string& text) {
-  return Json(text).dump(-1, ' ', false, Json::error_handler_t::replace);
-}
-
 // Quotes the text unless every YAML reader would read it back unchanged. JSON strings are valid YAML.
 std::string yaml_text(const std::string& text) {
   static constexpr std::string_view letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
   static constexpr std::string_view more = "0123456789._/:@+-";
   static const std::vector<std::string> reserved = {"null", "true", "false", "yes", "no",
                                                     "on",   "off",  "y",     "n"};
-  std::string lower = text;
-  std::ranges::transform(lower, lower.begin(),
-                         [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  const std::string lower = boost::to_lower_copy(text);
   const bool plain = text.find_first_not_of(std::string(letters) + std::string(more)) == text.npos &&
                      text.find_first_of(letters) != text.npos && text.find_first_of("-:@+.") != 0 &&
                      !text.ends_with(':') && std::ranges::find(reserved, lower) == reserved.end();
   const bool address = text.find_first_not_of("0123456789.:") == text.npos &&
                        std::ranges::count(text, '.') == 3 && !text.ends_with(':') && !text.starts_with('.');
-  return plain || address ? text : json_text(text);
+  return plain || address ? text : Json(text).dump(-1, ' ', false, Json::error_handler_t::replace);
 }
-
-// A number, duration, size, word or text as written in the file.
-struct YamlValue {
-  const Option& option;
-  std::string operator()(const std::string& text) const {
-    return std::holds_alternative<Access<std::string>>(option.field) ? yaml_text(text) : text;
-  }
-  std::string operator()(const List& list) const {
-    std::string all;
-    for (const auto& entry : list) all += (all.empty() ? "" : ", ") + yaml_text(entry);
-    return "[" + all + "]";
-  }
-  std::string operator()(const Map& map) const {
-    std::string all;
-    for (const auto& [key, value] : map)
-      all += (all.empty() ? "" : ", ") + yaml_text(key) + ": " + yaml_text(value);
-    return "{" + all + "}";
-  }
-  std::string operator()(const routes::Rules& rules) const {
-    std::string all;
-    for (const auto& rule : rules) all += (all.empty() ? "\n  " : ",\n  ") + print_route(rule);
-    return "[" + all + "]";
-  }
-  std::string operator()(const Webhooks& webhooks) const {
-    std::string all;
-    for (const auto& hook : webhooks) all += (all.empty() ? "\n    " : ",\n    ") + print_webhook(hook);
-    return "[" + all + "]";
-  }
-};
 
 Json json_of(const routes::Rule& rule) {
   Json json{{"match", rule.match}};
@@ -91,20 +57,12 @@ Json json_of(const Webhook& hook) {
   return json;
 }
 
-std::string yaml_form(const Option& option) {
-  if (is_list(option)) return "[" + std::string(option.unit) + ", ...]";
-  return is_map(option) ? "{KEY: VALUE, ...}" : form_of(option);
-}
-
-std::string yaml_value(const Option& option, const Config& config) {
-  return std::visit(YamlValue{option}, value_of(option, config));
-}
-
+// Numbers and booleans have their JSON types. Durations, sizes and shares are texts.
 struct JsonValue {
   const Option& option;
   Json operator()(const std::string& text) const {
-    if (is_boolean(option)) return text == "true";
-    if (std::holds_alternative<Access<int>>(option.field)) return *parse_integer(text);
+    if (has_type<bool>(option)) return text == "true";
+    if (has_type<int>(option)) return *parse_integer(text);
     return text;
   }
   Json operator()(const List& list) const { return list; }
@@ -113,17 +71,47 @@ struct JsonValue {
     for (const auto& [key, value] : map) all[key] = value;
     return all;
   }
-  Json operator()(const routes::Rules& rules) const {
+  Json operator()(const auto& routes_or_webhooks) const {
     Json all = Json::array();
-    for (const auto& rule : rules) all.push_back(json_of(rule));
-    return all;
-  }
-  Json operator()(const Webhooks& webhooks) const {
-    Json all = Json::array();
-    for (const auto& hook : webhooks) all.push_back(json_of(hook));
+    for (const auto& entry : routes_or_webhooks) all.push_back(json_of(entry));
     return all;
   }
 };
+
+Json json_value(const Option& option, const Config& config) {
+  return std::visit(JsonValue{option}, value_of(option, config));
+}
+
+// YAML in flow style, on one line.
+std::string flow_yaml(const Json& value) {
+  if (value.is_string()) return yaml_text(value.get<std::string>());
+  if (value.is_array()) return "[" + joined(value, ", ", flow_yaml) + "]";
+  if (!value.is_object()) return value.dump();
+  const auto entry = [](const auto& item) { return yaml_text(item.key()) + ": " + flow_yaml(item.value()); };
+  return "{" + joined(value.items(), ", ", entry) + "}";
+}
+
+// A route or a webhook. The session "header Mcp-Session-Id" is written {header: Mcp-Session-Id} in the file.
+std::string entry_yaml(Json entry) {
+  const std::string session = entry.value("session", "");
+  if (const auto space = session.find(' '); space != session.npos)
+    entry["session"] = Json::object({{session.substr(0, space), session.substr(space + 1)}});
+  return flow_yaml(entry);
+}
+
+// The value as written in the file. `line_break` precedes each route and webhook.
+std::string yaml_value(const Option& option, const Config& config, const std::string& line_break = "") {
+  const Json value = json_value(option, config);
+  if (value.is_string() && !has_type<std::string>(option))
+    return value.get<std::string>();  // needs no quotes
+  if (!value.is_array() || value.empty() || has_type<List>(option)) return flow_yaml(value);
+  return "[" + line_break + joined(value, line_break.empty() ? ", " : "," + line_break, entry_yaml) + "]";
+}
+
+std::string yaml_form(const Option& option) {
+  if (has_type<List>(option)) return "[" + std::string(option.unit) + ", ...]";
+  return has_type<Map>(option) ? "{KEY: VALUE, ...}" : form_of(option);
+}
 
 // Secrets are stored in files, whose names are not secret. Only the query of a webhook URL is masked, because
 // it often contains a secret.
@@ -200,32 +188,24 @@ std::string flags_help() {
   std::string out;
   const auto row = [&](const std::string& flag, const std::string& text) {
     std::string line = "  " + flag;
-    if (line.size() + 2 > column) {
-      out += line + "\n";
-      line.clear();
-    }
-    for (const auto& part : wrap(text, width - column)) {
-      line.resize(column, ' ');
-      out += line + part + "\n";
-      line.clear();
-    }
+    if (line.size() + 2 > column) out += std::exchange(line, "") + "\n";
+    line.resize(column, ' ');
+    out += line + joined(wrap(text, width - column), "\n" + std::string(column, ' ')) + "\n";
   };
   row("-c, --config FILE", "The YAML file to read (see `ringside config default`).");
   std::string section;
   for (const auto& option : options()) {
     if (std::exchange(section, section_of(option)) != section_of(option)) out += "\n" + section + "\n";
-    const auto form = is_boolean(option) ? "" : " " + form_of(option);
+    const auto form = has_type<bool>(option) ? "" : " " + form_of(option);
     const auto range = range_and_unit(option);
-    row(flag_of(option) + form, std::string(option.help) + " (" + (range.empty() ? "" : range + "; ") +
-                                    "default " + yaml_value(option, defaults) + ")");
+    row(flag_of(option.path) + form, std::string(option.help) + " (" + (range.empty() ? "" : range + "; ") +
+                                         "default " + yaml_value(option, defaults) + ")");
     if (option.alias[0] == '\0') continue;
     const std::string prefix = option.alias_prefix, fixed = option.alias_value;
-    row("--" + std::string(option.alias) +
-            (!fixed.empty()   ? ""
-             : prefix.empty() ? form
-                              : " N"),
-        "Short for " + flag_of(option) + (prefix.empty() ? "" : " " + prefix + "N") +
-            (fixed.empty() ? "" : " " + fixed) + (is_list(option) ? "; may be repeated." : "."));
+    const std::string value = prefix.empty() ? form : " N";
+    row(flag_of(option.alias) + (fixed.empty() ? value : ""),
+        "Short for " + flag_of(option.path) + (prefix.empty() ? "" : " " + prefix + "N") +
+            (fixed.empty() ? "" : " " + fixed) + (has_type<List>(option) ? "; may be repeated." : "."));
   }
   return out;
 }
@@ -235,7 +215,8 @@ std::string show(const Loaded& loaded, bool origin) {
   Nesting nesting;
   for (const auto& option : options()) {
     out += nesting.enter(option.path);
-    out += nesting.indent() + leaf_of(option) + ": " + yaml_value(option, loaded.config);
+    out += nesting.indent() + leaf_of(option) + ": " +
+           yaml_value(option, loaded.config, "\n  " + nesting.indent());
     if (origin) out += "  # " + loaded.origin_of(option.path).to_string();
     out += '\n';
   }
@@ -247,7 +228,7 @@ std::string show_json(const Loaded& loaded, bool origin) {
   for (const auto& option : options()) {
     Json* place = &root;
     for (const auto& part : split(option.path, '.')) place = &(*place)[part];
-    Json value = std::visit(JsonValue{option}, value_of(option, loaded.config));
+    const Json value = json_value(option, loaded.config);
     *place = origin ? Json{{"value", value}, {"origin", loaded.origin_of(option.path).to_string()}} : value;
   }
   return root.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
@@ -258,12 +239,7 @@ std::string show_masked(const Config& config) {
 }
 
 std::string show_value(const Option& option, const Config& config) {
-  std::string text;
-  for (const auto& line : split(yaml_value(option, masked(config)), '\n')) {
-    const auto begin = line.find_first_not_of(' ');
-    if (begin != line.npos) text += (text.empty() || text.ends_with('[') ? "" : " ") + line.substr(begin);
-  }
-  return text;
+  return yaml_value(option, masked(config));
 }
 
 std::string render_problem(const Problem& problem) {

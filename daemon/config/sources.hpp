@@ -1,6 +1,7 @@
 // Readers for the file, the environment and the flags. Each returns Findings, which load.cpp combines.
 #pragma once
 
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -35,15 +36,23 @@ Findings read_environment(const Environment&);
 // `text` is the content of the file `name`.
 Findings read_yaml(const std::string& name, const std::string& text);
 
-// The value of `routes`. Problems have no source yet, and no position if they come from a text (a flag or
-// variable, with the same YAML as in the file).
-struct RoutesFound {
-  routes::Rules rules;
+// The value of an option that is a list of maps. Its problems have no source yet. They have no position if
+// the value is a text: a flag or a variable, with the same YAML as in the file.
+template <class T>
+struct Found {
+  T value;
   std::vector<Problem> problems;
 };
-RoutesFound read_routes(const YAML::Node&);
-RoutesFound read_routes(const std::string& text);
-std::string print_route(const routes::Rule&);  // as a flow map of YAML
+Found<routes::Rules> read_routes(const YAML::Node&);
+Found<routes::Rules> read_routes(const std::string& text);
+Found<Webhooks> read_webhooks(const YAML::Node&);
+Found<Webhooks> read_webhooks(const std::string& text);
+
+// The problem for the path, the flag or the variable of an option of an earlier version, with `name` as its
+// source. nullopt: there was no such option.
+std::optional<Problem> removed_option(std::string_view name);
+// Whether there are options below the path, including removed ones.
+bool is_section(const std::string& path);
 
 // Returns the option path that is most similar to an unknown one; empty: none.
 std::string closest_path(const std::string& path);

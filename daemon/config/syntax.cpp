@@ -18,6 +18,10 @@ bool plain_name(std::string_view text) {
          text.find_first_not_of(name_characters) == text.npos;
 }
 
+bool is_visible_ascii(std::string_view text) {
+  return std::ranges::all_of(text, [](char c) { return c > ' ' && c < '\x7f'; });
+}
+
 // An address that is dialled: TCP, with a port other than 0.
 std::string check_dialled(std::string_view text, std::uint16_t default_port) {
   const auto address = parse_address(text, default_port);
@@ -31,15 +35,14 @@ std::string check_dialled(std::string_view text, std::uint16_t default_port) {
 }  // namespace
 
 std::string check_cluster(const std::string& text) {
-  const bool printable = std::ranges::all_of(text, [](char c) { return c > ' ' && c < '\x7f'; });
-  if (text.empty() || text.size() > limits::cluster_bytes || !printable)
+  if (text.empty() || text.size() > limits::cluster_bytes || !is_visible_ascii(text))
     return quote(text) + " is not a cluster name: 1 to 255 printable characters without spaces";
   return "";
 }
 
 std::string check_path(const std::string& text) {
-  const bool printable = std::ranges::all_of(text, [](char c) { return c > ' ' && c < '\x7f'; });
-  if (text.empty() || (text.front() == '/' && printable && text.find('#') == text.npos)) return "";
+  if (text.empty() || (text.front() == '/' && is_visible_ascii(text) && text.find('#') == text.npos))
+    return "";
   return quote(text) + " is not a path: it begins with / and has neither spaces nor #, e.g. /health";
 }
 
@@ -62,7 +65,7 @@ std::string check_label(const std::string& text) {
   const auto value = text.substr(equals + 1);
   if (!is_utf8(text)) return "a label is not UTF-8, which is all that gossip carries";
   if (key.empty()) return "a label needs a key, e.g. zone=eu";
-  if (key.starts_with("__")) return "label " + quote(key) + ": keys that start with __ are ours";
+  if (key.starts_with("__")) return "label " + quote(key) + ": keys that start with __ are reserved";
   if (key.size() > limits::label_key_bytes)
     return "label " + quote(key) + ": the key is longer than 32 bytes";
   if (value.size() > limits::label_value_bytes)
@@ -92,18 +95,14 @@ std::string check_advertise(const std::string& text) {
 }
 
 std::string check_app_address(const std::string& text) {
-  if (text.empty()) return "";
   const auto address = parse_address(text);
-  if (!address) return quote(text) + ": " + address.error();
-  if (!address->is_unix() && address->port == 0) return quote(text) + ": port 0 cannot be dialled";
-  if (address->is_wildcard()) return quote(text) + " is a wildcard, which nobody can dial";
-  return "";
+  return text.empty() || (address && address->is_unix()) ? "" : check_dialled(text, 0);
 }
 
 std::string check_other_app(const std::string& text) {
   const auto equals = text.find('=');
   if (equals == text.npos || equals == 0)
-    return quote(text) + " is no app and its address: shop=10.0.0.5:3500";
+    return quote(text) + " is not an app and its address, e.g. shop=10.0.0.5:3500";
   const std::string address = text.substr(equals + 1);
   return address.empty() ? quote(text) + " has no address" : check_app_address(address);
 }
@@ -163,9 +162,7 @@ std::string check_origin(const std::string& text) {
 }
 
 std::string check_network(const std::string& text) {
-  if (text == "unix") return "";
-  const auto network = Network::parse(text);
-  return network ? "" : network.error();
+  return text == "unix" ? "" : check_cidr(text);
 }
 
 std::string check_cidr(const std::string& text) {
@@ -192,7 +189,7 @@ std::string check_store(const std::string& text) {
   const auto slashes = text.find("://");
   const bool database = text.starts_with("postgres://") || text.starts_with("postgresql://");
   if (!file && !database)
-    return quote(text) + " is no store: file, file:/path/state.db or postgres://USER@HOST/DATABASE";
+    return quote(text) + " is not a store: file, file:/path/state.db or postgres://USER@HOST/DATABASE";
   if (file) return "";
   const std::string rest = text.substr(slashes + 3);
   const std::string authority = rest.substr(0, rest.find_first_of("/?"));

@@ -1,25 +1,13 @@
-// `events.webhooks`: a list of maps, read from the YAML of the file, or from the same YAML as one text in a
-// flag or a variable; written back as YAML in flow style.
+// The URLs of `events.webhooks`. sources.hpp declares the parser of the option.
 #pragma once
 
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "daemon/base/address.hpp"
 #include "daemon/base/result.hpp"
-#include "daemon/config/sources.hpp"
 
 namespace ringside::config {
-
-// Problems have no source yet, and no position if they come from a text.
-struct WebhooksFound {
-  Webhooks webhooks;
-  std::vector<Problem> problems;
-};
-WebhooksFound read_webhooks(const YAML::Node&);
-WebhooksFound read_webhooks(const std::string& text);
-std::string print_webhook(const Webhook&);  // as a flow map of YAML
 
 // The target: "https://host/path"; "http://host/path" on this host only, since elsewhere others could read
 // and change the events; or "/path" of the app, wherever it is registered.

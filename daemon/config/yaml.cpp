@@ -5,9 +5,12 @@
 
 #include <yaml-cpp/eventhandler.h>
 
+#include <algorithm>
 #include <sstream>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
 
 namespace ringside::config {
 namespace {
@@ -59,19 +62,45 @@ YAML::Node load_yaml(const std::string& text, YAML::Mark& second) {
   return YAML::Load(text);
 }
 
-std::string in_quotes(const std::string& text) {
-  std::string out = "\"";
-  for (const char c : text) {
-    if (c == '"' || c == '\\') out += '\\';
-    out += c;
-  }
-  return out + "\"";
-}
-
 Problem problem_at(const YAML::Mark& mark, std::string_view path, const std::string& message,
                    const std::string& suggestion) {
   const bool known = !mark.is_null();
   return {"", known ? mark.line + 1 : 0, known ? mark.column + 1 : 0, std::string(path), message, suggestion};
+}
+
+bool ListReader::expect_list(const YAML::Node& node) {
+  if (!node.IsSequence()) refuse(node.Mark(), "expected a list of " + noun + "s", "e.g. - " + example);
+  return node.IsSequence();
+}
+
+ListReader::Marks ListReader::read_entry(const YAML::Node& entry, const TakeField& take) {
+  ++number;
+  Marks marks{{"", entry.Mark()}};
+  if (!entry.IsMap()) {
+    refuse(entry.Mark(), "expected a map", "e.g. " + example);
+    return marks;
+  }
+  for (const auto& pair : entry) {
+    const YAML::Mark key = pair.first.Mark();
+    const std::string& name = pair.first.Scalar();
+    if (!pair.first.IsScalar()) {
+      refuse(key, "a key must be a word");
+    } else if (std::ranges::find(keys, name) == keys.end()) {
+      const auto near = closest(name, keys);
+      refuse(key, "unknown option " + quote(name),
+             near.empty() ? "a " + noun + " has " + joined(keys, ", ") : "did you mean " + near + "?");
+    } else if (!marks.emplace(name, key).second) {
+      refuse(key, name + " is given twice", "leave one out");
+    } else {
+      take(name, key, pair.second);
+    }
+  }
+  return marks;
+}
+
+void ListReader::refuse(const YAML::Mark& mark, const std::string& message, const std::string& suggestion) {
+  const std::string which = number == 0 ? "" : noun + " " + std::to_string(number) + ": ";
+  problems.push_back(problem_at(mark, path, which + message, suggestion));
 }
 
 }  // namespace ringside::config

@@ -264,8 +264,8 @@ void ViewMaker::tell_of_damping(api::View& view) {
   if (!damped) return;
   view.warnings.push_back(
       {"damped",
-       "this node has come and gone too often and stays out of the ring until its score has fallen to "
-       "gossip.damping.reuse; look after what makes it or its app fail"});
+       "this node has left and returned too often, and stays out of the ring for some minutes "
+       "(gossip.damping.enabled); find out why it or its app fails"});
 }
 
 void ViewMaker::tell_of_unreachable(api::View& view) {

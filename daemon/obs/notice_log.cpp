@@ -154,7 +154,7 @@ struct NoticeLogger {
         {{"score", n.score},
          {"ms", n.millis},
          {"meaning", "this member left and returned too often; it stays out of the ring for this time"},
-         {"remedy", "find out why it or its app fails; gossip.damping.* sets the limits"}});
+         {"remedy", "find out why it or its app fails; see gossip.damping.enabled"}});
   }
 
   void operator()(const swim::DampingEnded&) const { log(Level::info, "damping_ended"); }

@@ -11,7 +11,7 @@ namespace {
 
 constexpr int first_port = 7600, dapr_port = 3500;
 
-bool given(const config::Loaded& loaded, std::string_view path) {
+bool is_set(const config::Loaded& loaded, std::string_view path) {
   return loaded.origin_of(path).source != config::Source::built_in;
 }
 
@@ -32,11 +32,9 @@ config::Environment app_environment(const PlanInput& input, const Plan& plan) {
   const auto app = parse_address(plan.app);
   const bool has_port = app && !app->is_unix();
   for (const auto& [name, value] : input.environment) {
-    const bool kept = !name.starts_with("RINGSIDE_");
+    const bool kept = !name.starts_with("RINGSIDE_") || name == "RINGSIDE_CA_FILE";
     if (kept && !(has_port && name == "PORT")) all.emplace_back(name, value);
   }
-  for (const auto& [name, value] : input.environment)
-    if (name == "RINGSIDE_CA_FILE") all.emplace_back(name, value);
   if (const auto dapr = parse_address(plan.dapr); dapr && !dapr->is_unix()) {
     // As `dapr run` sets them. Both APIs are at one port.
     std::erase_if(all, [](const auto& each) {
@@ -59,9 +57,9 @@ config::Environment app_environment(const PlanInput& input, const Plan& plan) {
   return all;
 }
 
-class Maker {
+class PlanBuilder {
  public:
-  Maker(const PlanInput& input, const Ports& ports) : input_(input), ports_(ports) {
+  PlanBuilder(const PlanInput& input, const Ports& ports) : input_(input), ports_(ports) {
     plan_.daemon_arguments.assign(input.arguments.begin(), input.arguments.end());
   }
 
@@ -70,7 +68,7 @@ class Maker {
     plan_.name = config.node.name;
     if (plan_.name.empty()) {
       const std::string number = "-" + std::to_string(input_.slot);
-      plan_.name = plain(input_.host, limits::name_bytes - number.size()) + number;
+      plan_.name = as_name(input_.host, limits::name_bytes - number.size()) + number;
       add("--name", plan_.name);
     }
     const auto api = listener("listen.api", "--listen-api", config.listen.api.front(), 0);
@@ -86,10 +84,10 @@ class Maker {
       plan_.app = "localhost:" + port;  // an app may listen on either loopback
       add("--app-port", port);
     }
-    if (!given(input_.loaded, "app.id")) add("--app-id", input_.app_id);
+    if (!is_set(input_.loaded, "app.id")) add("--app-id", input_.app_id);
     if (!input_.data_dir.empty()) add("--node-data-dir", input_.data_dir);
-    if (finds_by_itself(input_.loaded)) {
-      if (!given(input_.loaded, "cluster")) add("--cluster", input_.group);
+    if (uses_local_seeds(input_.loaded)) {
+      if (!is_set(input_.loaded, "cluster")) add("--cluster", input_.group);
       if (!input_.seeds_file.empty()) {
         add("--join", "file:" + input_.seeds_file);
         add("--join-alone", "true");  // the others may have crashed
@@ -117,7 +115,7 @@ class Maker {
 
   Result<Address, std::string> listener(std::string_view path, std::string_view flag, const std::string& text,
                                         int offset) {
-    if (given(input_.loaded, path)) {
+    if (is_set(input_.loaded, path)) {
       const auto address = parse_http_address(text);
       if (!address || (!address->is_unix() && address->port == 0))
         return std::string(path) + " is " + text +
@@ -137,19 +135,19 @@ class Maker {
 
 }  // namespace
 
-bool finds_by_itself(const config::Loaded& loaded) {
-  return !given(loaded, "join.seeds");
+bool uses_local_seeds(const config::Loaded& loaded) {
+  return !is_set(loaded, "join.seeds");
 }
 
-bool keeps_by_itself(const config::Loaded& loaded) {
-  return !given(loaded, "node.data_dir");
+bool uses_slot_folder(const config::Loaded& loaded) {
+  return !is_set(loaded, "node.data_dir");
 }
 
 Result<Plan, std::string> make_plan(const PlanInput& input, const Ports& ports) {
-  return Maker(input, ports).make();
+  return PlanBuilder(input, ports).make();
 }
 
-std::string plain(std::string_view text, std::size_t most) {
+std::string as_name(std::string_view text, std::size_t most) {
   std::string result(text.substr(0, most));
   for (char& c : result)
     if (std::isalnum(static_cast<unsigned char>(c)) == 0 && c != '.' && c != '_' && c != '-') c = '-';
@@ -160,7 +158,7 @@ std::string app_id_of_folder(std::string_view name) {
   std::string ascii;
   for (const char c : name)
     if (static_cast<unsigned char>(c) < 0x80) ascii += c;
-  std::string id = plain(ascii, ascii.size());
+  std::string id = as_name(ascii, ascii.size());
   id.erase(0, std::min(id.find_first_not_of("-._"), id.size()));
   id.resize(std::min(id.size(), limits::name_bytes));
   return id.empty() ? "app" : id;

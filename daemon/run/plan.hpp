@@ -46,13 +46,13 @@ struct Ports {
 [[nodiscard]] Result<Plan, std::string> make_plan(const PlanInput&, const Ports&);
 
 // Whether the other instances on this machine are the seeds. True unless the user has set join.seeds.
-[[nodiscard]] bool finds_by_itself(const config::Loaded&);
+[[nodiscard]] bool uses_local_seeds(const config::Loaded&);
 
 // Whether the slot's folder is the data folder. True unless the user has set node.data_dir.
-[[nodiscard]] bool keeps_by_itself(const config::Loaded&);
+[[nodiscard]] bool uses_slot_folder(const config::Loaded&);
 
 // The text as a valid member name or app-id: other characters become '-', and at most `most` are kept.
-[[nodiscard]] std::string plain(std::string_view text, std::size_t most);
+[[nodiscard]] std::string as_name(std::string_view text, std::size_t most);
 
 // The app-id for a folder name: without characters outside ASCII and without leading punctuation; "app" if
 // nothing is left. Has 1 to limits::name_bytes characters.

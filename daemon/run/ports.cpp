@@ -3,11 +3,12 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <cerrno>
 #include <fstream>
 #include <random>
+
+#include "daemon/run/descriptor.hpp"
 
 namespace ringside::run {
 namespace {
@@ -16,13 +17,12 @@ constexpr int tries = 1000;
 
 // Without IPv6 all its ports count as free.
 bool is_free(const sockaddr* at, socklen_t size) {
-  const int fd = ::socket(at->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const Descriptor socket(::socket(at->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const int fd = socket.get();
   if (fd < 0) return errno == EAFNOSUPPORT;
   const int on = 1;  // as the listeners do: ignore closing connections of an earlier process
   ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  const bool free = (::bind(fd, at, size) == 0 && ::listen(fd, 1) == 0) || errno == EADDRNOTAVAIL;
-  ::close(fd);
-  return free;
+  return (::bind(fd, at, size) == 0 && ::listen(fd, 1) == 0) || errno == EADDRNOTAVAIL;
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <csignal>
@@ -26,14 +27,14 @@ std::vector<char*> pointers(std::vector<std::string>& texts) {
 }
 
 // What the child needs, allocated before the fork: nothing may be allocated between fork and exec.
-struct Recipe {
+struct ExecData {
   std::vector<std::string> words, variables;
   std::vector<char*> argv, envp;
   const char* output;
   int death_signal;
   pid_t parent;
 
-  explicit Recipe(const Command& command)
+  explicit ExecData(const Command& command)
       : words(command.words),
         output(command.output.empty() ? nullptr : command.output.c_str()),
         death_signal(command.death_signal),
@@ -52,22 +53,22 @@ void reset_signals() {
 }
 
 // A child in its own process group would be stopped when it reads the terminal, so it gets /dev/null.
-bool take_descriptors(const Recipe& recipe) {
+bool redirect_streams(const ExecData& data) {
   if (::isatty(STDIN_FILENO) == 1) {
     const int nothing = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
     if (nothing < 0 || ::dup2(nothing, STDIN_FILENO) < 0) return false;
   }
-  if (recipe.output == nullptr) return true;
-  const int file = ::open(recipe.output, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  if (data.output == nullptr) return true;
+  const int file = ::open(data.output, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
   return file >= 0 && ::dup2(file, STDOUT_FILENO) >= 0 && ::dup2(file, STDERR_FILENO) >= 0;
 }
 
-[[noreturn]] void become(const Recipe& recipe, int report) {
+[[noreturn]] void exec_child(const ExecData& data, int report) {
   ::setpgid(0, 0);
   reset_signals();
-  ::prctl(PR_SET_PDEATHSIG, recipe.death_signal);
-  if (::getppid() != recipe.parent) ::_exit(code_of(system_error(ECHILD)));  // the parent died before prctl
-  if (take_descriptors(recipe)) ::execvpe(recipe.argv[0], recipe.argv.data(), recipe.envp.data());
+  ::prctl(PR_SET_PDEATHSIG, data.death_signal);
+  if (::getppid() != data.parent) ::_exit(code_of(system_error(ECHILD)));  // the parent died before prctl
+  if (redirect_streams(data)) ::execvpe(data.argv[0], data.argv.data(), data.envp.data());
   const int cause = errno;
   [[maybe_unused]] const auto written = ::write(report, &cause, sizeof cause);
   ::_exit(126);
@@ -76,22 +77,19 @@ bool take_descriptors(const Recipe& recipe) {
 }  // namespace
 
 Result<pid_t> start_process(const Command& command) {
-  const Recipe recipe(command);
+  const ExecData data(command);
   std::array<int, 2> report{};  // closed by a successful exec; otherwise carries errno
   if (::pipe2(report.data(), O_CLOEXEC) != 0) return system_error(errno);
+  const Descriptor from_child(report[0]);
+  Descriptor to_parent(report[1]);
   const pid_t child = ::fork();
-  if (child == 0) become(recipe, report[1]);
-  const int fork_failure = errno;
-  ::close(report[1]);
-  if (child < 0) {
-    ::close(report[0]);
-    return system_error(fork_failure);
-  }
+  if (child < 0) return system_error(errno);
+  if (child == 0) exec_child(data, to_parent.get());
+  to_parent = Descriptor();
   int cause = 0;
   ssize_t size = 0;
-  do size = ::read(report[0], &cause, sizeof cause);
+  do size = ::read(from_child.get(), &cause, sizeof cause);
   while (size < 0 && errno == EINTR);
-  ::close(report[0]);
   if (size != sizeof cause) return child;
   ::waitpid(child, nullptr, 0);
   return system_error(cause);
@@ -99,10 +97,6 @@ Result<pid_t> start_process(const Command& command) {
 
 int code_of(const boost::system::error_code& start_failure) {
   return start_failure == system_error(ENOENT) ? 127 : 126;
-}
-
-void signal_process(pid_t child, int number) {
-  ::kill(child, number);
 }
 
 void signal_group(pid_t leader, int number) {
@@ -113,22 +107,37 @@ bool group_lives(pid_t leader) {
   return ::kill(-leader, 0) == 0;
 }
 
-void reap(const std::function<void(pid_t, End)>& ended) {
-  for (;;) {
-    int status = 0;
-    const pid_t child = ::waitpid(-1, &status, WNOHANG);
-    if (child <= 0) return;
-    ended(child, {WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status)});
-  }
-}
-
-int take_signals(std::span<const int> numbers) {
+Descriptor take_signals(std::span<const int> numbers) {
   sigset_t set;
   ::sigemptyset(&set);
   for (const int number : numbers) ::sigaddset(&set, number);
   ::sigprocmask(SIG_BLOCK, &set, nullptr);
   ::signal(SIGPIPE, SIG_IGN);  // the terminal may be closed first
-  return ::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+  return Descriptor(::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
+}
+
+void read_signals(const Descriptor& signals, const std::function<void(pid_t, End)>& ended,
+                  const std::function<void(int number)>& other) {
+  signalfd_siginfo info{};
+  while (::read(signals.get(), &info, sizeof info) == sizeof info) {
+    if (info.ssi_signo != SIGCHLD) {
+      other(static_cast<int>(info.ssi_signo));
+      continue;
+    }
+    int status = 0;
+    for (pid_t child = 0; (child = ::waitpid(-1, &status, WNOHANG)) > 0;)
+      ended(child, {WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status)});
+  }
+}
+
+void poll_until(std::span<pollfd> sources, Instant deadline) {
+  const auto left = std::clamp<Duration>(deadline - Clock::now(), {}, std::chrono::hours(1));
+  ::poll(sources.data(), sources.size(), static_cast<int>(std::chrono::ceil<Millis>(left).count()));
+}
+
+std::string host_name() {
+  std::array<char, 256> name{};
+  return ::gethostname(name.data(), name.size() - 1) != 0 || name[0] == 0 ? "node" : name.data();
 }
 
 std::string own_program() {

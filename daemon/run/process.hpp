@@ -4,6 +4,7 @@
 // only one thread may use these functions.
 #pragma once
 
+#include <poll.h>
 #include <sys/types.h>
 
 #include <functional>
@@ -13,13 +14,13 @@
 
 #include "daemon/base/result.hpp"
 #include "daemon/config/load.hpp"
+#include "daemon/run/descriptor.hpp"
 #include "daemon/run/supervisor.hpp"
 
 namespace ringside::run {
 
 struct Command {
-  std::vector<std::string>
-      words;  // the program, searched in PATH unless it contains a slash, and its arguments
+  std::vector<std::string> words;  // the program, searched in PATH, and its arguments
   config::Environment environment;
   int death_signal = 0;     // sent to the child when the parent dies
   std::string output = {};  // file for standard output and error, appended; empty: those of the parent
@@ -30,17 +31,21 @@ struct Command {
 // As in a shell: 127 if there is no such program, 126 if it cannot be executed.
 [[nodiscard]] int code_of(const boost::system::error_code& start_failure);
 
-void signal_process(pid_t child, int number);
 void signal_group(pid_t leader, int number);  // the child and what it has started
 [[nodiscard]] bool group_lives(pid_t leader);
 
-// Collects all processes that have ended: children, and orphans that were passed to this process (as process
-// 1 of a container, or as subreaper).
-void reap(const std::function<void(pid_t, End)>& ended);
-
 // Blocks these signals and returns a signalfd for them. Works as process 1 too, which would not get signals
 // without a handler. Children have the default signals. Must be called before threads are started.
-[[nodiscard]] int take_signals(std::span<const int> numbers);
+[[nodiscard]] Descriptor take_signals(std::span<const int> numbers);
+// Reads the pending signals. For SIGCHLD it collects all processes that have ended: children, and orphans
+// that were passed to this process (as process 1 of a container, or as subreaper).
+void read_signals(const Descriptor&, const std::function<void(pid_t, End)>& ended,
+                  const std::function<void(int number)>& other);
+
+// Returns when a source is ready, at the deadline, or earlier.
+void poll_until(std::span<pollfd> sources, Instant deadline);
+
+[[nodiscard]] std::string host_name();  // "node" if it has none
 
 // The path of the running program, to start it again.
 [[nodiscard]] std::string own_program();

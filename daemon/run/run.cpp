@@ -2,8 +2,6 @@
 
 #include <poll.h>
 #include <sys/prctl.h>
-#include <sys/signalfd.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -28,51 +26,35 @@ class Runner {
       : daemon_command_(daemon), app_command_(app), supervisor_(settings), slot_(slot), err_(err) {}
 
   int run() {
-    const int signals = take_signals(handled_signals);
+    const Descriptor signals = take_signals(handled_signals);
     // Orphans of the app become children of this process, so that they end with the app and are collected.
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-    tell([](Supervisor& core, Instant now, Outbox& out) { core.start(now, out); });
+    step(&Supervisor::start);
     while (!code_) wait(signals);
     if (app_ != 0) signal_group(app_, SIGKILL);
-    ::close(signals);
     return *code_;
   }
 
  private:
-  void wait(int signals) {
-    std::array<pollfd, 2> sources{pollfd{signals, POLLIN, 0},
+  void wait(const Descriptor& signals) {
+    std::array<pollfd, 2> sources{pollfd{signals.get(), POLLIN, 0},
                                   {slot_ == nullptr ? -1 : slot_->watch(), POLLIN, 0}};
-    const Instant next = std::min(supervisor_.next_deadline(), group_deadline_);
-    int timeout = -1;
-    if (next != never)
-      timeout = static_cast<int>(std::clamp<Duration>(next - Clock::now(), 0s, 1h) / 1ms) + 1;
-    ::poll(sources.data(), sources.size(), timeout);
-    if (sources[0].revents != 0) read_signals(signals);
+    poll_until(sources, std::min(supervisor_.next_deadline(), group_deadline_));
+    if (sources[0].revents != 0)
+      read_signals(signals, std::bind_front(&Runner::on_end, this),
+                   [this](int number) { step(&Supervisor::on_signal, number); });
     if (sources[1].revents != 0) {
       slot_->drain_watch();
       slot_->write_seeds(slot_->instances());
     }
     if (group_deadline_ <= Clock::now()) app_is_gone();
-    if (supervisor_.next_deadline() <= Clock::now())
-      tell([](Supervisor& core, Instant now, Outbox& out) { core.on_deadline(now, out); });
-  }
-
-  void read_signals(int signals) {
-    signalfd_siginfo info{};
-    while (::read(signals, &info, sizeof info) == sizeof info) {
-      const int number = static_cast<int>(info.ssi_signo);
-      if (number == SIGCHLD) {
-        reap([this](pid_t pid, End end) { on_end(pid, end); });
-      } else {
-        tell([number](Supervisor& core, Instant now, Outbox& out) { core.on_signal(now, number, out); });
-      }
-    }
+    if (supervisor_.next_deadline() <= Clock::now()) step(&Supervisor::on_deadline);
   }
 
   void on_end(pid_t pid, End end) {
     if (pid == daemon_) {
       daemon_ = 0;
-      ended(Child::daemon, end);
+      step(&Supervisor::on_ended, Child::daemon, end);
     } else if (pid == app_) {
       app_end_ = end;
     }
@@ -83,12 +65,12 @@ class Runner {
   // program that it runs. Processes that have not been told to end are killed.
   void end_of_app() {
     if (!group_lives(app_)) return app_is_gone();
-    if (!app_told_) kill_app();
+    if (!app_stopping_) kill_app();
     if (app_killed_ && group_deadline_ == never) group_deadline_ = Clock::now() + group_end_time;
   }
 
   void kill_app() {
-    app_told_ = app_killed_ = true;
+    app_stopping_ = app_killed_ = true;
     signal_group(app_, SIGKILL);
   }
 
@@ -97,17 +79,13 @@ class Runner {
     group_deadline_ = never;
     const End end = *app_end_;
     app_end_.reset();
-    ended(Child::app, end);
+    step(&Supervisor::on_ended, Child::app, end);
   }
 
-  void ended(Child child, End end) {
-    tell([child, end](Supervisor& core, Instant now, Outbox& out) { core.on_ended(now, child, end, out); });
-  }
-
-  template <class Input>
-  void tell(const Input& input) {
+  // Passes one input to the supervisor, and performs the actions that it returns.
+  void step(auto input, auto... values) {
     Outbox out;
-    input(supervisor_, Clock::now(), out);
+    (supervisor_.*input)(Clock::now(), values..., out);
     for (const Action& action : out) std::visit([this](const auto& each) { this->perform(each); }, action);
   }
 
@@ -117,15 +95,15 @@ class Runner {
     const auto started = start_process(command);
     if (!started) {
       perform(Say{command.words.front() + " cannot be started: " + started.error().message()});
-      return ended(start.child, {code_of(started.error()), false});
+      return step(&Supervisor::on_ended, start.child, End{code_of(started.error()), false});
     }
     (is_daemon ? daemon_ : app_) = *started;
-    if (!is_daemon) app_told_ = app_killed_ = false;
+    if (!is_daemon) app_stopping_ = app_killed_ = false;
   }
 
   void perform(const Signal& signal) {
     if (signal.child == Child::daemon) {
-      if (daemon_ != 0) signal_process(daemon_, signal.number);
+      if (daemon_ != 0) ::kill(daemon_, signal.number);
       return;
     }
     if (app_ == 0) return;
@@ -134,9 +112,8 @@ class Runner {
       if (app_end_) end_of_app();
       return;
     }
-    if (signal.number != SIGTERM) return signal_process(app_, signal.number);
-    app_told_ = true;
-    signal_group(app_, SIGTERM);
+    app_stopping_ = app_stopping_ || signal.number == SIGTERM;
+    ::kill(signal.number == SIGTERM ? -app_ : app_, signal.number);  // SIGTERM goes to the whole group
   }
 
   void perform(const Say& say) { err_ << "ringside: " << say.text << "\n" << std::flush; }
@@ -149,7 +126,7 @@ class Runner {
   Slot* slot_;
   std::ostream& err_;
   pid_t daemon_ = 0, app_ = 0;
-  bool app_told_ = false;  // the app was told to exit
+  bool app_stopping_ = false;  // the app was told to exit
   bool app_killed_ = false;
   std::optional<End> app_end_;  // of its first process, while others of its group live
   // A dead process belongs to the group until its parent collects it. The parent may be another process, so

@@ -41,18 +41,22 @@ std::optional<std::string> make_private(const std::string& path) {
   return std::nullopt;
 }
 
-struct flock write_lock() {
-  struct flock lock{};
+// Opens a file that only this user can read, without following a link.
+Descriptor open_private(const std::string& path, int flags) {
+  return Descriptor(::open(path.c_str(), flags | O_CLOEXEC | O_NOFOLLOW, 0600));
+}
+
+bool try_lock(const Descriptor& file) {
+  struct flock lock{};  // the whole file
   lock.l_type = F_WRLCK;
-  lock.l_whence = SEEK_SET;
-  return lock;
+  return ::fcntl(file.get(), F_OFD_SETLK, &lock) == 0;
 }
 
 // Whether a running instance holds the lock on this file, which may be open read-only.
-bool is_held(int file) {
-  struct flock lock = write_lock();
+bool is_locked(const Descriptor& file) {
+  struct flock lock{};
   lock.l_type = F_RDLCK;
-  return ::fcntl(file, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+  return ::fcntl(file.get(), F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }
 
 std::string file_of(const std::string& folder, int slot) {
@@ -61,12 +65,9 @@ std::string file_of(const std::string& folder, int slot) {
 
 // A file that is incomplete or of another version counts as missing.
 std::optional<Instance> read_instance(const std::string& folder, int slot) {
-  const int file = ::open(file_of(folder, slot).c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-  if (file < 0) return std::nullopt;
+  const Descriptor file = open_private(file_of(folder, slot), O_RDONLY);
   std::array<char, limits::slot_bytes> text{};
-  const bool held = is_held(file);
-  const ssize_t size = held ? ::pread(file, text.data(), text.size(), 0) : 0;
-  ::close(file);
+  const ssize_t size = file && is_locked(file) ? ::pread(file.get(), text.data(), text.size(), 0) : 0;
   if (size <= 0) return std::nullopt;
   const Json json = Json::parse(text.data(), text.data() + size, nullptr, false);
   if (!json.is_object()) return std::nullopt;
@@ -109,59 +110,33 @@ Result<Slot, std::string> Slot::take(const config::Environment& environment, con
     if (auto wrong = make_private(each)) return *wrong;
   for (int number = 1; number <= limits::run_slots; ++number) {
     const std::string path = file_of(folder, number);
-    const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (file < 0) return path + " cannot be opened: " + reason();
-    struct flock lock = write_lock();
-    if (::fcntl(file, F_OFD_SETLK, &lock) == 0) return Slot(folder, number, file);
-    const bool held = errno == EAGAIN || errno == EACCES;
-    const std::string cause = reason();
-    ::close(file);
-    if (!held) return path + " cannot be locked: " + cause;
+    Descriptor file = open_private(path, O_RDWR | O_CREAT);
+    if (!file) return path + " cannot be opened: " + reason();
+    if (try_lock(file)) return Slot(folder, number, std::move(file));
+    if (errno != EAGAIN && errno != EACCES) return path + " cannot be locked: " + reason();
   }
   return std::to_string(limits::run_slots) +
          " instances of the app run on this machine already; stop some, or use another --app-id";
 }
 
-Slot::Slot(std::string folder, int number, int file)
-    : folder_(std::move(folder)), number_(number), file_(file), watch_(watch_folder(folder_)) {}
-
-Slot::Slot(Slot&& other) noexcept
-    : folder_(std::move(other.folder_)),
-      number_(other.number_),
-      file_(std::exchange(other.file_, -1)),
-      watch_(std::exchange(other.watch_, -1)),
-      ports_(std::exchange(other.ports_, {})),
-      self_(std::move(other.self_)),
-      seeds_(std::move(other.seeds_)) {}
-
-Slot::~Slot() {
-  for (const int fd : {watch_, file_})
-    if (fd >= 0) ::close(fd);
-  for (const int fd : ports_) ::close(fd);
-}
+Slot::Slot(std::string folder, int number, Descriptor file)
+    : folder_(std::move(folder)), number_(number), file_(std::move(file)), watch_(watch_folder(folder_)) {}
 
 bool Slot::reserve(std::uint16_t port) {
   // An app's folder beside this file never begins with a dot.
-  const std::string path = folder_ + "/../.port-" + std::to_string(port);
-  const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-  if (file < 0) return true;  // proceed without the reservation
-  struct flock lock = write_lock();
-  const bool free = ::fcntl(file, F_OFD_SETLK, &lock) == 0;
-  if (free)
-    ports_.push_back(file);
-  else
-    ::close(file);
-  return free;
+  Descriptor file = open_private(folder_ + "/../.port-" + std::to_string(port), O_RDWR | O_CREAT);
+  if (!file) return true;  // proceed without the reservation
+  if (!try_lock(file)) return false;
+  ports_.push_back(std::move(file));
+  return true;
 }
 
-void Slot::announce(Instance instance) {
-  self_ = std::move(instance);
-  self_.slot = number_;
-  const Json json{{"name", self_.name}, {"peer", self_.peer}, {"api", self_.api}, {"pid", self_.pid}};
+void Slot::announce(const Instance& self) {
+  const Json json{{"name", self.name}, {"peer", self.peer}, {"api", self.api}, {"pid", self.pid}};
   const std::string text = json.dump() + "\n";
   // The file is not replaced, since the lock is on it.
-  if (::ftruncate(file_, 0) != 0) return;
-  [[maybe_unused]] const auto written = ::pwrite(file_, text.data(), text.size(), 0);
+  if (::ftruncate(file_.get(), 0) != 0) return;
+  [[maybe_unused]] const auto written = ::pwrite(file_.get(), text.data(), text.size(), 0);
 }
 
 std::vector<Instance> Slot::instances() const {
@@ -181,16 +156,14 @@ void Slot::write_seeds(const std::vector<Instance>& instances) {
   for (const Instance& instance : instances) text += instance.peer + "\n";
   if (text == seeds_) return;
   const std::string fresh = seeds_file() + ".new";
-  const int file = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-  if (file < 0) return;
-  const bool written = ::write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size());
-  ::close(file);
+  const Descriptor file = open_private(fresh, O_WRONLY | O_CREAT | O_TRUNC);
+  const bool written = file && ::write(file.get(), text.data(), text.size()) == std::ssize(text);
   if (written && ::rename(fresh.c_str(), seeds_file().c_str()) == 0) seeds_ = text;
 }
 
 void Slot::drain_watch() const {
   std::array<char, 4096> events;
-  while (::read(watch_, events.data(), events.size()) > 0) {
+  while (::read(watch_.get(), events.data(), events.size()) > 0) {
   }
 }
 

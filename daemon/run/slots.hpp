@@ -17,6 +17,7 @@
 
 #include "daemon/base/result.hpp"
 #include "daemon/config/load.hpp"
+#include "daemon/run/descriptor.hpp"
 
 namespace ringside::run {
 
@@ -29,22 +30,20 @@ struct Instance {
   friend bool operator==(const Instance&, const Instance&) = default;
 };
 
+// The slot is released when this object is destroyed.
 class Slot {
  public:
   // The lowest free slot, in $XDG_RUNTIME_DIR/ringside/GROUP or, without that variable,
   // /tmp/ringside-UID/GROUP. Missing folders are created; they must belong to this user and be closed to
   // others. The error is one sentence.
   [[nodiscard]] static Result<Slot, std::string> take(const config::Environment&, const std::string& group);
-  Slot(Slot&&) noexcept;
-  Slot& operator=(Slot&&) = delete;
-  ~Slot();  // releases it
 
   [[nodiscard]] int number() const { return number_; }
   // Keeps a port from other instances of this user, of any app, until this one ends: two that start at the
   // same time could otherwise both find it free. False: another instance has it.
   [[nodiscard]] bool reserve(std::uint16_t port);
-  // Writes the file of this instance; `slot` is filled in.
-  void announce(Instance);
+  // Writes the file of this instance. Its `slot` is not used.
+  void announce(const Instance&);
   // All running instances that can be found, by slot; with this one, once announced.
   [[nodiscard]] std::vector<Instance> instances() const;
   // A file with their addresses, for the daemon's join.seeds; it is only written when they have changed.
@@ -52,17 +51,15 @@ class Slot {
   void write_seeds(const std::vector<Instance>&);
 
   // A descriptor that is readable when the folder has changed; -1 if the system cannot watch it.
-  [[nodiscard]] int watch() const { return watch_; }
+  [[nodiscard]] int watch() const { return watch_.get(); }
   void drain_watch() const;
 
  private:
-  Slot(std::string folder, int number, int file);
+  Slot(std::string folder, int number, Descriptor file);
   std::string folder_;
   int number_;
-  int file_;
-  int watch_;
-  std::vector<int> ports_;  // locked files of reserved ports
-  Instance self_;
+  Descriptor file_, watch_;
+  std::vector<Descriptor> ports_;  // locked files of reserved ports
   std::string seeds_;
 };
 

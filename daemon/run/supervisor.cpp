@@ -29,17 +29,17 @@ void Supervisor::start(Instant now, Outbox& out) {
 }
 
 void Supervisor::begin(Instant now, Child child, Outbox& out) {
-  Half& which = half(child);
+  Process& which = process(child);
   which.up = true;
   which.started = now;
-  which.again = never;
+  which.restart_at = never;
   out.emplace_back(Start{child});
 }
 
 void Supervisor::on_signal(Instant now, int number, Outbox& out) {
   if (number != SIGTERM && number != SIGINT) {
     for (const Child child : children)
-      if (half(child).up && (child == Child::app || number == SIGHUP))
+      if (process(child).up && (child == Child::app || number == SIGHUP))
         out.emplace_back(Signal{child, number});
     return;
   }
@@ -50,7 +50,7 @@ void Supervisor::on_signal(Instant now, int number, Outbox& out) {
 }
 
 void Supervisor::on_ended(Instant now, Child child, End end, Outbox& out) {
-  half(child).up = false;
+  process(child).up = false;
   if (phase_ == Phase::over) return;
   if (child == Child::daemon)
     daemon_ended(now, end, out);
@@ -61,9 +61,9 @@ void Supervisor::on_ended(Instant now, Child child, End end, Outbox& out) {
 void Supervisor::daemon_ended(Instant now, End end, Outbox& out) {
   switch (phase_) {
     case Phase::running:
-      if (begin_later(now, Child::daemon, end, out)) return;
+      if (schedule_restart(now, Child::daemon, end, out)) return;
       code_ = daemon_failed;
-      if (!half(Child::app).up) return finish(out);
+      if (!process(Child::app).up) return finish(out);
       phase_ = Phase::orphaned;
       deadline_ = now + settings_.grace;
       out.emplace_back(Say{"the daemon " + describe(end) + "; the app is told to end in " +
@@ -82,7 +82,7 @@ void Supervisor::daemon_ended(Instant now, End end, Outbox& out) {
 void Supervisor::app_ended(Instant now, End end, Outbox& out) {
   switch (phase_) {
     case Phase::running:
-      if (begin_later(now, Child::app, end, out)) return;
+      if (schedule_restart(now, Child::app, end, out)) return;
       code_ = end.code;
       out.emplace_back(Say{"the app " + describe(end) + "; the daemon leaves the cluster"});
       return end_daemon(now, Phase::leaving, out);
@@ -97,22 +97,22 @@ void Supervisor::app_ended(Instant now, End end, Outbox& out) {
 }
 
 // A program that could not be started at all is not tried again.
-bool Supervisor::begin_later(Instant now, Child child, End end, Outbox& out) {
+bool Supervisor::schedule_restart(Instant now, Child child, End end, Outbox& out) {
   if (!settings_.restart || !end.started) return false;
-  Half& which = half(child);
+  Process& which = process(child);
   const bool calm = now - which.started >= limits::restart_calm;
   which.pause = calm || which.pause == Millis{0}
                     ? Millis(limits::restart_pause)
                     : std::min<Millis>(2 * which.pause, limits::restart_pause_max);
-  which.again = now + which.pause;
+  which.restart_at = now + which.pause;
   out.emplace_back(Say{std::string(name_of(child)) + " " + describe(end) + "; it is started again in " +
                        print_duration(which.pause)});
   return true;
 }
 
 void Supervisor::end_daemon(Instant now, Phase phase, Outbox& out) {
-  for (Half& each : halves_) each.again = never;
-  if (!half(Child::daemon).up) return end_app(now, out);
+  for (Process& each : processes_) each.restart_at = never;
+  if (!process(Child::daemon).up) return end_app(now, out);
   phase_ = phase;
   deadline_ = now + settings_.drain_timeout + limits::daemon_end_time;
   out.emplace_back(Signal{Child::daemon, SIGTERM});
@@ -120,7 +120,7 @@ void Supervisor::end_daemon(Instant now, Phase phase, Outbox& out) {
 }
 
 void Supervisor::end_app(Instant now, Outbox& out) {
-  if (!half(Child::app).up) return finish(out);
+  if (!process(Child::app).up) return finish(out);
   phase_ = Phase::stopping;
   deadline_ = now + settings_.drain_timeout;
   out.emplace_back(Signal{Child::app, SIGTERM});
@@ -147,20 +147,20 @@ void Supervisor::end_wait(Instant now, Outbox& out) {
 
 void Supervisor::on_deadline(Instant now, Outbox& out) {
   for (const Child child : children)
-    if (half(child).again <= now) begin(now, child, out);
+    if (process(child).restart_at <= now) begin(now, child, out);
   if (deadline_ <= now) end_wait(now, out);
 }
 
 Instant Supervisor::next_deadline() const {
   Instant next = deadline_;
-  for (const Half& each : halves_) next = std::min(next, each.again);
+  for (const Process& each : processes_) next = std::min(next, each.restart_at);
   return next;
 }
 
 void Supervisor::finish(Outbox& out) {
   phase_ = Phase::over;
   deadline_ = never;
-  for (Half& each : halves_) each.again = never;
+  for (Process& each : processes_) each.restart_at = never;
   out.emplace_back(Exit{code_.value_or(0)});
 }
 

@@ -77,15 +77,15 @@ class Supervisor {
 
  private:
   enum class Phase : std::uint8_t { running, orphaned, draining, leaving, stopping, over };
-  struct Half {
+  struct Process {
     bool up = false;
     Instant started{};
-    Instant again = never;  // time of its restart
+    Instant restart_at = never;
     Millis pause{};
   };
-  Half& half(Child child) { return halves_[static_cast<std::size_t>(child)]; }
+  Process& process(Child child) { return processes_[static_cast<std::size_t>(child)]; }
   void begin(Instant now, Child, Outbox&);
-  bool begin_later(Instant now, Child, End, Outbox&);
+  bool schedule_restart(Instant now, Child, End, Outbox&);
   void daemon_ended(Instant now, End, Outbox&);
   void app_ended(Instant now, End, Outbox&);
   void end_daemon(Instant now, Phase, Outbox&);
@@ -96,7 +96,7 @@ class Supervisor {
   Settings settings_;
   Phase phase_ = Phase::running;
   Instant deadline_ = never;  // of the phase
-  std::array<Half, 2> halves_;
+  std::array<Process, 2> processes_;
   std::optional<int> code_;
 };
 

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <map>
 #include <mutex>
-#include <nlohmann/json.hpp>
 #include <semaphore>
 #include <thread>
 
@@ -13,7 +12,6 @@
 #include "daemon/base/rng.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/cli/api_client.hpp"
-#include "daemon/cli/output.hpp"
 #include "daemon/tools/latencies.hpp"
 #include "proto/http/syntax.hpp"
 
@@ -22,8 +20,6 @@ namespace ringside::tools {
 using namespace cli;
 
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 constexpr std::uint64_t key_seed = 1;  // the same keys each time
 constexpr auto progress_period = std::chrono::seconds(1);
@@ -168,8 +164,8 @@ std::string render_bench(const Json& done, const Tally& tally) {
   std::string times;
   for (const auto& [name, time] : done.at("latency").items())
     times += (times.empty() ? "" : ", ") + name + " " + time.get<std::string>();
-  return table({{"requests", done.at("requests").dump() + " in " + done.at("duration").get<std::string>() +
-                                 ", " + done.at("per_second").dump() + " per second"},
+  return table({{"requests", done.at("requests").dump() + " in " + text_at(done, "duration") + ", " +
+                                 done.at("per_second").dump() + " per second"},
                 {"latency", times}}) +
          counts_table("RESULT", tally.results) +
          (tally.owners.empty() ? "" : counts_table("OWNER", tally.owners));
@@ -178,7 +174,7 @@ std::string render_bench(const Json& done, const Tally& tally) {
 Load read_load(const Terminal& terminal, const Arguments& arguments) {
   Load load{
       .at = api_address(terminal, arguments),
-      .request = request_for(terminal, ""),
+      .request = request_for(terminal, {""}),
       .path = arguments.get("--path").value_or("/"),
       .keys = static_cast<std::uint64_t>(arguments.number("--keys", 10'000, 1, limits::bench_keys)),
       .connections = static_cast<int>(arguments.number("--connections", 16, 1, limits::bench_connections)),
@@ -203,9 +199,7 @@ Load read_load(const Terminal& terminal, const Arguments& arguments) {
 int bench(Terminal& terminal, const Arguments& arguments) {
   const Load load = read_load(terminal, arguments);
   // If the node does not forward yet, only its refusals would be measured.
-  const auto ready = fetch(load.at, request_for(terminal, "/v1/outboundz"), ask_timeout);
-  if (!ready) throw stop_for(ready.error());
-  if (ready->status != 204)
+  if (fetch_or_stop(load.at, request_for(terminal, {"/v1/outboundz"})).status != 204)
     throw Stop(failed, "the node does not forward requests yet; use `ringside wait --for outbound` first");
   const Tally tally = run_load(terminal, load);
   const Json done = report(tally, load.time);

@@ -1,14 +1,15 @@
 // completion: the script with which bash, zsh or fish completes a command line. Names and flags come from the
 // tables of commands and options; each shell has a function that writes its script.
 #include <algorithm>
+#include <boost/algorithm/string/replace.hpp>
 #include <cctype>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/cli/output.hpp"
-#include "daemon/config/options.hpp"
 #include "daemon/tools/tools.hpp"
 
 namespace ringside::tools {
@@ -17,18 +18,10 @@ using namespace cli;
 
 namespace {
 
-struct Entry {
-  std::string flag;  // "--output"
-  char letter = 0;
-  std::string value;                // placeholder; empty: the flag takes no value
-  std::vector<std::string> values;  // if only these are valid
-  std::string help;
-};
-
 struct Completions {
   std::string command, summary;
   std::vector<std::string> words;  // the choices for its first word; empty: any
-  std::vector<Entry> flags;
+  std::vector<Flag> flags;
 };
 
 // "show|default" is a choice, "KEY" or "-c FILE" are none.
@@ -48,23 +41,10 @@ std::string first_sentence(std::string_view text) {
   return sentence;
 }
 
-Entry entry_of(const Flag& flag) {
-  Entry entry{std::string(flag.name), flag.letter, std::string(flag.value), {}, std::string(flag.help)};
-  if (flag.name == "--output") entry.values.assign(output_formats.begin(), output_formats.end());
-  return entry;
-}
-
-void add_agent_flags(std::vector<Entry>& out) {
-  out.push_back({"--config", 'c', "FILE", {}, "the YAML file to read"});
-  for (const auto& option : config::options()) {
-    const bool alone = config::is_boolean(option);
-    const std::string form = config::form_of(option);
-    const std::string help = first_sentence(option.help);
-    out.push_back({config::flag_of(option), 0, alone ? "" : form, choices(form), help});
-    if (option.alias[0] != '\0')
-      out.push_back(
-          {"--" + std::string(option.alias), 0, option.alias_value[0] == '\0' ? form : "", {}, help});
-  }
+// Empty: any value is valid.
+std::vector<std::string> values_of(const Flag& flag) {
+  if (flag.name == "--output") return {output_formats.begin(), output_formats.end()};
+  return choices(flag.value);
 }
 
 std::vector<Completions> gather() {
@@ -76,39 +56,27 @@ std::vector<Completions> gather() {
       Completions one{
           std::string(command.name()), std::string(command.summary()), choices(command.words()), {}};
       for (const Flag& flag : command.flags())
-        if (command.run != nullptr || flag.name == "--help") one.flags.push_back(entry_of(flag));
-      if (command.settings) add_agent_flags(one.flags);
+        if (command.run != nullptr || flag.name == "--help") one.flags.push_back(flag);
+      if (command.settings) std::ranges::copy(config::setting_flags(), std::back_inserter(one.flags));
       all.push_back(std::move(one));
     }
   all.push_back(std::move(help));
   return all;
 }
 
-std::string joined_words(const std::vector<std::string>& words, const std::string& between = " ") {
-  std::string out;
-  for (const auto& word : words) out += (out.empty() ? "" : between) + word;
-  return out;
-}
-
 // Puts the text in single quotes, for all three shells. An embedded quote closes the quoting, is escaped, and
 // reopens it.
-std::string in_quotes(std::string_view text) {
-  std::string out = "'";
-  for (const char c : text) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return out + "'";
+std::string in_quotes(const std::string& text) {
+  return "'" + boost::replace_all_copy(text, "'", "'\\''") + "'";
 }
 
-std::string letter_of(const Entry& entry) {
-  return entry.letter == 0 ? "" : std::string("-") + entry.letter;
+std::string letter_of(const Flag& flag) {
+  return flag.letter == 0 ? "" : std::string("-") + flag.letter;
 }
 
 // `script` with each @NAME@ filled in.
 std::string filled(std::string script, const std::vector<std::pair<std::string, std::string>>& values) {
-  for (const auto& [name, value] : values) {
-    const std::string mark = "@" + name + "@";
-    for (auto at = script.find(mark); at != std::string::npos; at = script.find(mark, at + value.size()))
-      script.replace(at, mark.size(), value);
-  }
+  for (const auto& [name, value] : values) boost::replace_all(script, "@" + name + "@", value);
   return script;
 }
 
@@ -151,25 +119,25 @@ std::string bash(const std::vector<Completions>& all) {
   for (const auto& one : all) {
     names_of_all.push_back(one.command);
     std::vector<std::string> names, with_value;
-    for (const auto& entry : one.flags) {
-      names.push_back(entry.flag);
-      if (entry.value.empty()) continue;
-      for (const std::string& name : {entry.flag, letter_of(entry)}) {
+    for (const auto& flag : one.flags) {
+      names.push_back(flag.name);
+      if (flag.value.empty()) continue;
+      for (const std::string& name : {flag.name, letter_of(flag)}) {
         if (name.empty()) continue;
         with_value.push_back("'" + name + "'");
-        if (!entry.values.empty())
+        if (!values_of(flag).empty())
           values += "    '" + one.command + " " + name +
-                    "') candidates=" + in_quotes(joined_words(entry.values)) + " ;;\n";
+                    "') candidates=" + in_quotes(joined(values_of(flag), " ")) + " ;;\n";
       }
     }
-    flags += "    " + one.command + ") flags=" + in_quotes(joined_words(names)) + " ;;\n";
+    flags += "    " + one.command + ") flags=" + in_quotes(joined(names, " ")) + " ;;\n";
     if (!with_value.empty())
-      taking += "    " + one.command + ") [[ $before == @(" + joined_words(with_value, "|") + ") ]] ;;\n";
+      taking += "    " + one.command + ") [[ $before == @(" + joined(with_value, "|") + ") ]] ;;\n";
     if (!one.words.empty())
-      words += "      " + one.command + ") candidates=" + in_quotes(joined_words(one.words)) + " ;;\n";
+      words += "      " + one.command + ") candidates=" + in_quotes(joined(one.words, " ")) + " ;;\n";
   }
   return filled(bash_script, {{"TAKING", taking},
-                              {"NAMES", in_quotes(joined_words(names_of_all) + " --help --version")},
+                              {"NAMES", in_quotes(joined(names_of_all, " ") + " --help --version")},
                               {"VALUES", values},
                               {"FLAGS", flags},
                               {"WORDS", words}});
@@ -200,11 +168,11 @@ if [[ $funcstack[1] == _ringside ]]; then _ringside; else compdef _ringside ring
 )";
 
 // One flag in the syntax of _arguments: '*--name[help]:what:values'. The * allows repetition.
-std::string zsh_flag(const std::string& name, const Entry& entry) {
-  std::string spec = "*" + name + "[" + for_arguments(entry.help) + "]";
-  if (entry.value.empty()) return in_quotes(spec);
-  const std::string values = entry.values.empty() ? "_files" : "(" + joined_words(entry.values) + ")";
-  return in_quotes(spec + ":" + for_arguments(entry.value) + ":" + values);
+std::string zsh_flag(const std::string& name, const Flag& flag) {
+  std::string spec = "*" + name + "[" + for_arguments(first_sentence(flag.help)) + "]";
+  if (flag.value.empty()) return in_quotes(spec);
+  const std::string values = values_of(flag).empty() ? "_files" : "(" + joined(values_of(flag), " ") + ")";
+  return in_quotes(spec + ":" + for_arguments(flag.value) + ":" + values);
 }
 
 std::string zsh(const std::vector<Completions>& all) {
@@ -212,14 +180,14 @@ std::string zsh(const std::vector<Completions>& all) {
   for (const auto& one : all) {
     names += "    " + in_quotes(one.command + ":" + for_arguments(one.summary)) + "\n";
     std::vector<std::string> specs;
-    for (const auto& entry : one.flags) {
-      specs.push_back(zsh_flag(entry.flag, entry));
-      if (entry.letter != 0) specs.push_back(zsh_flag(letter_of(entry), entry));
+    for (const auto& flag : one.flags) {
+      specs.push_back(zsh_flag(flag.name, flag));
+      if (flag.letter != 0) specs.push_back(zsh_flag(letter_of(flag), flag));
     }
-    if (!one.words.empty()) specs.push_back(in_quotes("1:what:(" + joined_words(one.words) + ")"));
+    if (!one.words.empty()) specs.push_back(in_quotes("1:what:(" + joined(one.words, " ") + ")"));
     specs.emplace_back("'*: :_files'");
-    cases += "    " + one.command + ")\n      _arguments -s \\\n        " +
-             joined_words(specs, " \\\n        ") + " ;;\n";
+    cases += "    " + one.command + ")\n      _arguments -s \\\n        " + joined(specs, " \\\n        ") +
+             " ;;\n";
   }
   return filled(zsh_script, {{"NAMES", names}, {"CASES", cases}});
 }
@@ -232,15 +200,15 @@ std::string fish(const std::vector<Completions>& all) {
     out += "complete -c ringside -n __fish_use_subcommand -a " + one.command + " -d " +
            in_quotes(one.summary) + "\n";
     const std::string here = "complete -c ringside -n '__fish_seen_subcommand_from " + one.command + "'";
-    if (!one.words.empty()) out += here + " -a " + in_quotes(joined_words(one.words)) + "\n";
-    for (const auto& entry : one.flags) {
-      out += here + " -l " + entry.flag.substr(2);
-      if (entry.letter != 0) out += std::string(" -s ") + entry.letter;
-      if (!entry.values.empty())
-        out += " -x -a " + in_quotes(joined_words(entry.values));
-      else if (!entry.value.empty())
+    if (!one.words.empty()) out += here + " -a " + in_quotes(joined(one.words, " ")) + "\n";
+    for (const auto& flag : one.flags) {
+      out += here + " -l " + flag.name.substr(2);
+      if (flag.letter != 0) out += std::string(" -s ") + flag.letter;
+      if (!values_of(flag).empty())
+        out += " -x -a " + in_quotes(joined(values_of(flag), " "));
+      else if (!flag.value.empty())
         out += " -r -F";
-      out += " -d " + in_quotes(entry.help) + "\n";
+      out += " -d " + in_quotes(first_sentence(flag.help)) + "\n";
     }
   }
   return out;

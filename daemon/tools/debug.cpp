@@ -3,11 +3,9 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
-#include <ctime>
-#include <nlohmann/json.hpp>
 
+#include "daemon/base/text.hpp"
 #include "daemon/cli/api_client.hpp"
-#include "daemon/cli/output.hpp"
 #include "daemon/tools/tar.hpp"
 
 namespace ringside::tools {
@@ -15,8 +13,6 @@ namespace ringside::tools {
 using namespace cli;
 
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 struct Page {
   const char* file;
@@ -37,18 +33,11 @@ constexpr std::array pages{Page{"self.json", "/v1/self"},
 
 constexpr std::size_t node_name_bytes = 40;  // in names of the archive, which have at most 100
 
+// "20250102T030405Z"
 std::string now_text() {
-  const std::time_t now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
-  std::tm utc{};
-  ::gmtime_r(&now, &utc);
-  std::array<char, 32> text{};
-  return {text.data(), std::strftime(text.data(), text.size(), "%Y%m%dT%H%M%SZ", &utc)};
-}
-
-std::string text_in(const std::string& self, const char* field) {
-  const Json json = Json::parse(self, nullptr, false);
-  return json.is_object() && json.contains(field) && json[field].is_string() ? json[field].get<std::string>()
-                                                                             : std::string();
+  std::string text = rfc3339(std::chrono::floor<Millis>(std::chrono::system_clock::now()));
+  std::erase_if(text, [](char c) { return c == '-' || c == ':'; });
+  return text.substr(0, text.find('.')) + "Z";
 }
 
 }  // namespace
@@ -57,24 +46,25 @@ int debug(Terminal& terminal, const Arguments& arguments) {
   if (arguments.words[0] != "bundle") throw Stop(usage, "use `ringside debug bundle [--file FILE]`");
   const Endpoint api = api_address(terminal, arguments);
   std::vector<TarFile> files;
-  std::string self;
+  Json self;
   for (const Page& page : pages) {
-    const auto response = fetch(api, request_for(terminal, page.path), ask_timeout);
-    if (!response && files.empty()) throw stop_for(response.error());
+    const auto response = fetch(api, request_for(terminal, {page.path}), ask_timeout);
+    if (!response && files.empty()) throw response.error().stop();
     const bool good = response && response->status == 200;
-    if (good && files.empty()) self = response->body;
-    files.push_back({std::string(page.file) + (good ? "" : ".failed"), good ? response->body
-                                                                       : response
-                                                                           ? problem_text(*response) + "\n"
-                                                                           : response.error().text + "\n"});
+    if (good && files.empty()) self = Json::parse(response->body, nullptr, false);
+    if (good)
+      files.push_back({page.file, response->body});
+    else
+      files.push_back({page.file + std::string(".failed"),
+                       (response ? problem_text(*response) : response.error().text) + "\n"});
   }
   const std::string time = now_text();
-  files.push_back(
-      {"versions.json",
-       Json{{"command_line", RINGSIDE_VERSION}, {"node", text_in(self, "ringside_version")}, {"made", time}}
-               .dump() +
-           "\n"});
-  std::string name = text_in(self, "name").substr(0, node_name_bytes);
+  files.push_back({"versions.json", Json{{"command_line", RINGSIDE_VERSION},
+                                         {"node", text_or(self, "ringside_version", "")},
+                                         {"made", time}}
+                                            .dump() +
+                                        "\n"});
+  std::string name = text_or(self, "name", "").substr(0, node_name_bytes);
   std::ranges::replace(name, '/', '-');
   const std::string folder = "ringside-" + (name.empty() ? "node" : name) + "-" + time;
   for (TarFile& file : files) file.name = folder + "/" + file.name;

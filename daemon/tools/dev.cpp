@@ -1,7 +1,6 @@
 // dev: a cluster in one terminal. The shell around DevCluster: processes, keys or lines, the clock and the
 // screen. It runs on one thread, plus the threads of dev_probe.hpp.
 #include <poll.h>
-#include <sys/signalfd.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -11,13 +10,13 @@
 #include <deque>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <optional>
 #include <set>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/cli/api_client.hpp"
-#include "daemon/cli/output.hpp"
 #include "daemon/run/plan.hpp"
 #include "daemon/run/ports.hpp"
 #include "daemon/run/process.hpp"
@@ -34,8 +33,14 @@ using namespace std::chrono_literals;
 
 constexpr std::array handled_signals{SIGCHLD, SIGTERM, SIGINT, SIGHUP};
 constexpr Millis sample_period = 1000ms;
+constexpr Millis result_period = 20ms;  // between two checks whether a request in flight has ended
 constexpr std::size_t messages_shown = 6;
 constexpr char interrupt_key = 3, escape_key = 27;
+
+template <class T>
+bool has_result(const std::future<T>& result) {
+  return result.valid() && result.wait_for(0s) == std::future_status::ready;
+}
 
 // Reads single keys, without echo, until it is destroyed; without a terminal it does nothing.
 class KeyInput {
@@ -101,15 +106,12 @@ class Dev {
         has_dev_flag_(loaded.config.dev),
         cluster_(nodes, loaded.config.drain.timeout),
         signals_(run::take_signals(handled_signals)) {}
-  ~Dev() {
-    if (signals_ >= 0) ::close(signals_);
-  }
-  Dev(const Dev&) = delete;
-  Dev& operator=(const Dev&) = delete;
 
   int run() {
     say("the logs of all nodes are in " + folder_.path() + " until the end");
-    tell([](DevCluster& core, Instant, DevOutbox& out) { core.start(out); });
+    DevOutbox out;
+    cluster_.start(out);
+    perform_all(out);
     while (!code_) turn();
     if (keys_.active()) terminal_.out << "\n" << std::flush;
     return *code_;
@@ -117,36 +119,27 @@ class Dev {
 
  private:
   void turn() {
-    std::array<pollfd, 4> sources{pollfd{signals_, POLLIN, 0},
-                                  {input_open_ ? STDIN_FILENO : -1, POLLIN, 0},
-                                  {sampler_.fd(), POLLIN, 0},
-                                  {partitioner_.fd(), POLLIN, 0}};
-    const Instant next = std::min(cluster_.next_deadline(), next_sample_);
-    const auto wait = std::clamp<Duration>(next - Clock::now(), 0s, 1h);
-    ::poll(sources.data(), sources.size(), static_cast<int>(wait / 1ms) + 1);
-    if (sources[0].revents != 0) read_signals();
+    std::array<pollfd, 2> sources{
+        {{signals_.get(), POLLIN, 0}, {input_open_ ? STDIN_FILENO : -1, POLLIN, 0}}};
+    const Instant next =
+        sampling_.valid() || partitioning_.valid() ? Clock::now() + result_period : next_sample_;
+    run::poll_until(sources, std::min(cluster_.next_deadline(), next));
+    if (sources[0].revents != 0)
+      run::read_signals(signals_, std::bind_front(&Dev::on_end, this),
+                        [this](int) { input({Operation::quit}); });
     if (sources[1].revents != 0) read_input();
-    if (sources[2].revents != 0) sampler_.finish();
-    if (sources[3].revents != 0) partitioner_.finish();
+    if (has_result(sampling_)) on_sample(sampling_.get());
+    if (const auto fault = has_result(partitioning_) ? partitioning_.get() : ""; !fault.empty())
+      say("not all nodes were disconnected or connected: " + fault);
+    if (!partitioning_.valid() && std::exchange(partition_changed_, false)) start_partition();
     if (Clock::now() >= next_sample_) start_sample();
-    if (cluster_.next_deadline() <= Clock::now())
-      tell([](DevCluster& core, Instant now, DevOutbox& out) { core.on_deadline(now, out); });
+    if (cluster_.next_deadline() <= Clock::now()) step(&DevCluster::on_deadline);
     if (keys_.active()) draw();
   }
 
   Host& host(int node) { return hosts_[static_cast<std::size_t>(node - 1)]; }
 
   // --- inputs
-
-  void read_signals() {
-    signalfd_siginfo info{};
-    while (::read(signals_, &info, sizeof info) == sizeof info) {
-      if (static_cast<int>(info.ssi_signo) == SIGCHLD)
-        run::reap([this](pid_t pid, run::End end) { on_end(pid, end); });
-      else
-        input({Operation::quit});
-    }
-  }
 
   void on_end(pid_t pid, run::End end) {
     for (int node = 1; node <= static_cast<int>(hosts_.size()); ++node)
@@ -156,9 +149,7 @@ class Dev {
         if (run::group_lives(pid)) run::signal_group(pid, SIGKILL);  // the app's child processes
         known = 0;
         if (child == Child::daemon) host(node).ready = host(node).partitioned = false;
-        tell([=](DevCluster& core, Instant now, DevOutbox& out) {
-          core.on_ended(now, node, child, end, out);
-        });
+        step(&DevCluster::on_ended, node, child, end);
         return;
       }
   }
@@ -170,28 +161,26 @@ class Dev {
       input_open_ = false;
       return input({Operation::quit});
     }
-    typed_.append(bytes.data(), static_cast<std::size_t>(size));
-    keys_.active() ? take_keys() : take_lines();
+    const std::string_view typed(bytes.data(), static_cast<std::size_t>(size));
+    keys_.active() ? take_keys(typed) : take_commands(typed);
   }
 
-  void take_lines() {
-    for (auto end = typed_.find('\n'); end != typed_.npos; end = typed_.find('\n')) {
-      const std::string line = typed_.substr(0, end);
-      typed_.erase(0, end + 1);
-      if (line.empty()) continue;
+  void take_commands(std::string_view bytes) {
+    take_lines(typed_, bytes, [this](std::string_view line) {
+      if (line.empty()) return;
       const auto wanted = parse_dev_input(line);
       wanted ? input(*wanted) : say(wanted.error());
-    }
+    });
     if (typed_.size() > limits::dev_line_bytes) typed_.clear();
   }
 
   // An arrow key is an escape, '[' and a letter.
-  void take_keys() {
-    for (std::size_t i = 0; i < typed_.size(); ++i) {
-      const char key = typed_[i];
-      if (key == escape_key && typed_.compare(i + 1, 1, "[") == 0) {
-        if (typed_.compare(i + 2, 1, "A") == 0) cluster_.select(cluster_.selected() - 1);
-        if (typed_.compare(i + 2, 1, "B") == 0) cluster_.select(cluster_.selected() + 1);
+  void take_keys(std::string_view typed) {
+    for (std::size_t i = 0; i < typed.size(); ++i) {
+      const char key = typed[i];
+      if (key == escape_key && typed.compare(i + 1, 1, "[") == 0) {
+        if (typed.compare(i + 2, 1, "A") == 0) cluster_.select(cluster_.selected() - 1);
+        if (typed.compare(i + 2, 1, "B") == 0) cluster_.select(cluster_.selected() + 1);
         i += 2;
       } else if (key >= '0' && key <= '9') {
         cluster_.select(key == '0' ? 10 : key - '0');
@@ -201,20 +190,23 @@ class Dev {
         input({*operation});
       }
     }
-    typed_.clear();
   }
 
   void input(const DevInput& wanted) {
-    tell([&](DevCluster& core, Instant now, DevOutbox& out) { core.on_input(now, wanted, out); });
+    step(&DevCluster::on_input, wanted);
     next_sample_ = Clock::now();
   }
 
   // --- outputs of the cluster
 
-  template <class Input>
-  void tell(const Input& what) {
+  // Passes one input to the cluster, and performs the actions that it returns.
+  void step(auto on_input, auto... values) {
     DevOutbox out;
-    what(cluster_, Clock::now(), out);
+    (cluster_.*on_input)(Clock::now(), values..., out);
+    perform_all(out);
+  }
+
+  void perform_all(const DevOutbox& out) {
     for (const auto& action : out) std::visit([this](const auto& each) { this->perform(each); }, action);
   }
 
@@ -228,16 +220,14 @@ class Dev {
       return;
     }
     say(command.words.front() + " cannot be started: " + pid.error().message());
-    tell([&](DevCluster& core, Instant now, DevOutbox& out) {
-      core.on_ended(now, start.node, start.child, {run::code_of(pid.error()), false}, out);
-    });
+    step(&DevCluster::on_ended, start.node, start.child, run::End{run::code_of(pid.error()), false});
   }
   void perform(const SignalChild& signal) {
     const pid_t pid = host(signal.node).pids[static_cast<std::size_t>(signal.child)];
     if (pid != 0) run::signal_group(pid, signal.number);
   }
   void perform(const SwitchLoad&) { load_.set_nodes(load_targets()); }
-  void perform(const Partition&) { start_partition(); }
+  void perform(const Partition&) { partition_changed_ = true; }
   void perform(const ShowStatus&) {
     if (!keys_.active()) terminal_.out << status_table() << std::flush;
   }
@@ -293,15 +283,11 @@ class Dev {
 
   void start_sample() {
     next_sample_ = Clock::now() + sample_period;
-    if (!std::exchange(sampling_, true))
-      sampler_.run([this, nodes = running_nodes()] {
-        return [this, sample = take_sample(nodes)] { on_sample(sample); };
-      });
+    if (!sampling_.valid()) sampling_ = std::async(std::launch::async, take_sample, running_nodes());
     if (cluster_.loading()) load_.set_nodes(load_targets());  // other nodes may run now
   }
 
   void on_sample(const Sample& sample) {
-    sampling_ = false;
     sample_ = sample;
     const Instant now = Clock::now();
     const auto passed =
@@ -319,7 +305,7 @@ class Dev {
     if (!cluster_.partition().empty() && std::ranges::any_of(sample_.nodes, [this](const auto& node) {
           return !host(node.first).partitioned;
         }))
-      start_partition();
+      partition_changed_ = true;
     load_shown_ = load_.take_count();
     const std::string seen = summary(true);
     if (!keys_.active() && !cluster_.quitting() && std::exchange(summary_, seen) != seen) say(seen);
@@ -329,11 +315,7 @@ class Dev {
   void start_partition() {
     const Nodes nodes = running_nodes(true);
     for (const auto& [number, ignored] : nodes) host(number).partitioned = true;
-    partitioner_.run([this, nodes, side = cluster_.partition()] {
-      return [this, fault = apply_partition(nodes, side)] {
-        if (!fault.empty()) say("not all nodes were disconnected or connected: " + fault);
-      };
-    });
+    partitioning_ = std::async(std::launch::async, apply_partition, nodes, cluster_.partition());
   }
 
   // --- the screen
@@ -397,20 +379,21 @@ class Dev {
   TempFolder folder_;
   bool has_dev_flag_;
   DevCluster cluster_;
-  int signals_;  // blocked before the threads below begin
+  run::Descriptor signals_;  // blocked before the threads below begin
   std::vector<Host> hosts_;
   std::set<std::uint16_t> ports_;
-  std::string typed_;
+  std::string typed_;  // an incomplete line
   bool input_open_ = true;
   Instant next_sample_ = Clock::now(), sampled_ = Clock::now();
-  bool sampling_ = false;
   Sample sample_;
   LoadGenerator::Count load_shown_;
   std::string summary_, drawn_;
   std::deque<std::string> messages_;
   std::optional<int> code_;
   LoadGenerator load_;
-  Background sampler_, partitioner_;
+  std::future<Sample> sampling_;
+  std::future<std::string> partitioning_;  // one at a time, so that the nodes get the changes in order
+  bool partition_changed_ = false;         // since partitioning_ began
 };
 
 // Options that differ from node to node cannot be set for all of them.

@@ -4,6 +4,7 @@
 #include <csignal>
 #include <utility>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 
@@ -14,7 +15,7 @@ struct OperationRow {
   Operation operation;
   char key;
   std::string_view word;
-  bool of_a_node;
+  bool takes_node;
 };
 constexpr std::array operations{
     OperationRow{Operation::kill, 'k', "kill", true},
@@ -39,13 +40,8 @@ void say_of(DevOutbox& out, int node, const std::string& text) {
 }  // namespace
 
 std::string_view to_string(NodeState state) noexcept {
-  switch (state) {
-    case NodeState::running: return "running";
-    case NodeState::stopped: return "stopped";
-    case NodeState::draining: return "draining";
-    case NodeState::ended: return "ended";
-  }
-  return "";
+  constexpr std::array<std::string_view, 4> names{"running", "stopped", "draining", "ended"};
+  return names[static_cast<std::size_t>(state)];
 }
 
 std::optional<Operation> operation_of_key(char key) noexcept {
@@ -59,14 +55,15 @@ Result<DevInput, std::string> parse_dev_input(std::string_view line) {
   std::erase(words, "");
   const auto row = std::ranges::find(operations, words.empty() ? "" : words[0], &OperationRow::word);
   if (row == operations.end()) {
-    std::string all;
-    for (const OperationRow& each : operations)
-      all += (all.empty() ? "" : ", ") + std::string(each.word) + (each.of_a_node ? " N" : "");
-    return "unknown command '" + std::string(line) + "'; use " + all;
+    const auto form = [](const OperationRow& each) {
+      return std::string(each.word) + (each.takes_node ? " N" : "");
+    };
+    return "unknown command " + quote(line) + "; use " + joined(operations, ", ", form);
   }
-  if (words.size() != (row->of_a_node ? 2U : 1U))
-    return std::string(row->word) + (row->of_a_node ? " takes the number of one node" : " takes no argument");
-  if (!row->of_a_node) return DevInput{row->operation};
+  if (words.size() != (row->takes_node ? 2U : 1U))
+    return std::string(row->word) +
+           (row->takes_node ? " takes the number of one node" : " takes no argument");
+  if (!row->takes_node) return DevInput{row->operation};
   const auto node = parse_integer(words[1].starts_with('n') ? words[1].substr(1) : words[1]);
   if (!node || *node < 1 || *node > limits::dev_nodes)
     return "'" + words[1] + "' is not the number of a node";

@@ -1,11 +1,6 @@
 #include "daemon/tools/dev_probe.hpp"
 
-#include <sys/eventfd.h>
-#include <unistd.h>
-
-#include <array>
 #include <cstdlib>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <utility>
 
@@ -15,7 +10,7 @@
 namespace ringside::tools {
 namespace {
 
-using Json = nlohmann::ordered_json;
+using cli::Json;
 using namespace std::chrono_literals;
 
 constexpr Millis sample_timeout = 500ms;
@@ -90,46 +85,6 @@ std::string apply_partition(const Nodes& nodes, const std::set<int>& side) {
     if (!fault.empty()) faults += (faults.empty() ? "n" : "; n") + std::to_string(number) + ": " + fault;
   }
   return faults;
-}
-
-Background::Background()
-    : event_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
-      thread_([this](const std::stop_token& stop) { work(stop); }) {}
-
-Background::~Background() {
-  thread_.request_stop();
-  thread_.join();
-  ::close(event_);
-}
-
-void Background::run(Job job) {
-  const std::lock_guard lock(mutex_);
-  jobs_.push_back(std::move(job));
-  changed_.notify_one();
-}
-
-void Background::finish() {
-  std::vector<std::function<void()>> finished;
-  {
-    const std::lock_guard lock(mutex_);
-    eventfd_t ignored = 0;
-    ::eventfd_read(event_, &ignored);
-    finished.swap(finished_);
-  }
-  for (const auto& each : finished) each();
-}
-
-void Background::work(const std::stop_token& stop) {
-  std::unique_lock lock(mutex_);
-  while (changed_.wait(lock, stop, [this] { return !jobs_.empty(); }) && !stop.stop_requested()) {
-    const Job job = std::move(jobs_.front());
-    jobs_.pop_front();
-    lock.unlock();
-    auto finished = job();
-    lock.lock();
-    finished_.push_back(std::move(finished));
-    ::eventfd_write(event_, 1);
-  }
 }
 
 LoadGenerator::LoadGenerator() {

@@ -1,10 +1,8 @@
-// The requests of `ringside dev` to its nodes. They wait for responses, so they have threads of their own.
+// The requests of `ringside dev` to its nodes. They wait for responses, so they run on other threads.
 #pragma once
 
 #include <condition_variable>
 #include <cstdint>
-#include <deque>
-#include <functional>
 #include <map>
 #include <mutex>
 #include <set>
@@ -26,9 +24,8 @@ struct Sample {
   };
   struct Member {
     std::string status, app;
-    double share = 0;  // of the ring, 0 to 1
-    bool from_self =
-        false;  // only the node's own report is known; a partitioned node believes that it is alive
+    double share = 0;        // of the ring, 0 to 1
+    bool from_self = false;  // only its own report is known, in which it is always alive
   };
   std::map<int, Node> nodes;              // those that answered
   std::map<std::string, Member> members;  // by name
@@ -39,30 +36,6 @@ struct Sample {
 // Makes the nodes of `side` and the others drop what they send to each other; an empty side connects all.
 // Returns what failed, as one sentence; empty: nothing.
 [[nodiscard]] std::string apply_partition(const Nodes&, const std::set<int>& side);
-
-// Runs jobs on a thread, one after the other. What a job returns is called by the thread that calls finish().
-class Background {
- public:
-  using Job = std::function<std::function<void()>()>;
-  Background();
-  ~Background();  // waits for the job that is running
-  Background(const Background&) = delete;
-  Background& operator=(const Background&) = delete;
-
-  void run(Job job);
-  [[nodiscard]] int fd() const { return event_; }  // readable when finish() has something to do
-  void finish();
-
- private:
-  void work(const std::stop_token&);
-
-  int event_;
-  std::mutex mutex_;  // guards the queues
-  std::condition_variable_any changed_;
-  std::deque<Job> jobs_;
-  std::vector<std::function<void()>> finished_;
-  std::jthread thread_;  // last: it uses the others
-};
 
 // Sends requests for random keys to some nodes, from a few threads.
 class LoadGenerator {

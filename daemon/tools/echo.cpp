@@ -1,15 +1,11 @@
 #include "daemon/tools/echo.hpp"
 
-#include <netdb.h>
 #include <poll.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <array>
 #include <cerrno>
-#include <cstring>
 #include <memory>
-#include <nlohmann/json.hpp>
 #include <vector>
 
 #include "daemon/api/json_body.hpp"
@@ -17,6 +13,9 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/cli/cli.hpp"
+#include "daemon/cli/output.hpp"
+#include "daemon/net/listener.hpp"
+#include "daemon/run/descriptor.hpp"
 #include "proto/http1/writer.hpp"
 
 namespace ringside::tools {
@@ -25,9 +24,6 @@ using namespace cli;
 
 namespace {
 
-using Json = nlohmann::ordered_json;
-
-constexpr int backlog = 128;
 constexpr std::uint16_t default_port = 5000;
 
 Json described_request(std::string_view app_name, const http::RequestHead& head) {
@@ -37,7 +33,7 @@ Json described_request(std::string_view app_name, const http::RequestHead& head)
 }
 
 struct Served {
-  int fd;
+  run::Descriptor fd;
   EchoConnection connection;
 };
 
@@ -45,38 +41,17 @@ struct Served {
 bool serve(Served& served, short events) {
   if ((events & (POLLIN | POLLHUP | POLLERR)) != 0) {
     std::array<char, 16 * 1024> bytes;
-    const ssize_t size = ::recv(served.fd, bytes.data(), bytes.size(), MSG_DONTWAIT);
+    const ssize_t size = ::recv(served.fd.get(), bytes.data(), bytes.size(), MSG_DONTWAIT);
     if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR)) return false;
     if (size > 0) served.connection.receive({bytes.data(), static_cast<std::size_t>(size)});
   }
   const std::string& output = served.connection.output();
   if (!output.empty()) {
-    const ssize_t size = ::send(served.fd, output.data(), output.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+    const ssize_t size = ::send(served.fd.get(), output.data(), output.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
     if (size < 0 && errno != EAGAIN && errno != EINTR) return false;
     if (size > 0) served.connection.sent(static_cast<std::size_t>(size));
   }
   return !(served.connection.closing() && served.connection.output().empty());
-}
-
-int listen_at(const Address& address) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_PASSIVE;
-  addrinfo* found = nullptr;
-  if (::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found) != 0) {
-    errno = EADDRNOTAVAIL;
-    return -1;
-  }
-  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> guard(found, &::freeaddrinfo);
-  const int fd = ::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return -1;
-  const int on = 1;
-  ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  if (::bind(fd, found->ai_addr, found->ai_addrlen) == 0 && ::listen(fd, backlog) == 0) return fd;
-  const int cause = errno;
-  ::close(fd);
-  errno = cause;
-  return -1;
 }
 
 }  // namespace
@@ -161,27 +136,22 @@ int echo(Terminal& terminal, const Arguments& arguments) {
       throw Stop(usage, "--listen takes HOST:PORT, e.g. 127.0.0.1:5000, not '" + *listen + "'");
     at = *address;
   }
-  const int listener = listen_at(at);
-  if (listener < 0)
-    throw Stop(failed, "cannot listen on " + at.to_string() + ": " + std::strerror(errno) +
-                           "; choose another address with --listen");
+  const run::Descriptor listener(value_of(net::ListeningSocket::open(at, "--listen"), failed).duplicate());
   std::vector<std::unique_ptr<Served>> all;  // pointers keep each parser at a fixed address
   std::vector<pollfd> sources;
   for (;;) {
     sources.clear();
-    sources.push_back({all.size() < limits::echo_connections ? listener : -1, POLLIN, 0});
+    sources.push_back({all.size() < limits::echo_connections ? listener.get() : -1, POLLIN, 0});
     for (const auto& served : all)
       sources.push_back(
-          {served->fd, static_cast<short>(served->connection.output().empty() ? POLLIN : POLLOUT), 0});
+          {served->fd.get(), static_cast<short>(served->connection.output().empty() ? POLLIN : POLLOUT), 0});
     if (::poll(sources.data(), sources.size(), -1) < 0) continue;
-    for (std::size_t i = all.size(); i-- > 0;) {
-      if (sources[i + 1].revents == 0 || serve(*all[i], sources[i + 1].revents)) continue;
-      ::close(all[i]->fd);
-      all.erase(all.begin() + static_cast<std::ptrdiff_t>(i));
-    }
+    for (std::size_t i = all.size(); i-- > 0;)
+      if (sources[i + 1].revents != 0 && !serve(*all[i], sources[i + 1].revents))
+        all.erase(all.begin() + static_cast<std::ptrdiff_t>(i));
     if (sources[0].revents == 0) continue;
-    const int fd = ::accept4(listener, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
-    if (fd >= 0) all.push_back(std::make_unique<Served>(fd, EchoConnection(name)));
+    run::Descriptor fd(::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
+    if (fd) all.push_back(std::make_unique<Served>(std::move(fd), EchoConnection(name)));
   }
 }
 

@@ -4,7 +4,6 @@
 #include <charconv>
 #include <cmath>
 #include <cstdio>
-#include <nlohmann/json.hpp>
 
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
@@ -20,7 +19,6 @@ using namespace cli;
 
 namespace {
 
-using Json = nlohmann::ordered_json;
 using namespace std::chrono_literals;
 
 constexpr std::int64_t nodes_max = 4096;
@@ -151,9 +149,8 @@ std::string agreement(const Json& report) {
 
 std::string render_report(const Json& report) {
   std::string out;
-  const auto row = [&out](std::string name, const std::string& value) {
-    name.resize(std::max<std::size_t>(name.size() + 2, 26), ' ');
-    out += name + value + "\n";
+  const auto row = [&out](const std::string& name, const std::string& value) {
+    out += padded(name, 24) + "  " + value + "\n";
   };
   row("cold start", "all agree after " + in_seconds(report["cold_start_s"]));
   for (const auto& dead : report["detections"]) {

@@ -4,7 +4,7 @@
 
 namespace ringside::tools {
 
-cli::Run dev, echo, bench, top, ui, simulate, debug, completion;
+cli::Run dev, echo, bench, top, simulate, debug, completion;
 
 namespace {
 
@@ -24,11 +24,6 @@ addresses and keys of requests.
       --file FILE             name of the file (ringside-NODE-TIME.tar)
 )",
             .topic = "Diagnosis and development"},
-    Command{.run = ui, .text = R"(ui
-open the page of a node in a browser
-
-It shows the cluster, the owner of a key, the keys with state and what happens. Without a screen the link is only printed.
-)"},
     Command{.run = top, .text = R"(top
 show the members with their requests and errors per second
 
@@ -39,6 +34,7 @@ sent are in LOCAL/S, too.
 
       --every DURATION        time between updates (2s)
       --times N               exit after N updates (0: never)
+      --browser               open the page of the node instead, which shows more; without a screen, print its link
 )"},
     Command{.run = bench, .text = R"(bench
 measure requests per second, latency and errors through a node

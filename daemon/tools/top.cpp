@@ -1,11 +1,12 @@
-// top: the members of the cluster with their requests and errors per second, updated periodically.
+// top: the members of the cluster with their requests and errors per second, updated periodically. With
+// --browser it opens the page of the node instead.
 #include <unistd.h>
 
+#include <algorithm>
 #include <iostream>
-#include <nlohmann/json.hpp>
 
 #include "daemon/cli/api_client.hpp"
-#include "daemon/cli/output.hpp"
+#include "daemon/run/process.hpp"
 
 namespace ringside::tools {
 
@@ -13,21 +14,18 @@ using namespace cli;
 
 namespace {
 
-using Json = nlohmann::ordered_json;
-using Rows = std::vector<std::vector<std::string>>;
-
-struct Look {
+struct Poll {
   Instant at{};
   Json cluster{};  // GET /v1/cluster. Its counters begin with the start of each member
 };
 
-Look look(Terminal& terminal, const Arguments& arguments) {
+Poll poll_cluster(Terminal& terminal, const Arguments& arguments) {
   const Instant at = terminal.now();
-  return {at, Json::parse(ask(terminal, arguments, "/v1/cluster"))};
+  return {at, ask(terminal, arguments, {"/v1/cluster"})};
 }
 
 // Returns null unless the member answered both polls and did not restart between them.
-const Json* report_before(const Look& before, const Json& member) {
+const Json* report_before(const Poll& before, const Json& member) {
   for (const Json& each : before.cluster.at("members")) {
     if (each.at("address") != member.at("address") || each.at("report").is_null()) continue;
     const Json& report = each.at("report");
@@ -57,7 +55,7 @@ Json p99_ms(const Json& before, const Json& now) {
   return nullptr;
 }
 
-Json member_since(const Look& before, const Json& member, double seconds) {
+Json member_since(const Poll& before, const Json& member, double seconds) {
   Json row{{"name", member.at("name")},
            {"status", member.at("status")},
            {"app", member.at("app")},
@@ -78,7 +76,7 @@ Json member_since(const Look& before, const Json& member, double seconds) {
   return row;
 }
 
-Json changes_between(const Look& before, const Look& now) {
+Json changes_between(const Poll& before, const Poll& now) {
   const double seconds = std::chrono::duration<double>(now.at - before.at).count();
   Json members = Json::array();
   for (const Json& member : now.cluster.at("members"))
@@ -88,35 +86,55 @@ Json changes_between(const Look& before, const Look& now) {
           {"members", std::move(members)}};
 }
 
-std::string shown(const Json& row, const char* name) {
-  return row.contains(name) && !row.at(name).is_null() ? row.at(name).dump() : "-";
+std::string render_top(const Json& seen) {
+  const std::vector<Column> columns{{"NAME", "name"},
+                                    {"STATUS", "status"},
+                                    {"APP", "app"},
+                                    {"KEYS", percent_at("share")},
+                                    {"LOCAL/S", "local_per_s"},
+                                    {"FORWARDED/S", "forwarded_per_s"},
+                                    {"RECEIVED/S", "received_per_s"},
+                                    {"ERRORS/S", "errors_per_s"},
+                                    {"P99 MS", "p99_ms"},
+                                    {"IN FLIGHT", "in_flight"}};
+  return table_of(seen.at("members"), columns) + text_at(seen, "answered") + " of " + text_at(seen, "asked") +
+         " members answered\n";
 }
 
-std::string text_of(const Json& seen) {
-  Rows rows{{"NAME", "STATUS", "APP", "KEYS", "LOCAL/S", "FORWARDED/S", "RECEIVED/S", "ERRORS/S", "P99 MS",
-             "IN FLIGHT"}};
-  for (const Json& row : seen.at("members"))
-    rows.push_back({row.at("name"), row.at("status"), row.at("app"), percent(row.at("share").get<double>()),
-                    shown(row, "local_per_s"), shown(row, "forwarded_per_s"), shown(row, "received_per_s"),
-                    shown(row, "errors_per_s"), shown(row, "p99_ms"), shown(row, "in_flight")});
-  return table(rows) + seen.at("answered").dump() + " of " + seen.at("asked").dump() + " members answered\n";
+int open_browser(Terminal& terminal, const Arguments& arguments) {
+  for (const char* other : {"--every", "--times"}) arguments.allow_one_of({"--browser", other});
+  const Endpoint api = api_address(terminal, arguments);
+  if (api.address.is_unix())
+    throw Stop(usage, "browsers cannot reach a unix socket; add an address to listen.api, as 127.0.0.1:7600");
+  body_of(fetch_or_stop(api, request_for(terminal, {"/ui"})));  // a failure names the remedy
+  const std::string link = (api.address.tls ? "" : "http://") + api.address.to_string() + "/ui";
+  terminal.out << link << "\n";
+  const bool has_screen = std::ranges::any_of(terminal.environment, [](const auto& variable) {
+    return variable.first == "DISPLAY" || variable.first == "WAYLAND_DISPLAY";
+  });
+  const run::Command open{
+      .words = {"xdg-open", link}, .environment = terminal.environment, .output = "/dev/null"};
+  if (has_screen && !run::start_process(open))
+    terminal.err << "there is no xdg-open here; open the link in a browser\n";
+  return ok;
 }
 
 }  // namespace
 
 int top(Terminal& terminal, const Arguments& arguments) {
+  if (arguments.has("--browser")) return open_browser(terminal, arguments);
   const Millis every = arguments.duration("--every", Millis{2000}, Millis{100});
   const auto times = arguments.number("--times", 0, 0);
   const bool screen = &terminal.out == &std::cout && ::isatty(STDOUT_FILENO) == 1;
-  Look before = look(terminal, arguments);
+  Poll before = poll_cluster(terminal, arguments);
   for (std::int64_t i = 0; times == 0 || i < times; ++i) {
     terminal.sleep(every);
-    Look now = look(terminal, arguments);
+    Poll now = poll_cluster(terminal, arguments);
     const Json seen = changes_between(before, now);
-    if (!for_people(arguments))
+    if (!wants_text(arguments))
       terminal.out << seen.dump() << "\n";
     else
-      terminal.out << (screen ? "\x1b[H\x1b[J" : "") << text_of(seen);
+      terminal.out << (screen ? "\x1b[H\x1b[J" : "") << render_top(seen);
     terminal.out << std::flush;
     before = std::move(now);
   }

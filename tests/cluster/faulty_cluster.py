@@ -17,7 +17,7 @@ STOP = float(os.environ.get("RINGSIDE_STATE_STOP", 0))
 SUSPECT_TIME = f"{round(STOP / 3 * 1000) or 300}ms"
 # A stopped member is soon declared dead, and one that returns often keeps its keys.
 FLAGS = ["--workers", "2", "--gossip-suspect-timeout", SUSPECT_TIME, "--gossip-ping-timeout", "300ms", "--gossip-ping-req-timeout", "600ms",
-         "--gossip-lifeguard-suspect-factor", "1", "--gossip-damping-enabled", "false", "--dev"]
+         "--gossip-damping-enabled", "false", "--dev"]
 
 
 class FaultyCluster(ClusterTest):

@@ -127,7 +127,7 @@ class Api(SharedClusterTest):
 
         others = [f"http://127.0.0.1:{h.api_port}" for h in self.cluster.hosts[1:]]
         self.assertEqual(run("status", *others, *at)[0], 0)
-        self.assertEqual(run("health", *at)[0], 0)
+        self.assertEqual(run("status", "--ready", *at)[0], 0)
         self.assertEqual(run("wait", "--for=members=3", "--timeout", "5s", *at)[0], 0)
         self.assertEqual(run("wait", "--for=members=4", "--timeout", "300ms", *at)[0], 5)
         self.assertEqual(run("members", "nobody", *at)[0], 4)

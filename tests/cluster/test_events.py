@@ -177,15 +177,15 @@ class Events(ClusterTest):
     def test_the_command_line_shows_who_owns_how_much_and_what_would_move(self):
         a, _ = self.start_two()
         at = ["--addr", f"http://127.0.0.1:{a.api_port}"]
-        code, out, err = run("ranges", "b", *at)
+        code, out, err = run("ring", "--ranges", "b", *at)
         self.assertEqual((code, out.startswith("b owns ")), (0, True), err)
-        self.assertEqual(run("ranges", "nobody", *at)[0], 4)
+        self.assertEqual(run("ring", "--ranges", "nobody", *at)[0], 4)
         code, out, err = run("plan", "--add", "d:2", "--remove", "b", *at)
         self.assertEqual((code, "of the keys would move" in out), (0, True), err)
         self.assertEqual(run("plan", "--remove", "nobody", *at)[0], 1)
         keys = self.folder / "keys"
         keys.write_text("".join(f"user:{number}\n" for number in range(500)))
-        shown = json.loads(run("dist", "--keys", keys, "-o", "json", *at)[1])
+        shown = json.loads(run("ring", "--keys", keys, "-o", "json", *at)[1])
         counts = {member["name"]: member["keys"] for member in shown["members"]}
         self.assertEqual(counts, {name: sum(a.owner(f"user:{number}") == name for number in range(500)) for name in "ab"})
 

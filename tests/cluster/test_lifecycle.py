@@ -120,7 +120,7 @@ class Lifecycle(ClusterTest):
         path = self.folder / "api.sock"
         host = self.cluster.add("a", app_command=ECHO, flags=["--listen-api", f"unix:{path}"])
         self.cluster.start()
-        self.assertEqual(run("health", "--addr", f"unix://{path}")[0], 0)
+        self.assertEqual(run("status", "--ready", "--addr", f"unix://{path}")[0], 0)
         code, out, _ = run("call", "--addr", f"unix://{path}", "k", "/echo")
         self.assertEqual(code, 0)
         self.assertIn('"path": "/echo"', out)

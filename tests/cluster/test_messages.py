@@ -125,7 +125,7 @@ class Messages(ClusterTest):
 
     def test_a_daemon_that_does_not_run(self):
         address = f"http://127.0.0.1:{free_port()}"
-        for verb in (["members"], ["lookup", "k"], ["status"], ["health"], ["call", "k", "/"]):
+        for verb in (["members"], ["lookup", "k"], ["status"], ["status", "--ready"], ["call", "k", "/"]):
             with self.subTest(verb=verb):
                 code, out, err = run(*verb, "--addr", address)
                 self.assertEqual(code, 3, out + err)

@@ -79,7 +79,7 @@ class Names(unittest.TestCase):
         return sum(run("call", "--addr", self.api, key, "/")[0] == 0 for key in KEYS)
 
     def wait_ready(self, daemon, seconds=15):
-        wait_until(lambda: run("health", "--addr", self.api)[0] == 0, seconds, "it is ready", [daemon])
+        wait_until(lambda: run("status", "--ready", "--addr", self.api)[0] == 0, seconds, "it is ready", [daemon])
 
     def test_an_app_comes_up_although_its_ipv6_address_is_never_resolved(self):
         self.say(app_a={"A": ["127.0.0.1"], "AAAA": "silent"})

@@ -36,7 +36,7 @@ class Orders(ClusterTest):
         wait_until(lambda: [self.status(a, n) for n in "bc"] == ["faulty"] * 2, 20, "b and c are faulty", [a.daemon])
         self.assertEqual(self.verb(a, "evict", "b")[0], 0)
         self.assertEqual(self.status(a, "b"), "tombstone")
-        self.assertEqual(self.verb(a, "reap")[1], "removed 1 faulty member\n")
+        self.assertEqual(self.verb(a, "evict", "--faulty")[1], "removed 1 faulty member\n")
         self.assertEqual(self.status(a, "c"), "tombstone")
 
     def test_two_clusters_are_joined_by_one_command_and_then_all_agree(self):
@@ -57,7 +57,7 @@ class Orders(ClusterTest):
         self.assertEqual((answer["agree"], [g["members"] for g in answer["groups"]], answer["silent"]),
                          (True, [["a", "b", "c"]], []))
         self.assertEqual(self.verb(c, "join", "127.0.0.1:1")[0], 1)
-        self.assertEqual(self.verb(c, "heal")[1], "no other partition was found among the seeds\n")
+        self.assertEqual(self.verb(c, "partitions", "--heal")[1], "no other partition was found among the seeds\n")
 
     def test_a_member_that_does_not_answer_is_named(self):
         a, b = self.start("ab")

@@ -358,7 +358,7 @@ class Tokens(SecurityTest):
         self.assertEqual(self.host.get("/v1/ring", headers={"Ringside-Token": OLD}).status, 200)
 
     def test_the_unix_socket_knows_our_user_and_the_command_line_takes_a_token_file(self):
-        self.assertEqual(run("health", "--addr", f"unix:{self.socket}")[0], 0)
+        self.assertEqual(run("status", "--ready", "--addr", f"unix:{self.socket}")[0], 0)
         self.assertEqual(os.stat(self.socket).st_mode & 0o777, 0o660)
         self.assertEqual(run("reload", "--addr", f"unix:{self.socket}")[0], 0)  # a command of the role ops, without a token
         if os.geteuid() == 0:  # another user of the group has the role app

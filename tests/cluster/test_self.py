@@ -61,7 +61,7 @@ class Self(ClusterTest):
         self.wait_seen("a", {"rack": "r1"}, 2)
         code, _, err = self.verb("labels", "set", "__app=down")
         self.assertEqual(code, 1)
-        self.assertIn("keys that start with __ are ours", err)
+        self.assertIn("keys that start with __ are reserved", err)
         self.assertIn("1 to 64", self.verb("weight", "65")[2])
         listed = run("members", "--label", "rack==r1", "--addr", self.b.api_address)[1]
         self.assertIn("rack=r1", listed)

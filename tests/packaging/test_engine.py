@@ -155,7 +155,7 @@ class Files(EngineTest):
         self.check_state("ring-b")
         self.assertIn(self.cart("user:1")["app"], ("app-a", "app-b"))
         self.assertEqual(self.get("localhost:8080/v1/members")[0], 400)
-        self.assertNotEqual(self.project.ask("ring-a", "ringside", "health", "--addr", "127.0.0.1:7600")[0], 0)
+        self.assertNotEqual(self.project.ask("ring-a", "ringside", "status", "--ready", "--addr", "127.0.0.1:7600")[0], 0)
 
     def test_shared_network_app_and_ringside_are_replaced_one_by_one(self):
         self.up("shared-network", TWO)

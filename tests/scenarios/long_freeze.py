@@ -12,8 +12,7 @@ SLOW = SIZE // 8
 LASTS = [1, 2, 4, 8, 16]  # seconds, in turn; as in the paper, some far beyond the suspicion
 APART = 1  # seconds from the beginning of one to that of the next
 ROUNDS = 3
-PLAIN = ["--gossip-lifeguard-health-max", "0", "--gossip-lifeguard-confirmations", "0", "--gossip-lifeguard-suspect-factor", "1",
-         "--gossip-lifeguard-buddy=false", "--gossip-lifeguard-oversleep=false"]
+PLAIN = ["--gossip-profile", "ringpop"]
 
 
 class StandingStill(ScenarioTest):

@@ -56,7 +56,7 @@ TEST_CASE("a merge patch leaves what it does not name, and null takes away") {
 }
 
 TEST_CASE("what cannot be said of a node is refused with what is wrong") {
-  CHECK_THAT(refusal(R"({"labels":{"__identity":"x"}})"), Contains("keys that start with __ are ours"));
+  CHECK_THAT(refusal(R"({"labels":{"__identity":"x"}})"), Contains("keys that start with __ are reserved"));
   CHECK_THAT(refusal(R"({"labels":{"a=b":"x"}})"), Contains("a key has no ="));
   CHECK_THAT(refusal(R"({"labels":{"a":5}})"), Contains("neither a text nor null"));
   CHECK_THAT(refusal(R"({"labels":{"":"x"}})"), Contains("a label needs a key"));

@@ -1,5 +1,4 @@
-#include "daemon/cli/arguments.hpp"
-
+// Command lines and API addresses.
 #include <array>
 #include <catch2/catch.hpp>
 
@@ -60,6 +59,9 @@ TEST_CASE("flags come with their value behind, glued or with an equals sign, in 
       {{"-o", "json", "k"}, "k | --output=json |"},
       {{"-h"}, "| --help= |"},
       {{"--addr", "-n", "k"}, "k | --addr=-n |"},
+      {{"-n", "-1", "--", "-2"}, "-2 | --owners=-1 |"},
+      {{"--header=--a=", "--explain", "k"}, "k | --header=--a= --explain= |"},
+      {{"-H", "", "k"}, "k | --header= |"},
   };
   for (const auto& [args, expected] : table) {
     CAPTURE(expected);
@@ -91,6 +93,9 @@ TEST_CASE("what does not fit the command is named, with what was probably meant"
       {{"k", "--zzzzz"}, "unknown flag --zzzzz (`ringside lookup --help` lists all)"},
       {{"k", "-x"}, "unknown flag -x (`ringside lookup --help` lists all)"},
       {{"k", "-n"}, "--owners needs a value: -n N"},
+      {{"k", "--owners", "--explain"}, "--owners needs a value: --owners N"},
+      {{"k", "--own", "3"}, "unknown flag --own (`ringside lookup --help` lists all)"},
+      {{"k", "--explain="}, "--explain takes no value"},
       {{"k", "--explain=yes"}, "--explain takes no value"},
       {{"k", "-o", "xml"}, "--output is table, json or jsonl, not 'xml'"},
   };

@@ -15,11 +15,10 @@ using test::run_cli;
 namespace {
 
 const std::vector<std::string> names{
-    "agent",  "run",    "dev",   "members",    "lookup", "ring",      "ranges", "plan",       "dist",
-    "events", "call",   "route", "status",     "health", "wait",      "drain",  "leave",      "evict",
-    "reap",   "join",   "heal",  "partitions", "reload", "log-level", "top",    "ui",         "simulate",
-    "keygen", "keys",   "token", "cert",       "echo",   "validate",  "config", "completion", "version",
-    "labels", "weight", "logs",  "debug",      "bench",  "ask"};
+    "agent",     "run",        "dev",      "members", "lookup", "ring",  "plan",  "events",     "call",
+    "route",     "status",     "wait",     "drain",   "leave",  "evict", "join",  "partitions", "reload",
+    "log-level", "top",        "simulate", "keygen",  "keys",   "token", "cert",  "echo",       "validate",
+    "config",    "completion", "version",  "labels",  "weight", "logs",  "debug", "bench",      "ask"};
 
 }  // namespace
 
@@ -49,6 +48,33 @@ TEST_CASE("an unknown command is exit 2, with what was probably meant") {
   CHECK(run_cli({"ring", "--point"}).exit == 2);
 }
 
+TEST_CASE("a former command is exit 2, and its error names a flag that exists") {
+  const auto& [former, command, flag] =
+      GENERATE(table<std::string, std::string, std::string>({{"dist", "ring", "--distribution"},
+                                                             {"heal", "partitions", "--heal"},
+                                                             {"health", "status", "--ready"},
+                                                             {"ranges", "ring", "--ranges"},
+                                                             {"reap", "evict", "--faulty"},
+                                                             {"ui", "top", "--browser"}}));
+  const auto run = run_cli({former});
+  CHECK(run.exit == 2);
+  CHECK_THAT(run.err,
+             StartsWith("ringside: the command '" + former + "' is now `ringside " + command + " " + flag));
+  CHECK_THAT(run_cli({command, "--help"}).out, Contains("      " + flag + " "));
+}
+
+TEST_CASE("a flag that selects a view is refused beside arguments of another view") {
+  const auto words = GENERATE(values<std::vector<std::string>>({{"ring", "--points", "--ranges", "a"},
+                                                                {"ring", "--keys", "f", "--ranges", "a"},
+                                                                {"evict"},
+                                                                {"evict", "a", "--faulty"},
+                                                                {"evict", "--faulty", "--force"},
+                                                                {"status", "--ready", "a:1"},
+                                                                {"top", "--browser", "--times", "1"}}));
+  CAPTURE(words);
+  CHECK(run_cli(words).exit == 2);
+}
+
 TEST_CASE("agent gets its arguments as they are") {
   std::vector<std::string> got;
   const cli::Handlers handlers{.agent = [&](std::span<const char* const> args) {
@@ -64,7 +90,8 @@ TEST_CASE("where nobody listens is exit 3, with the address and what to do") {
   const test::TempDir folder;
   const std::string socket = folder.path("none.sock");
   const std::vector<std::vector<std::string>> asking{
-      {"members"}, {"lookup", "k"}, {"ring"}, {"call", "k", "/"}, {"status"}, {"health"}, {"bench"}};
+      {"members"}, {"lookup", "k"},       {"ring"}, {"call", "k", "/"},
+      {"status"},  {"status", "--ready"}, {"bench"}};
   for (auto words : asking) {
     CAPTURE(words[0]);
     const auto refused = run_cli(words, {{"RINGSIDE_ADDR", nobody.address()}});
@@ -84,7 +111,7 @@ TEST_CASE("where nobody listens is exit 3, with the address and what to do") {
 TEST_CASE("an address that cannot be read is exit 2 and says where it came from") {
   CHECK(run_cli({"members", "--addr", "a:99999"}).err ==
         "ringside: --addr is 'a:99999': port 99999 is over 65535\n");
-  const auto run = run_cli({"health"}, {{"RINGSIDE_ADDR", "unix:x"}});
+  const auto run = run_cli({"status", "--ready"}, {{"RINGSIDE_ADDR", "unix:x"}});
   CHECK(run.exit == 2);
   CHECK_THAT(run.err, StartsWith("ringside: RINGSIDE_ADDR is 'unix:x': "));
 }

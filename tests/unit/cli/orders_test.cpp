@@ -105,7 +105,7 @@ TEST_CASE("a drain that somebody calls off, or that the node refuses, is exit 1"
   CHECK(run_cli({"drain", "--cancel", "--timeout", "5s"}).exit == 2);
 }
 
-TEST_CASE("evict, reap, heal and join say what came of it") {
+TEST_CASE("evict, partitions --heal and join print their result") {
   Script script{
       {api::evicted_answer("127.0.0.1:7605"), api::reaped_answer(1), api::reaped_answer(2),
        api::healed_answer({}), api::healed_answer(std::vector<std::string>{"10.0.0.1:7601"}),
@@ -115,10 +115,11 @@ TEST_CASE("evict, reap, heal and join say what came of it") {
   const config::Environment environment{{"RINGSIDE_ADDR", server.address()}};
   CHECK(run_cli({"evict", "laptop/3", "--force"}, environment).out == "removed 127.0.0.1:7605\n");
   CHECK_THAT(script.asked[0], StartsWith("DELETE /v1/members/laptop%2F3?force=true "));
-  CHECK(run_cli({"reap"}, environment).out == "removed 1 faulty member\n");
-  CHECK(run_cli({"reap"}, environment).out == "removed 2 faulty members\n");
-  CHECK(run_cli({"heal"}, environment).out == "no other partition was found among the seeds\n");
-  CHECK(run_cli({"heal"}, environment).out == "reached 10.0.0.1:7601\n");
+  CHECK(run_cli({"evict", "--faulty"}, environment).out == "removed 1 faulty member\n");
+  CHECK(run_cli({"evict", "--faulty"}, environment).out == "removed 2 faulty members\n");
+  CHECK(run_cli({"partitions", "--heal"}, environment).out ==
+        "no other partition was found among the seeds\n");
+  CHECK(run_cli({"partitions", "--heal"}, environment).out == "reached 10.0.0.1:7601\n");
   CHECK(run_cli({"join", "10.0.0.1:7601", "b"}, environment).out ==
         "10.0.0.1:7601: joined\nb: no such host\n");
   CHECK_THAT(script.asked[5], Contains(R"({"peers":["10.0.0.1:7601","b"]})"));

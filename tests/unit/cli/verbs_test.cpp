@@ -98,14 +98,14 @@ TEST_CASE("a unix socket is as good as a port") {
   const test::TempDir folder;
   const std::string path = folder.path("api.sock");
   const test::HttpServer server(path, node(test::sample_view()));
-  CHECK(run_cli({"health", "--addr", "unix://" + path}).out == "ready\n");
+  CHECK(run_cli({"status", "--ready", "--addr", "unix://" + path}).out == "ready\n");
 }
 
-TEST_CASE("health says ready, or why not") {
+TEST_CASE("status --ready says ready, or why not") {
   const test::HttpServer ready(node(test::sample_view()));
   const test::HttpServer joining(node(test::joining_view()));
-  CHECK(run_cli({"health", "--addr", ready.address()}).exit == 0);
-  const auto run = run_cli({"health", "--addr", joining.address()});
+  CHECK(run_cli({"status", "--ready", "--addr", ready.address()}).exit == 0);
+  const auto run = run_cli({"status", "--ready", "--addr", joining.address()});
   CHECK(run.exit == 1);
   CHECK(run.err == "ringside: not ready: no seed has answered yet; check join.seeds\n");
 }
@@ -152,7 +152,7 @@ TEST_CASE("wait for members waits for their apps too, and for none that a member
   CHECK_THAT(late.err, StartsWith("waiting: 1 of 2 members are ready; the app is down on laptop-2\n"));
 }
 
-TEST_CASE("ranges, plan and dist show who owns how much and what would move") {
+TEST_CASE("ring and plan show who owns how much and what would move") {
   const test::HttpServer server([view = test::sample_view()](const std::string& request) {
     const auto end = request.find("\r\n\r\n");
     const auto method = request.substr(0, request.find(' '));
@@ -161,10 +161,10 @@ TEST_CASE("ranges, plan and dist show who owns how much and what would move") {
         test::call_api(view, method, rest.substr(0, rest.find(' ')), request.substr(end + 4)));
   });
   const config::Environment environment{{"RINGSIDE_ADDR", "http://" + server.address()}};
-  CHECK_THAT(run_cli({"ranges"}, environment).out,
+  CHECK_THAT(run_cli({"ring", "--ranges", "self"}, environment).out,
              StartsWith("laptop-1 owns ") && Contains("FROM        TO\n0x"));
-  CHECK_THAT(run_cli({"ranges", "laptop-3"}, environment).out, StartsWith("laptop-3 owns 0.00% "));
-  CHECK(run_cli({"ranges", "nobody"}, environment).exit == 4);
+  CHECK_THAT(run_cli({"ring", "--ranges", "laptop-3"}, environment).out, StartsWith("laptop-3 owns 0.00% "));
+  CHECK(run_cli({"ring", "--ranges", "nobody"}, environment).exit == 4);
 
   const auto plan = run_cli({"plan", "--add", "d:2", "--remove", "laptop-2"}, environment);
   CHECK(plan.exit == 0);
@@ -176,12 +176,12 @@ TEST_CASE("ranges, plan and dist show who owns how much and what would move") {
   CHECK(unknown.exit == 1);
   CHECK_THAT(unknown.err, Contains("remove[0]: 'nobody' is not in the ring"));
 
-  CHECK_THAT(run_cli({"dist"}, environment).out,
+  CHECK_THAT(run_cli({"ring", "--distribution"}, environment).out,
              StartsWith("NAME      HASHES\nlaptop-1  ") && Contains("the largest share is 1"));
-  const auto keys = run_cli({"dist", "--keys", "-", "-o", "json"}, environment, "a\nb\r\n\n\xFF\nd\n");
+  const auto keys = run_cli({"ring", "--keys", "-", "-o", "json"}, environment, "a\nb\r\n\n\xFF\nd\n");
   CHECK(keys.exit == 0);
   CHECK_THAT(keys.out, Contains(R"("keys":4})"));
-  CHECK(run_cli({"dist", "--keys", "/nowhere"}, environment).exit == 1);
+  CHECK(run_cli({"ring", "--keys", "/nowhere"}, environment).exit == 1);
 }
 
 TEST_CASE("events prints what is kept, a line for each, or the data as JSON") {
@@ -282,12 +282,13 @@ TEST_CASE("top shows each member with what has happened since it looked last") {
   CHECK(run_cli({"top", "--addr", nobody.address()}).exit == 3);
 }
 
-TEST_CASE("ui prints the link of the page, and says if there is none") {
+TEST_CASE("top --browser prints the link of the page, and says if there is none") {
   const test::HttpServer server(node(test::sample_view()));
-  CHECK(run_cli({"ui", "--addr", server.address()}).out == "http://" + server.address() + "/ui\n");
+  CHECK(run_cli({"top", "--browser", "--addr", server.address()}).out ==
+        "http://" + server.address() + "/ui\n");
   const test::BoundPort nobody;
-  CHECK(run_cli({"ui", "--addr", nobody.address()}).exit == 3);
-  CHECK_THAT(run_cli({"ui", "--addr", "unix:/run/r.sock"}).err, Contains("listen.api"));
+  CHECK(run_cli({"top", "--browser", "--addr", nobody.address()}).exit == 3);
+  CHECK_THAT(run_cli({"top", "--browser", "--addr", "unix:/run/r.sock"}).err, Contains("listen.api"));
 }
 
 TEST_CASE("with --wide members are shown with what is measured of them and their versions") {
@@ -317,8 +318,8 @@ TEST_CASE("with -o jsonl each row is an object on a line of its own, and what ha
   CHECK(members[1]["name"] == "laptop-2");
   CHECK(lines({"ring"}).size() == 2);
   CHECK(lines({"ring", "--points"}).size() == 200);
-  CHECK(lines({"ranges"}).size() > 10);
-  CHECK(lines({"dist"})[0]["name"] == "laptop-1");
+  CHECK(lines({"ring", "--ranges", "self"}).size() > 10);
+  CHECK(lines({"ring", "--distribution"})[0]["name"] == "laptop-1");
   CHECK(lines({"members", "laptop-3"})[0]["status"] == "faulty");
   const auto lookup = lines({"lookup", "k", "-n", "2"});
   REQUIRE(lookup.size() == 1);

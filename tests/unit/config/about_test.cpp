@@ -61,8 +61,8 @@ TEST_CASE("only the identity and location of a member are left out of the digest
     const bool behaviour = option.path.starts_with("gossip.") || option.path.starts_with("ring.") ||
                            option.path.starts_with("forward.") || option.path == "cluster";
     const bool place = option.path.starts_with("node.") || option.path.starts_with("listen.");
-    if (behaviour) CHECK_FALSE(option.own);
-    if (place) CHECK(option.own);
+    if (behaviour) CHECK_FALSE(option.per_member);
+    if (place) CHECK(option.per_member);
   }
 }
 
@@ -75,13 +75,13 @@ TEST_CASE("the list of features names what is enabled") {
   config.security.cluster_key_file = "key";
   config.gossip.checksum = ChecksumDialect::node;
   config.gossip.damping.enabled = false;
-  config.gossip.verify_newcomers = false;
+  config.gossip.profile = GossipProfile::ringpop;
   config.observability.statsd.address = "127.0.0.1:8125";
   config.security.tls.plain = PlainPeers::dial;
   CHECK(features_of(config).at("tls") == "key");
   CHECK(features_of(config).at("checksum") == "node");
   CHECK(features_of(config).at("damping") == "off");
-  CHECK(features_of(config).at("verify_newcomers") == "off");
+  CHECK(features_of(config).at("ringpop_profile") == "on");
   CHECK(features_of(config).at("statsd") == "on");
   CHECK(features_of(config).at("plain_peers") == "dial");
   CHECK(features_of(config).at("https") == "off");

@@ -44,7 +44,7 @@ TEST_CASE("API tokens can be removed only together with the listener that other 
   const auto open = must_load("listen: {api: [0.0.0.0:7600]}\nsecurity: {api_token_file: /t}\n");
   const auto mix = with_live(open, must_load("listen: {api: [127.0.0.1:7600]}\n"));
   REQUIRE_FALSE(mix.has_value());
-  CHECK_THAT(render_problems(mix.error()), Catch::Contains("still in force until a restart"));
+  CHECK_THAT(render_problems(mix.error()), Catch::Contains("keeps its old value until a restart"));
 }
 
 }  // namespace changes_test

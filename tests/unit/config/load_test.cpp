@@ -82,7 +82,7 @@ TEST_CASE("an error in the file is reported with line, column and remedy") {
       {"listen: {api: ['127.0.0.1:7600', foo]}\n",
        "r.yaml:1:34: listen.api: 'foo': the port is missing, e.g. foo:7601"},
       {"node:\n  labels:\n    __app: up\n",
-       "r.yaml:3:5: node.labels: label '__app': keys that start with __ are ours"},
+       "r.yaml:3:5: node.labels: label '__app': keys that start with __ are reserved"},
       {"node: {labels: {z: a, z: b}}\n", "r.yaml:1:8: node.labels: 'z' is given twice"},
   }));
   CAPTURE(yaml);
@@ -168,6 +168,9 @@ TEST_CASE("an error in a flag is reported with the flag's name") {
       {{"--gossip-perod", "1s"}, "--gossip-perod: unknown flag; did you mean --gossip-period?"},
       {{"--gossip-perod=1s"}, "--gossip-perod: unknown flag; did you mean --gossip-period?"},
       {{"--nam", "a"}, "--nam: unknown flag; did you mean --name?"},
+      {{"--work", "1"}, "--work: unknown flag; see --help"},
+      {{"--", "--name"}, "--name: unexpected argument; settings are given as --flag VALUE"},
+      {{"--="}, "--=: unexpected argument; settings are given as --flag VALUE"},
       {{"--elephants"}, "--elephants: unknown flag; see --help"},
       {{"-x"}, "-x: unknown flag; see --help"},
       {{"word"}, "word: unexpected argument; settings are given as --flag VALUE"},
@@ -374,10 +377,28 @@ TEST_CASE("conflicts name both options, both sources and the remedy") {
   CHECK(of_flags(arguments) == expected);
 }
 
-TEST_CASE("gossip.damping.reuse must be below gossip.damping.suppress") {
-  CHECK_THAT(complaints({"-c", "r.yaml"}, {}, "gossip: {damping: {suppress: 2000, reuse: 2000}}\n"),
-             Catch::Contains("lower gossip.damping.reuse"));
-  CHECK(complaints({"-c", "r.yaml"}, {}, "gossip: {damping: {suppress: 2001, reuse: 2000}}\n").empty());
+TEST_CASE("a removed option names what replaces it: in the file, as a flag and as a variable") {
+  const std::string error =
+      "gossip.lifeguard.buddy: the option was removed; leave it out: its default applies, or Ringpop's "
+      "behaviour with gossip.profile: ringpop";
+  CHECK(of_file("gossip:\n  lifeguard: {buddy: false}\n") == "r.yaml:2:15: " + error);
+  CHECK(of_flags({"--gossip-lifeguard-buddy", "false"}) == "--gossip-lifeguard-buddy: " + error);
+  CHECK(of_variable("RINGSIDE_GOSSIP_LIFEGUARD_BUDDY", "false") ==
+        "RINGSIDE_GOSSIP_LIFEGUARD_BUDDY: " + error);
+  CHECK_THAT(of_flags({"--gossip-damping-reuse=1"}), Catch::Contains("gossip.damping.enabled: false"));
+}
+
+TEST_CASE("the profile ringpop switches the additions off, except those that are options") {
+  const auto gossip =
+      load(Arguments{"--gossip-profile=ringpop", "--gossip-ping-timeout=2s"}, {}, read_file)->config.gossip;
+  CHECK(gossip.ping_timeout_min == Millis{2000});
+  CHECK(gossip.retransmit_mult == 15);
+  CHECK(gossip.lifeguard.health_max == 0);
+  CHECK(gossip.newcomers == 0);
+  CHECK_FALSE(gossip.label_nonce);
+  CHECK(gossip.proof_of_death);
+  CHECK(gossip.damping.enabled);
+  CHECK(load({}, {}, read_file)->config.gossip.lifeguard.health_max == 3);
 }
 
 TEST_CASE("options without a conflict are accepted") {

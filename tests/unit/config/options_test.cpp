@@ -11,6 +11,7 @@
 
 #include "daemon/config/load.hpp"
 #include "daemon/config/show.hpp"
+#include "daemon/config/sources.hpp"
 
 namespace options_test {
 
@@ -54,33 +55,14 @@ const std::vector<Sample> samples = {
     {"gossip.period", "1s"},
     {"gossip.ping_timeout", "1.25s"},
     {"gossip.ping_req_timeout", "6s"},
-    {"gossip.ping_req_size", "0"},
     {"gossip.suspect_timeout", "10s"},
     {"gossip.checksum", "node"},
     {"gossip.reap.faulty", "2h"},
     {"gossip.reap.tombstone", "90s"},
     {"gossip.heal.period", "1m"},
-    {"gossip.ping_timeout_min", "400ms"},
-    {"gossip.heal.lonely_period", "2s"},
-    {"gossip.heal.doubt", "20s"},
-    {"gossip.catch_up", "false"},
-    {"gossip.death_fanout", "3"},
-    {"gossip.full_sync_pause", "5ms"},
-    {"gossip.retransmit_mult", "15"},
-    {"gossip.lifeguard.health_max", "0"},
-    {"gossip.lifeguard.confirmations", "3"},
-    {"gossip.lifeguard.suspect_factor", "1"},
-    {"gossip.lifeguard.buddy", "false"},
-    {"gossip.lifeguard.oversleep", "false"},
     {"gossip.proof_of_death", "false"},
-    {"gossip.newcomers", "100"},
-    {"gossip.verify_newcomers", "false"},
     {"gossip.damping.enabled", "false"},
-    {"gossip.damping.suppress", "4000"},
-    {"gossip.damping.reuse", "1000"},
-    {"gossip.damping.half_life", "1m"},
-    {"gossip.damping.max_share", "25%"},
-    {"gossip.label_nonce", "false"},
+    {"gossip.profile", "ringpop"},
     {"ring.points", "160"},
     {"ring.identity", "address"},
     {"ring.without_app", "true"},
@@ -115,11 +97,8 @@ const std::vector<Sample> samples = {
     {"forward.upgrade_on_move", "keep"},
     {"forward.retry.max", "0"},
     {"forward.retry.budget", "5%"},
-    {"forward.retry.backoff", "0s"},
-    {"forward.retry.backoff_max", "100ms"},
     {"forward.retry.buffer", "0"},
     {"forward.breaker.failures", "0"},
-    {"forward.breaker.open", "250ms"},
     {"forward.in_flight", "10"},
     {"forward.in_flight_per_owner", "5"},
     {"forward.queue_per_key", "1"},
@@ -205,7 +184,7 @@ std::vector<std::string> fields_of_config() {
     header << text.rdbuf();
   }
   const std::regex leaf(R"(^\s+([\w:<>, ]+?) (\w+)(\{.*\}| = [^;]+)?;)"),
-      begin(R"(^struct (Config|\w*Settings|Lifeguard|Damping) \{)"),
+      begin(R"(^struct (Config|\w*Settings|Lifeguard|Damping) (: swim::(\w+) )?\{)"),
       inner_begin(R"(^\s+struct (\w+ )?\{\s*$)"), one_line(R"(^\s+struct \{ \w+ (\w+).*\} (\w+);)");
   std::vector<std::vector<std::string>> open;
   std::map<std::string, std::vector<std::string>> parts;
@@ -215,7 +194,7 @@ std::vector<std::string> fields_of_config() {
     line = line.substr(0, line.find("//"));
     if (std::regex_search(line, match, begin)) {
       part = match[1];
-      open.assign(1, {});
+      open.assign(1, parts[match[3]]);  // the fields of its base, if it has one
     } else if (std::regex_search(line, inner_begin)) {
       if (!open.empty()) open.emplace_back();
     } else if (open.empty()) {
@@ -244,22 +223,24 @@ std::vector<std::string> fields_of_config() {
 
 }  // namespace
 
-TEST_CASE("the table has a row for every field of Config and for nothing more") {
+TEST_CASE("the table has a row for every field of Config that is no removed option, and for nothing more") {
   std::vector<std::string> rows;
   for (const auto& option : options()) rows.emplace_back(option.path);
-  CHECK(rows == fields_of_config());
+  auto fields = fields_of_config();
+  std::erase_if(fields, [](const std::string& field) { return removed_option(field).has_value(); });
+  CHECK(rows == fields);
 }
 
 TEST_CASE("no two options share a flag or a variable, and each has a help text") {
   std::set<std::string> flags{"--config"}, variables;
   for (const auto& option : options()) {
     CAPTURE(option.path);
-    CHECK(flags.insert(flag_of(option)).second);
-    CHECK(variables.insert(variable_of(option)).second);
+    CHECK(flags.insert(flag_of(option.path)).second);
+    CHECK(variables.insert(variable_of(option.path)).second);
     if (option.alias[0] != '\0') CHECK(flags.insert("--" + std::string(option.alias)).second);
     CHECK(option.help.ends_with('.'));
     CHECK(option.reason.ends_with('.'));
-    if (is_list(option) || is_map(option)) CHECK(option.check != nullptr);
+    if (has_type<List>(option) || has_type<Map>(option)) CHECK(option.check != nullptr);
   }
 }
 
@@ -291,12 +272,13 @@ TEST_CASE("every option can be set by flag, by variable and in the file, and rep
       flags.insert(flags.end(), own.begin(), own.end());
       return flags;
     };
-    holds(must(load(with({flag_of(option) + "=" + sample.text}), {}, no_file)), Source::flag,
-          flag_of(option));
-    if (!is_boolean(option))
-      holds(must(load(with({flag_of(option), sample.text}), {}, no_file)), Source::flag, flag_of(option));
-    holds(must(load(with({}), {{variable_of(option), sample.text}}, no_file)), Source::environment,
-          variable_of(option));
+    holds(must(load(with({flag_of(option.path) + "=" + sample.text}), {}, no_file)), Source::flag,
+          flag_of(option.path));
+    if (!has_type<bool>(option))
+      holds(must(load(with({flag_of(option.path), sample.text}), {}, no_file)), Source::flag,
+            flag_of(option.path));
+    holds(must(load(with({}), {{variable_of(option.path), sample.text}}, no_file)), Source::environment,
+          variable_of(option.path));
     const auto yaml = as_yaml(sample.path, sample.yaml != nullptr ? sample.yaml : sample.text);
     const auto line = std::count(yaml.begin(), yaml.end(), '\n');
     holds(

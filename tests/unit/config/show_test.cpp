@@ -23,19 +23,22 @@ Loaded must_load(const std::vector<std::string>& arguments, const std::string& y
   return *loaded;
 }
 
-const std::vector<std::string> unusual = {"-c",
-                                          "config.yaml",
-                                          "--node-labels",
-                                          "a=true,b=x: y,c=#no",
-                                          "--join",
-                                          "[::1]:7,dns://ring:1,file:/a b",
-                                          "--app-address",
-                                          "unix:/run/a \"b\".sock",
-                                          "--forward-body-max",
-                                          "1000",
-                                          "--name",
-                                          "007",
-                                          "--insecure"};
+const std::vector<std::string> unusual = {
+    "-c",
+    "config.yaml",
+    "--node-labels",
+    "a=true,b=x: y,c=#no",
+    "--join",
+    "[::1]:7,dns://ring:1,file:/a b",
+    "--app-address",
+    "unix:/run/a \"b\".sock",
+    "--forward-body-max",
+    "1000",
+    "--name",
+    "007",
+    "--routes",
+    R"([{match: "/a/{b}", methods: [GET], key: "k:{b}", retry: 0}, {match: /c, session: {header: X-S}}])",
+    "--insecure"};
 constexpr const char* unusual_file = "gossip:\n  suspect_timeout: 10s\n";
 
 }  // namespace
@@ -113,7 +116,7 @@ TEST_CASE("the API shows no value that may be a secret") {
 
 TEST_CASE("the help shows every flag within 100 columns") {
   const auto help = flags_help();
-  for (const auto& option : options()) CHECK_THAT(help, Catch::Contains("  " + flag_of(option)));
+  for (const auto& option : options()) CHECK_THAT(help, Catch::Contains("  " + flag_of(option.path)));
   for (const auto* alias :
        {"  --name NAME", "  --join SEED,...", "  --app-port N", "  --insecure ", "  -c, --config FILE"})
     CHECK_THAT(help, Catch::Contains(alias));

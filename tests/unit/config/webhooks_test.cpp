@@ -5,6 +5,8 @@
 #include <catch2/catch.hpp>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/config/show.hpp"
+#include "daemon/config/sources.hpp"
 
 namespace webhooks_test {
 
@@ -26,19 +28,21 @@ TEST_CASE("all fields of webhooks are parsed, and the printed form parses to the
       R"([{url: "http://127.0.0.1:5000/a?b=c"}, {url: "http://localhost", types: [ring-*, app-up], secret_file: '/a "b'},
           {url: "https://events.example.com/x", ca_file: /etc/ca.pem}, {url: /ring/events}])");
   REQUIRE(found.problems.empty());
-  REQUIRE(found.webhooks.size() == 4);
-  CHECK(found.webhooks[0].url == "http://127.0.0.1:5000/a?b=c");
-  CHECK(found.webhooks[0].types.empty());
-  CHECK(found.webhooks[1].types == std::vector<std::string>{"ring-*", "app-up"});
-  CHECK(found.webhooks[1].secret_file == "/a \"b");
-  CHECK(found.webhooks[2].ca_file == "/etc/ca.pem");
-  CHECK(found.webhooks[3].url == "/ring/events");
-  std::string text;
-  for (const auto& hook : found.webhooks) text += (text.empty() ? "[" : ", ") + config::print_webhook(hook);
-  const auto again = config::read_webhooks(text + "]");
-  REQUIRE(again.problems.empty());
-  CHECK(again.webhooks == found.webhooks);
-  CHECK(config::read_webhooks("[]").webhooks.empty());
+  REQUIRE(found.value.size() == 4);
+  CHECK(found.value[0].url == "http://127.0.0.1:5000/a?b=c");
+  CHECK(found.value[0].types.empty());
+  CHECK(found.value[1].types == std::vector<std::string>{"ring-*", "app-up"});
+  CHECK(found.value[1].secret_file == "/a \"b");
+  CHECK(found.value[2].ca_file == "/etc/ca.pem");
+  CHECK(found.value[3].url == "/ring/events");
+  config::Loaded loaded;
+  loaded.config.events.webhooks = found.value;
+  const auto again = config::load(std::vector<std::string>{"-c", "shown.yaml"}, {}, [&](const std::string&) {
+    return Result<std::string>(config::show(loaded, false));
+  });
+  REQUIRE(again.has_value());
+  CHECK(again->config.events.webhooks == found.value);
+  CHECK(config::read_webhooks("[]").value.empty());
 }
 
 TEST_CASE("a URL is http for this host, https for any host, or a path of the app") {

@@ -72,8 +72,7 @@ TEST_CASE("each notice logs one line") {
        "debug full_sync peer=10.0.0.1:7601 reverse=true members=5\n"},
       {swim::Damped{5120, 60000},
        "warn damped score=5120 ms=60000 meaning=\"this member left and returned too often; it stays out of "
-       "the ring for this time\" remedy=\"find out why it or its app fails; gossip.damping.* sets the "
-       "limits\"\n"},
+       "the ring for this time\" remedy=\"find out why it or its app fails; see gossip.damping.enabled\"\n"},
       {swim::DampingEnded{}, "info damping_ended\n"},
       {swim::NameConflict{"a", "10.0.0.1:7601", "10.0.0.2:7601"},
        "error name_conflict name=a address=10.0.0.1:7601 other_address=10.0.0.2:7601 remedy=\"two live "

@@ -79,7 +79,7 @@ TEST_CASE("what outlives the instance is kept in the slot's folder, unless the u
   CHECK(std::ranges::count(plan->daemon_arguments, "--node-data-dir=/state/shop/1") == 1);
   for (const Words& words : {Words{}, Words{"--node-data-dir", "/mine"}}) {
     const auto loaded = config::load(words, {}, config::read_file);
-    CHECK(run::keeps_by_itself(*loaded) == words.empty());
+    CHECK(run::uses_slot_folder(*loaded) == words.empty());
   }
 }
 
@@ -145,8 +145,8 @@ TEST_CASE("a listener without a port is refused, since the app could not be told
 }
 
 TEST_CASE("text becomes a name by replacing what a name cannot hold") {
-  CHECK(run::plain("my app/2.0_x-y", 63) == "my-app-2.0_x-y");
-  CHECK(run::plain("abcdef", 3) == "abc");
+  CHECK(run::as_name("my app/2.0_x-y", 63) == "my-app-2.0_x-y");
+  CHECK(run::as_name("abcdef", 3) == "abc");
 }
 
 TEST_CASE("every folder's name makes an app-id") {

@@ -1,8 +1,4 @@
-// Boost.Program_options, which parses the flags of `agent` (config/flags.cpp), would need more code here. It
-// rejects empty values (--data=) and values that begin with a dash (--addr -n), and it does not separate the
-// arguments after --.
-#include "daemon/cli/arguments.hpp"
-
+// Reads the name and the flags of a command from its help text, and checks a command line against them.
 #include <algorithm>
 
 #include "daemon/base/text.hpp"
@@ -25,8 +21,9 @@ std::optional<Flag> read_flag(std::string_view line) {
   const auto end = line.find("  ", 6);
   const std::string_view form = line.substr(6, end - 6);
   const auto blank = std::min(form.find(' '), form.size());
-  return Flag{form.substr(0, blank), line[2] == '-' ? line[3] : '\0',
-              form.substr(std::min(blank + 1, form.size())), line.substr(line.find_first_not_of(' ', end))};
+  return Flag{std::string(form.substr(0, blank)), line[2] == '-' ? line[3] : '\0',
+              std::string(form.substr(std::min(blank + 1, form.size()))),
+              line.substr(line.find_first_not_of(' ', end))};
 }
 
 void add_flags(std::string_view text, std::vector<Flag>& out) {
@@ -37,30 +34,14 @@ void add_flags(std::string_view text, std::vector<Flag>& out) {
   }
 }
 
-// An argument that begins with a dash, and the value that is attached to it.
-struct GivenFlag {
-  std::string name;
-  std::optional<std::string> value;
-};
-
-GivenFlag split_flag(const std::string& text) {
-  if (!text.starts_with("--"))
-    return {text.substr(0, 2), text.size() > 2 ? std::optional(text.substr(2)) : std::nullopt};
-  const auto equals = text.find('=');
-  return {text.substr(0, equals),
-          equals == text.npos ? std::nullopt : std::optional(text.substr(equals + 1))};
-}
-
 std::string unknown_flag(const Command& command, const std::vector<Flag>& flags, const std::string& name) {
-  std::vector<std::string> names;
-  for (const Flag& flag : flags) names.emplace_back(flag.name);
-  const std::string meant = closest(name, names);
-  return "unknown flag " + name + (meant.empty() ? "" : "; did you mean " + meant + "?") + " (`ringside " +
+  const std::string suggestion = config::suggest_flag(flags, name);
+  return "unknown flag " + name + (suggestion.empty() ? "" : "; " + suggestion) + " (`ringside " +
          std::string(command.name()) + " --help` lists all)";
 }
 
 // Checks the usage line: "KEY /path" takes two words, "[NAME]" at most one, "PEER..." one or more.
-void check_count(const Command& command, std::size_t count, const std::vector<std::string>& words) {
+void check_count(const Command& command, const std::vector<std::string>& words) {
   std::size_t least = 0, most = 0;
   for (const std::string& word : split(command.words(), ' ')) {
     if (word.starts_with('-')) break;
@@ -69,8 +50,8 @@ void check_count(const Command& command, std::size_t count, const std::vector<st
   }
   const std::string form = "; usage: ringside " + std::string(command.name()) +
                            (command.words().empty() ? "" : " ") + std::string(command.words());
-  if (count < least) throw Stop(usage, "missing argument" + form);
-  if (count > most) throw Stop(usage, "unexpected argument '" + words[most] + "'" + form);
+  if (words.size() < least) throw Stop(usage, "missing argument" + form);
+  if (words.size() > most) throw Stop(usage, "unexpected argument '" + words[most] + "'" + form);
 }
 
 }  // namespace
@@ -144,44 +125,34 @@ Millis Arguments::duration(std::string_view flag, Millis otherwise, Millis least
                         *text + "'");
 }
 
+void Arguments::allow_one_of(std::initializer_list<std::string_view> names) const {
+  std::vector<std::string_view> given;
+  std::ranges::copy_if(names, std::back_inserter(given), [this](std::string_view name) { return has(name); });
+  if (given.size() > 1)
+    throw Stop(usage, std::string(given[0]) + " cannot be combined with " + std::string(given[1]));
+}
+
 Arguments parse_arguments(const Command& command, std::span<const char* const> args) {
   const std::vector<Flag> flags = command.flags();
+  const auto line =
+      value_of(config::parse_command_line(flags, std::vector<std::string>(args.begin(), args.end())));
   Arguments parsed;
-  bool flags_end = false;
-  for (std::size_t i = 0; i < args.size(); ++i) {
-    const std::string text = args[i];
-    if (!flags_end && text == "--") {
-      flags_end = true;
-      if (!command.starts) continue;
-      parsed.command.assign(args.begin() + static_cast<std::ptrdiff_t>(i) + 1, args.end());
-      break;
-    }
-    if (flags_end || text.size() < 2 || text[0] != '-') {
-      (command.settings ? parsed.rest : parsed.words).push_back(text);
-      continue;
-    }
-    GivenFlag given = split_flag(text);
-    const auto flag = std::ranges::find_if(flags, [&](const Flag& each) {
-      return each.name == given.name || (given.name[1] != '-' && each.letter == given.name[1]);
-    });
-    if (flag == flags.end()) {
-      if (!command.settings) throw Stop(usage, unknown_flag(command, flags, given.name));
-      parsed.rest.push_back(text);
-      continue;
-    }
-    const std::string name(flag->name);
-    if (flag->value.empty() && given.value) throw Stop(usage, name + " takes no value");
-    if (!flag->value.empty() && !given.value) {
-      if (i + 1 == args.size())
-        throw Stop(usage, name + " needs a value: " + given.name + " " + std::string(flag->value));
-      given.value = args[++i];
-    }
-    parsed.flags.emplace_back(flag->name, given.value.value_or(""));
+  auto& others = command.settings ? parsed.rest : parsed.words;
+  for (const auto& [flag, name, value, written] : line.tokens) {
+    if (flag == nullptr && !name.empty() && !command.settings)
+      throw Stop(usage, unknown_flag(command, flags, name));
+    if (flag == nullptr)
+      others.push_back(written.front());
+    else if (value || flag->value.empty())
+      parsed.flags.emplace_back(flag->name, value.value_or(""));
+    else
+      throw Stop(usage, flag->name + " needs a value: " + name + " " + flag->value);
   }
+  std::ranges::copy(line.after_dashes, std::back_inserter(command.starts ? parsed.command : others));
   const std::string output = parsed.get("--output").value_or("table");
   if (std::ranges::find(output_formats, output) == output_formats.end())
     throw Stop(usage, "--output is table, json or jsonl, not '" + output + "'");
-  if (!command.settings && !parsed.has("--help")) check_count(command, parsed.words.size(), parsed.words);
+  if (!command.settings && !parsed.has("--help")) check_count(command, parsed.words);
   return parsed;
 }
 

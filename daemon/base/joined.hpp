@@ -1,0 +1,21 @@
+// Joins a range into one text. Pure.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace ringside {
+
+// Returns `text_of` each item, with `separator` between them. An empty range gives an empty text.
+template <class Range, class TextOf = std::identity>
+[[nodiscard]] std::string joined(const Range& items, std::string_view separator, TextOf text_of = {}) {
+  std::string out;
+  std::string_view before;
+  for (const auto& item : items)
+    out.append(std::exchange(before, separator)).append(std::invoke(text_of, item));
+  return out;
+}
+
+}  // namespace ringside

@@ -1,0 +1,48 @@
+// The one parser of command lines, for the flags of the daemon and of all commands. It accepts --name value,
+// --name=value, -n 3 and -n3. Names are never abbreviated. A value may begin with one dash; one that begins
+// with two is written --name=--value. Pure.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "daemon/base/result.hpp"
+
+namespace ringside::config {
+
+struct Flag {
+  std::string name;   // "--owners"
+  char letter = 0;    // 'n' for -n; 0: none
+  std::string value;  // placeholder of its value, "N"; empty: it needs none
+  std::string_view help;
+  bool optional_value = false;  // it needs no value, but takes one: --insecure, --insecure false
+};
+
+// A word, or a flag with its value.
+struct Token {
+  const Flag* flag = nullptr;        // null: a word or an unknown flag
+  std::string name;                  // of the flag as written, "-n"; empty: a word
+  std::optional<std::string> value;  // of the flag; may be missing although the flag needs one
+  std::vector<std::string> written;  // the one or two arguments that it consists of
+};
+
+struct CommandLine {
+  std::vector<Token> tokens;
+  std::vector<std::string> after_dashes;  // the arguments after --
+};
+
+// Tokens point into `flags`. The only error is a value for a flag that takes none. Unknown flags and missing
+// values are left to the caller, which can report all of them.
+[[nodiscard]] Result<CommandLine, std::string> parse_command_line(std::span<const Flag> flags,
+                                                                  std::span<const std::string> arguments);
+
+// "did you mean --name?" for an unknown flag; empty: no flag is similar.
+[[nodiscard]] std::string suggest_flag(std::span<const Flag> flags, const std::string& unknown);
+
+// The flags of `ringside agent`: --config, and the flag and the alias of each option.
+[[nodiscard]] std::vector<Flag> setting_flags();
+
+}  // namespace ringside::config
