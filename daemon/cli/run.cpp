@@ -3,10 +3,8 @@
 
 #include <unistd.h>
 
-#include <algorithm>
 #include <csignal>
 #include <filesystem>
-#include <optional>
 #include <span>
 
 #include "daemon/base/limits.hpp"

@@ -1,7 +1,5 @@
 #include "daemon/config/changes.hpp"
 
-#include <utility>
-
 #include "daemon/config/show.hpp"
 #include "daemon/config/sources.hpp"
 

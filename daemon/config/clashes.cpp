@@ -139,8 +139,8 @@ class ClashFinder {
       clash(setting("app.health.path"), protocol, "only apps that speak HTTP/1.1 are asked for a page",
             "leave the path out; other apps are asked in their own protocol");
     if (!config_.drain.app_path.empty())
-      clash(setting("drain.app_path"), protocol, "only apps that speak HTTP/1.1 are told",
-            "leave the path out; GET /v1/events tells of a drain too");
+      clash(setting("drain.app_path"), protocol, "only apps that speak HTTP/1.1 are notified",
+            "leave the path out; GET /v1/events also reports a drain");
   }
 
   void ingress() {

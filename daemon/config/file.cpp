@@ -2,7 +2,6 @@
 // value.
 #include <yaml-cpp/yaml.h>
 
-#include <algorithm>
 #include <map>
 
 #include "daemon/config/sources.hpp"

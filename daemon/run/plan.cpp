@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <set>
 
 #include "daemon/base/address.hpp"
 #include "daemon/base/limits.hpp"
@@ -80,7 +81,7 @@ class PlanBuilder {
     if (!config.listen.dapr.empty()) choose_dapr(config.listen.dapr.front());
     plan_.app = config.app.address;
     if (plan_.app.empty()) {
-      const std::string port = std::to_string(ports_.any());
+      const std::string port = std::to_string(any_port());
       plan_.app = "localhost:" + port;  // an app may listen on either loopback
       add("--app-port", port);
     }
@@ -103,12 +104,20 @@ class PlanBuilder {
     plan_.daemon_arguments.push_back(std::string(flag) + "=" + value);
   }
 
+  // A port stays free until the processes start, so Ports::any may return it twice.
+  std::uint16_t any_port() {
+    std::uint16_t port = 0;
+    do port = ports_.any();
+    while (port != 0 && !chosen_.insert(port).second);
+    return port;
+  }
+
   // Unless the user sets a port, each instance gets its own: Dapr's default port or a following one.
   void choose_dapr(const std::string& wanted) {
     plan_.dapr = wanted;
     if (wanted != config::dapr_address) return;
     const auto port = static_cast<std::uint16_t>(dapr_port + input_.slot - 1);
-    plan_.dapr = "127.0.0.1:" + std::to_string(ports_.is_free(port) ? port : ports_.any());
+    plan_.dapr = "127.0.0.1:" + std::to_string(ports_.is_free(port) ? port : any_port());
     std::erase(plan_.daemon_arguments, "--dapr");
     add("--listen-dapr", plan_.dapr);
   }
@@ -123,7 +132,7 @@ class PlanBuilder {
       return reachable_address(*address);
     }
     const auto wanted = static_cast<std::uint16_t>(first_port + 2 * (input_.slot - 1) + offset);
-    const Address address{"127.0.0.1", ports_.is_free(wanted) ? wanted : ports_.any(), ""};
+    const Address address{"127.0.0.1", ports_.is_free(wanted) ? wanted : any_port(), ""};
     add(flag, address.to_string());
     return address;
   }
@@ -131,6 +140,7 @@ class PlanBuilder {
   const PlanInput& input_;
   const Ports& ports_;
   Plan plan_;
+  std::set<std::uint16_t> chosen_;
 };
 
 }  // namespace

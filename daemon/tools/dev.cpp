@@ -263,7 +263,7 @@ class Dev {
     if (added.app.words.empty()) added.app.words = {run::own_program(), "echo"};
     hosts_.push_back(std::move(added));
     std::ofstream(seeds_file, std::ios::app) << plan->peer << "\n";
-    if (number == 1) say("http://" + plan->api + "/ui shows the cluster in a browser");
+    if (number == 1) say(plan->api + "/ui shows the cluster in a browser");
   }
 
   // --- requests to the nodes
@@ -397,7 +397,7 @@ class Dev {
 };
 
 // Options that differ from node to node cannot be set for all of them.
-void refuse_options_of_a_node(const config::Loaded& loaded) {
+void refuse_per_node_options(const config::Loaded& loaded) {
   for (const std::string_view path :
        {"node.name", "listen.api", "listen.peer", "listen.ingress", "listen.tchannel", "advertise",
         "join.seeds", "app.address", "node.data_dir"})
@@ -413,7 +413,7 @@ int dev(Terminal& terminal, const Arguments& arguments) {
   std::erase_if(terminal.environment,
                 [](const auto& variable) { return variable.first == "RINGSIDE_NODE_DATA_DIR"; });
   const config::Loaded loaded = load_settings(terminal, arguments.rest);
-  refuse_options_of_a_node(loaded);
+  refuse_per_node_options(loaded);
   const auto nodes = static_cast<int>(arguments.number("--nodes", 3, 1, limits::dev_nodes));
   return Dev(terminal, arguments, loaded, nodes).run();
 }

@@ -1,6 +1,5 @@
 // simulate: a cluster with the daemon's own gossip and ring code in virtual time, with the user's settings.
 // No daemon is asked.
-#include <algorithm>
 #include <charconv>
 #include <cmath>
 #include <cstdio>

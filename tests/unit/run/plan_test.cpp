@@ -22,11 +22,12 @@ struct Made {
   [[nodiscard]] Result<run::Plan, std::string> plan() const {
     const auto loaded = config::load(arguments, environment, config::read_file);
     REQUIRE(loaded.has_value());
-    std::uint16_t next = 20'000;
+    int offers = 0;
     return run::make_plan(
         {arguments, *loaded, environment, "shop", "shop-1f2e", "my host", slot, "/run/shop/1.seeds",
          data_dir},
-        {[this](std::uint16_t port) { return !taken.contains(port); }, [&] { return next++; }});
+        {[this](std::uint16_t port) { return !taken.contains(port); },
+         [&] { return static_cast<std::uint16_t>(20'000 + offers++ / 2); }});  // each port twice
   }
 };
 
@@ -86,6 +87,7 @@ TEST_CASE("what outlives the instance is kept in the slot's folder, unless the u
 TEST_CASE("a port that is taken is replaced by any other") {
   const auto plan = Made{.arguments = {}, .taken = {7600}}.plan();
   CHECK(plan->api == "http://127.0.0.1:20000");
+  CHECK(plan->app == "localhost:20001");
   CHECK(plan->peer == "127.0.0.1:7601");
 }
 
