@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <iterator>
 #include <limits>
+#include <map>
 #include <memory>
 
 #include "daemon/base/text.hpp"
@@ -45,11 +46,16 @@ struct Loader {
 };
 
 // Sorts the problems of the file by line. The other problems follow in their original order.
-std::vector<Problem> sorted_by_line(std::vector<Problem> problems) {
-  std::ranges::stable_sort(problems, {}, [](const Problem& problem) {
-    return std::pair(problem.line == 0 ? std::numeric_limits<int>::max() : problem.line, problem.column);
-  });
-  return problems;
+std::vector<Problem> sorted_by_line(const std::vector<Problem>& problems) {
+  // Keeps the order of equal keys. Clang warns about std::stable_sort of libstdc++ 12.
+  std::multimap<std::pair<int, int>, Problem> sorted;
+  for (const auto& problem : problems)
+    sorted.emplace(
+        std::pair(problem.line == 0 ? std::numeric_limits<int>::max() : problem.line, problem.column),
+        problem);
+  std::vector<Problem> result;
+  for (const auto& [place, problem] : sorted) result.push_back(problem);
+  return result;
 }
 
 // It changes no setting that is an option, so it cannot override what the user has set.
