@@ -10,6 +10,7 @@ import pytest
 from xdist.scheduler import LoadFileScheduling
 
 import processes
+from results import NEXT_REASON
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 FRAMES_SHOWN = 4
@@ -49,11 +50,15 @@ def pytest_xdist_make_scheduler(config, log):
 
 
 @pytest.fixture(scope="module", autouse=True)
-def end_of_file():
-    """A worker runs many files. pytest does not call what `unittest.addModuleCleanup` has registered."""
+def end_of_file(request):
+    """A worker runs many files. pytest does not call what `unittest.addModuleCleanup` has registered, and ignores the errors of
+    `addClassCleanup`."""
     yield
     unittest.doModuleCleanups()
     processes.release_ports()
+    for each in vars(request.module).values():
+        for _, error, _ in getattr(each, "tearDown_exceptions", []) if isinstance(each, type) else []:
+            raise error
 
 
 @pytest.fixture(autouse=True)
@@ -79,7 +84,7 @@ def sub_tests(request):
                 first.add_note(f"also in the subtest ({name}): {error!r:.200}")
             raise first
         if skipped:
-            raise skipped[0]
+            raise unittest.SkipTest(NEXT_REASON.join(dict.fromkeys(map(str, skipped))))
 
     if isinstance(test, unittest.TestCase):
         test.subTest = sub_test

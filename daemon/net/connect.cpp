@@ -32,11 +32,12 @@ struct Connector::State : std::enable_shared_from_this<State> {
   using Endpoint = boost::asio::generic::stream_protocol::endpoint;
 
   State(boost::asio::io_context& context, Timers& timers, const std::vector<Address>& to, Duration time,
-        OnDone done)
+        OnDone done, Duration pause)
       : io(context),
         on_done(std::move(done)),
         timeout(time),
-        over(timers, [this] { finish(make_error_code(Errc::timed_out)); }),
+        error_pause(pause),
+        over(timers, [this] { finish(pending == 0 ? failure : make_error_code(Errc::timed_out)); }),
         next(timers, [this] { dial_next(); }),
         again(timers, [this] { dial_unix(); }) {
     endpoints.reserve(to.size());
@@ -53,7 +54,7 @@ struct Connector::State : std::enable_shared_from_this<State> {
   }
 
   void start() {
-    if (endpoints.empty()) return finish(boost::asio::error::host_not_found);
+    if (endpoints.empty()) return fail(boost::asio::error::host_not_found);
     over.after(timeout);
     dial_next();
   }
@@ -87,7 +88,13 @@ struct Connector::State : std::enable_shared_from_this<State> {
     close(sockets[index]);
     if (!failure || !nobody_listens(failure)) failure = error;
     if (sockets.size() < endpoints.size()) return dial_next();
-    if (pending == 0) finish(failure);
+    if (pending == 0) fail(failure);
+  }
+
+  void fail(boost::system::error_code error) {
+    failure = error;
+    if (nobody_listens(error) || error_pause == Duration::zero()) return finish(error);
+    over.after(error_pause);
   }
 
   // A unix connect is never in progress: it succeeds or fails at once. A full accept queue gives EAGAIN
@@ -133,7 +140,7 @@ struct Connector::State : std::enable_shared_from_this<State> {
 
   boost::asio::io_context& io;
   OnDone on_done;
-  const Duration timeout;
+  const Duration timeout, error_pause;
   std::vector<Endpoint> endpoints;
   std::vector<Socket> sockets;  // one for each endpoint that was dialled; never moved
   std::size_t pending = 0;      // attempts in progress
@@ -144,8 +151,8 @@ struct Connector::State : std::enable_shared_from_this<State> {
 };
 
 Connector::Connector(boost::asio::io_context& io, Timers& timers, const std::vector<Address>& to,
-                     Duration timeout, OnDone done)
-    : state_(std::make_shared<State>(io, timers, to, timeout, std::move(done))) {
+                     Duration timeout, OnDone done, Duration error_pause)
+    : state_(std::make_shared<State>(io, timers, to, timeout, std::move(done), error_pause)) {
   boost::asio::post(io, [state = state_] {
     if (state->on_done) state->start();
   });

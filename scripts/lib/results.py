@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 # The reader of a CI log may see only its last 180 lines. All failures share FAILURE_LINES of them.
 FAILURE_LINES = 150
 FEWEST_LINES, MOST_LINES = 4, 40  # of one failure
+NEXT_REASON = "; also skipped: "  # between the reasons of a test's subtests
 NAMES_SHOWN = 3  # of the tests that failed with the same text
 
 
@@ -62,8 +63,8 @@ def of_catch(where, binary, file):
             running = test if event == "start" else None
             if running:
                 continue
-            # Catch 2 knows no skipped cases. Ours print "skipped: NAME: REASON".
-            skip = case.findtext("OverallResult/StdOut", "").partition(f"skipped: {case.get('name')}: ")[2]
+            # Catch 2 knows no skipped cases. Ours print "skipped: REASON" to std::cout.
+            skip = case.findtext("OverallResult/StdOut", "").partition("skipped: ")[2]
             if case.find("OverallResult").get("success") != "true":
                 yield Result(where, test, "failed", "\n".join(catch_lines(case)))
             else:
@@ -103,8 +104,12 @@ def of_ctest(where, junit, catch_folder):
 def unlisted_skips(results, file):
     """A test that is skipped because a tool could not be installed would otherwise be missed for ever."""
     listed = [line for line in file.read_text(encoding="utf-8").splitlines() if line and not line.startswith("#")]
+
+    def is_listed(test, reason):
+        return any(re.search(pattern, f"{test}: {reason}") for pattern in listed)
+
     return [result._replace(outcome="failed", text=f"a skip that {file.name} does not list: {result.text}") for result in results
-            if result.outcome == "skipped" and not any(re.search(pattern, f"{result.test}: {result.text}") for pattern in listed)]
+            if result.outcome == "skipped" and not all(is_listed(result.test, reason) for reason in result.text.split(NEXT_REASON))]
 
 
 def count(results):

@@ -2,8 +2,8 @@
 #pragma once
 
 #include <boost/asio/io_context.hpp>
-#include <cstdio>
 #include <cstdlib>
+#include <iostream>
 #include <memory>
 #include <string_view>
 #include <utility>
@@ -20,7 +20,7 @@ inline std::unique_ptr<net::Uring> chosen_uring(
   if (uring) return std::move(*uring);
   static bool told = false;
   if (!std::exchange(told, true))
-    std::printf("skipped: the data plane on io_uring: %s\n", uring.error().c_str());
+    std::cout << "skipped: the data plane on io_uring: " << uring.error() << "\n";
   return nullptr;
 }
 

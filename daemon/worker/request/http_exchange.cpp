@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "daemon/base/limits.hpp"
-#include "daemon/net/connect.hpp"
 #include "daemon/routes/decide.hpp"
 #include "daemon/worker/held_keys.hpp"
 #include "daemon/worker/load.hpp"
@@ -492,15 +491,11 @@ void HttpExchange::ask_other_app() {
   attempt_began();
 }
 
-void HttpExchange::app_unreachable(boost::system::error_code error) {
-  const std::string why = error.message();
+void HttpExchange::app_unreachable(const std::string& why, bool nobody_listens) {
   if (!asked_.other_app.empty())
     return answer(problem(Code::peer_unreachable, "the ringside of " + asked_.other_app + ": " + why));
   last_failure_ = why;
-  const bool nobody_listens = net::nobody_listens(error);
   const bool busy = context_.view->app.state == api::AppState::up && !nobody_listens;
-  // Other errors, such as a lack of descriptors, occur at once. So the next attempt needs a pause.
-  if (busy && error != make_error_code(Errc::timed_out)) return failed(Outcome::not_executed, why);
   const bool may_wait = body_.replayable() && context_.restart_queue->may_wait(*this, nobody_listens);
   act(request_.app_unreachable(facts(), busy, may_wait));
 }

@@ -98,9 +98,11 @@ api::Problem HttpExchange::problem_of(const forward::GiveUp& end) const {
     case Failure::no_connection:
       if (!local)
         return problem(Code::peer_unreachable, receiver() + " took no connection within the request's time");
-      return problem(Code::overloaded, app +
-                                           " took no connection within the request's time; more may wait for "
-                                           "it than its accept queue holds");
+      return problem(Code::overloaded,
+                     app +
+                         " took no connection within the request's time; more may wait for "
+                         "it than its accept queue holds" +
+                         (last_failure_.empty() ? "" : " (the last error: " + last_failure_ + ")"));
     case Failure::no_answer: return problem(Code::timeout, "no answer within the request's time");
     case Failure::delayed: return problem(Code::timeout, "late on purpose (/v1/faults)");
     case Failure::leaving:

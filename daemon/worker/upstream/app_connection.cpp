@@ -37,15 +37,18 @@ AppConnection::AppConnection(Context& context, AppPool& pool, int moves)
 AppConnection::~AppConnection() = default;
 
 void AppConnection::connect(const std::vector<Address>& app) {
-  connector_.emplace(context_.io, context_.timers, app, context_.config.app.connect_timeout,
-                     [this](Result<net::Socket> socket) { on_connected(std::move(socket)); });
+  connector_.emplace(
+      context_.io, context_.timers, app, context_.config.app.connect_timeout,
+      [this](Result<net::Socket> socket) { on_connected(std::move(socket)); },
+      limits::out_of_descriptors_pause);
 }
 
 void AppConnection::on_connected(Result<net::Socket> socket) {
   if (!socket) {
+    const auto error = socket.error();
     HttpExchange& served = detach();
     close();
-    return served.app_unreachable(socket.error());
+    return served.app_unreachable(error.message(), net::nobody_listens(error));
   }
   stream_.emplace(std::move(*socket), *this, reply_buffer_max);
   stream_->read();

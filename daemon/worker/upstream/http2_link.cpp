@@ -89,9 +89,11 @@ Http2Link::Http2Link(Context& context, To to, std::string target, const std::vec
       member_(to == To::peer ? context.name_of(target_) : std::string()),
       on_closed_(std::move(on_closed)),
       session_(http2::Role::client, to == To::peer ? context.peer_settings(member_) : app_settings, *this),
-      connector_(context.io, context.timers, at,
-                 to == To::peer ? Duration(limits::peer_connect_time) : context.config.app.connect_timeout,
-                 [this](Result<net::Socket> socket) { on_connected(std::move(socket)); }),
+      connector_(
+          context.io, context.timers, at,
+          to == To::peer ? Duration(limits::peer_connect_time) : context.config.app.connect_timeout,
+          [this](Result<net::Socket> socket) { on_connected(std::move(socket)); },
+          to == To::peer ? Duration::zero() : limits::out_of_descriptors_pause),
       greeting_timer_(context.timers, [this] { too_slow(); }),
       watch_(context.timers, *this) {
   if (to_ == To::peer) session_.take_output(greeting_);
@@ -308,7 +310,7 @@ void Http2Link::not_opened(boost::system::error_code error) {
     HttpExchange* exchange = &stream->detach();
     switch (to_) {
       case To::peer: exchange->failed(forward::Outcome::not_executed, why); break;
-      case To::app: exchange->app_unreachable(error); break;
+      case To::app: exchange->app_unreachable(why, net::nobody_listens(error)); break;
     }
   }
 }

@@ -56,7 +56,7 @@ TEST_CASE("a merge patch keeps the fields that it does not name, and null remove
 }
 
 TEST_CASE("an invalid label, weight or field in a patch is refused with the reason") {
-  CHECK_THAT(refusal(R"({"labels":{"__identity":"x"}})"), Contains("keys that start with __ are ours"));
+  CHECK_THAT(refusal(R"({"labels":{"__identity":"x"}})"), Contains("keys that start with __ are reserved"));
   CHECK_THAT(refusal(R"({"labels":{"a=b":"x"}})"), Contains("a key has no ="));
   CHECK_THAT(refusal(R"({"labels":{"a":5}})"), Contains("neither a text nor null"));
   CHECK_THAT(refusal(R"({"labels":{"":"x"}})"), Contains("a label needs a key"));

@@ -22,11 +22,12 @@ struct Made {
   [[nodiscard]] Result<run::Plan, std::string> plan() const {
     const auto loaded = config::load(arguments, environment, config::read_file);
     REQUIRE(loaded.has_value());
-    std::uint16_t next = 20'000;
+    int offers = 0;
     return run::make_plan(
         {arguments, *loaded, environment, "shop", "shop-1f2e", "my host", slot, "/run/shop/1.seeds",
          data_dir},
-        {[this](std::uint16_t port) { return !taken.contains(port); }, [&] { return next++; }});
+        {[this](std::uint16_t port) { return !taken.contains(port); },
+         [&] { return static_cast<std::uint16_t>(20'000 + offers++ / 2); }});  // each port twice
   }
 };
 
@@ -79,13 +80,14 @@ TEST_CASE("what outlives the instance is kept in the slot's folder, unless the u
   CHECK(std::ranges::count(plan->daemon_arguments, "--node-data-dir=/state/shop/1") == 1);
   for (const Words& words : {Words{}, Words{"--node-data-dir", "/mine"}}) {
     const auto loaded = config::load(words, {}, config::read_file);
-    CHECK(run::keeps_by_itself(*loaded) == words.empty());
+    CHECK(run::uses_slot_folder(*loaded) == words.empty());
   }
 }
 
 TEST_CASE("a port that is taken is replaced by any other") {
   const auto plan = Made{.arguments = {}, .taken = {7600}}.plan();
   CHECK(plan->api == "http://127.0.0.1:20000");
+  CHECK(plan->app == "localhost:20001");
   CHECK(plan->peer == "127.0.0.1:7601");
 }
 
@@ -145,8 +147,8 @@ TEST_CASE("a listener without a port is refused, since the app could not be told
 }
 
 TEST_CASE("text becomes a name by replacing what a name cannot hold") {
-  CHECK(run::plain("my app/2.0_x-y", 63) == "my-app-2.0_x-y");
-  CHECK(run::plain("abcdef", 3) == "abc");
+  CHECK(run::as_name("my app/2.0_x-y", 63) == "my-app-2.0_x-y");
+  CHECK(run::as_name("abcdef", 3) == "abc");
 }
 
 TEST_CASE("every folder's name makes an app-id") {

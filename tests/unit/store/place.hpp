@@ -25,7 +25,7 @@ inline std::string with_setting(const std::string& url, const std::string& setti
 // Catch cannot skip test cases. scripts/lib/run_tests.py counts those that print this line.
 inline bool is_without_postgres() {
   if (std::getenv("RINGSIDE_TEST_POSTGRES") != nullptr) return false;
-  std::cout << "skipped: " << Catch::getResultCapture().getCurrentTestName() << ": there is no PostgreSQL\n";
+  std::cout << "skipped: there is no PostgreSQL\n";
   return true;
 }
 
