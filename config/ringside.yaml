@@ -97,14 +97,16 @@ gossip:
   # DURATION, 10ms to 1m. Default 200ms: Ringpop's value. Five pings a second find a dead member
   # quickly.
   period: 200ms
-  # Maximum time to wait for the answer to a ping.
+  # Maximum time to wait for the answer to a ping. Where answers are fast, the wait shrinks to
+  # 300ms.
   # DURATION, 10ms to 1m. Default 1.5s: Ringpop's value.
   ping_timeout: 1.5s
   # Timeout of an indirect ping. It includes the helper's own ping, so it must not be shorter than
   # gossip.ping_timeout.
   # DURATION, 10ms to 5m. Default 5s: Ringpop's value.
   ping_req_timeout: 5s
-  # Time that a suspect has to refute before it is declared faulty and its keys move.
+  # Time that a suspect has to refute before it is declared faulty and its keys move. Until other
+  # members confirm the suspicion, it has up to six times as long.
   # DURATION, 100ms to 10m. Default 5s: Ringpop's value: 25 periods, enough for a refutation to
   # cross a large cluster.
   suspect_timeout: 5s
@@ -139,8 +141,9 @@ gossip:
     # true|false. Default true: each return moves its keys twice.
     enabled: true
   # ringpop: send only Ringpop's messages, with its fixed timeouts. It switches off Lifeguard, early
-  # news of deaths, fast healing and the checks of new members. gossip.proof_of_death and
-  # gossip.damping.enabled are not affected.
+  # news of deaths, fast healing, the checks of new members and the nonce of labels. A cluster with
+  # Ringpop members does not need it. gossip.proof_of_death and gossip.damping.enabled are not
+  # affected.
   # ringside|ringpop. Default ringside: failures are noticed sooner and false alarms are rarer, also
   # among Ringpop members.
   profile: ringside

@@ -146,7 +146,8 @@ Arguments parse_arguments(const Command& command, std::span<const char* const> a
     else if (value || flag->value.empty())
       parsed.flags.emplace_back(flag->name, value.value_or(""));
     else
-      throw Stop(usage, flag->name + " needs a value: " + name + " " + flag->value);
+      throw Stop(usage, flag->name + " needs a value: " + name + " " + flag->value + ", or " + flag->name +
+                            "=" + flag->value + " if it begins with --");
   }
   std::ranges::copy(line.after_dashes, std::back_inserter(command.starts ? parsed.command : others));
   const std::string output = parsed.get("--output").value_or("table");

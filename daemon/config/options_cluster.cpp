@@ -139,7 +139,8 @@ const std::array rows = {
            .reason = "Ringpop's value. Five pings a second find a dead member quickly.",
            .range = {10, minute}},
     Option{.path = RINGSIDE_OPTION(gossip.ping_timeout),
-           .help = "Maximum time to wait for the answer to a ping.",
+           .help = "Maximum time to wait for the answer to a ping. Where answers are fast, the wait shrinks "
+                   "to 300ms.",
            .reason = "Ringpop's value.",
            .range = {10, minute}},
     Option{.path = RINGSIDE_OPTION(gossip.ping_req_timeout),
@@ -148,7 +149,8 @@ const std::array rows = {
            .reason = "Ringpop's value.",
            .range = {10, 5 * minute}},
     Option{.path = RINGSIDE_OPTION(gossip.suspect_timeout),
-           .help = "Time that a suspect has to refute before it is declared faulty and its keys move.",
+           .help = "Time that a suspect has to refute before it is declared faulty and its keys move. Until "
+                   "other members confirm the suspicion, it has up to six times as long.",
            .reason = "Ringpop's value: 25 periods, enough for a refutation to cross a large cluster.",
            .range = {100, 10 * minute}},
     Option{.path = RINGSIDE_OPTION(gossip.checksum),
@@ -176,7 +178,8 @@ const std::array rows = {
            .reason = "each return moves its keys twice."},
     Option{.path = RINGSIDE_OPTION(gossip.profile),
            .help = "ringpop: send only Ringpop's messages, with its fixed timeouts. It switches off "
-                   "Lifeguard, early news of deaths, fast healing and the checks of new members. "
+                   "Lifeguard, early news of deaths, fast healing, the checks of new members and the nonce "
+                   "of labels. A cluster with Ringpop members does not need it. "
                    "gossip.proof_of_death and gossip.damping.enabled are not affected.",
            .reason = "failures are noticed sooner and false alarms are rarer, also among Ringpop members."},
     Option{.path = RINGSIDE_OPTION(ring.points),

@@ -1,7 +1,7 @@
 """Three hosts whose apps keep their state in one store, and what can happen to them while clients go on.
 
 RINGSIDE_STATE_FAULTS: names of the faults, separated by commas (all). RINGSIDE_STATE_STOP: seconds that a member is stopped at least;
-a third of it is then the time in which a suspect can refute.
+a third of it is then the time in which a suspect can refute, once both others suspect it.
 """
 import os
 import random
