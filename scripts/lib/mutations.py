@@ -78,7 +78,7 @@ REQUEST_MUTATIONS = [
      "return repeat(now, outcome, cluster);"),
     ("the hop limit is ignored", "routing.cpp", "if (subject_.hops >= policy_.max_hops)", "if (false)"),
     ("an owner whose ring differs is asked until the deadline", "routing.cpp",
-     "ring_until_ = now + policy_.ring_wait;", "ring_until_ = never;"),
+     "std::min(ring_until_, now + policy_.ring_wait)", "never"),
     ("repeats at the app need no budget", "routing.cpp", "budget_->take(now);", "true;"),
     ("a request waits on though its key has moved", "routing.cpp", "if (has_moved(cluster)) {", "if (false) {"),
     ("after the wait for a slot the app gets the keys of others", "request.cpp",
