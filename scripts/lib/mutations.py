@@ -150,6 +150,9 @@ def copy_sources(copy, changed=None):
             if not target.exists() or target.read_bytes() != content:
                 target.write_bytes(content)
                 shutil.copymode(path, target)
+        for old in list((copy / name).rglob("*")):  # the build would compile a file that the project no longer has
+            if old.is_file() and not (ROOT / old.relative_to(copy)).exists():
+                old.unlink()
 
 
 def build(tree, target):
