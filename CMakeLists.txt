@@ -16,6 +16,7 @@ set(RINGSIDE_SANITIZE "" CACHE STRING "Sanitizers to build with: address,undefin
 set(RINGSIDE_PGO "" CACHE STRING "Step of profile-guided optimisation: generate or use (scripts/lib/pgo.py sets it)")
 option(RINGSIDE_UNITY "Compile the files of a folder together: quicker from nothing, slower after a small change" ON)
 option(RINGSIDE_UNITY_ACROSS_FOLDERS "Compile the files of many folders together: the same again" OFF)
+option(RINGSIDE_DAPR "Build the adapter for apps that are written for Dapr (listen.dapr)" ON)
 option(RINGSIDE_TESTS "Build the tests" ON)
 option(RINGSIDE_FUZZ "Build the fuzzers (clang only; see tests/fuzz)" OFF)
 
@@ -24,6 +25,7 @@ include(Toolchain)      # warnings, sanitizers, ccache, mold
 include(Dependencies)   # every outside library, found once
 include(RingsideTargets) # ringside_library(), ringside_test()
 
+add_compile_definitions(RINGSIDE_DAPR=$<BOOL:${RINGSIDE_DAPR}>)
 add_subdirectory(proto)
 add_subdirectory(daemon)
 if(RINGSIDE_UNITY_ACROSS_FOLDERS)

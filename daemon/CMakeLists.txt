@@ -1,7 +1,10 @@
 # Layers from the bottom up; scripts/check_layers.py holds the table of who may include whom.
-foreach(dir base security ring dapr swim forward routes state store obs config net api sim control worker run cli tools app)
+foreach(dir base security ring swim forward routes keys store obs config net key_service api sim control worker run cli tools app)
   add_subdirectory(${dir})
 endforeach()
+if(RINGSIDE_DAPR)
+  add_subdirectory(dapr)
+endif()
 add_executable(ringside main.cpp)
 target_link_libraries(ringside PRIVATE ringside_app ringside_tools ringside_warnings)
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")

@@ -7,12 +7,23 @@ linking), so they are read here. The table is the architecture in short: a line 
   scripts/check_layers.py               checks this checkout; prints one line per violation; exit 1 if there are any
   scripts/check_layers.py --self-test   proves on a made-up tree that each rule can fail
 """
+import graphlib
 import pathlib
 import re
 import sys
 import tempfile
 
-# Folder -> what of ours it may include, as path prefixes (its own folder is always allowed).
+BELOW_WORKER = ["daemon/base", "daemon/security", "daemon/ring", "daemon/forward", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net",
+                "daemon/api", "proto/"]
+KEYS = ["daemon/keys", "daemon/key_service", "daemon/store/store.hpp"]
+
+
+def in_worker(*folders):
+    return BELOW_WORKER + [f"daemon/worker/{folder}" for folder in folders]
+
+
+# Folder -> what of ours it may include, as path prefixes (its own folder is always allowed). A subfolder that is not
+# listed belongs to its parent. The table must have no cycle.
 LAYERS = {
     "proto/wire": [],
     "proto/http": ["proto/wire"],
@@ -29,35 +40,49 @@ LAYERS = {
                     "proto/ringpop/messages.hpp"],
     "daemon/forward": ["daemon/base", "daemon/ring", "proto/wire"],
     "daemon/routes": ["daemon/base", "proto/http/"],
-    "daemon/dapr": ["daemon/base", "daemon/ring/hash.hpp", "proto/http/"],
-    "daemon/state": ["daemon/base"],
-    "daemon/store": ["daemon/base", "daemon/state", "proto/http/"],
+    "daemon/keys": ["daemon/base", "daemon/ring"],
+    "daemon/store": ["daemon/base", "daemon/keys", "proto/http/"],
     "daemon/obs": ["daemon/base"],
     "daemon/config": ["daemon/base", "daemon/routes"],
     "daemon/net": ["daemon/base", "daemon/security", "daemon/obs", "daemon/config/config.hpp", "daemon/ring/snapshot.hpp", "proto/"],
-    "daemon/api": ["daemon/base", "daemon/ring", "daemon/dapr", "daemon/store/store.hpp", "daemon/obs", "daemon/config/config.hpp", "daemon/config/syntax.hpp",
+    "daemon/api": ["daemon/base", "daemon/ring", "daemon/store/store.hpp", "daemon/obs", "daemon/config/config.hpp", "daemon/config/syntax.hpp",
                    "daemon/routes/callbacks.hpp", "daemon/routes/rule.hpp", "proto/ringpop", "proto/http/"],
     "daemon/sim": ["daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "proto/ringpop"],
-    "daemon/control": ["daemon/base", "daemon/security", "daemon/ring", "daemon/dapr", "daemon/swim", "daemon/obs", "daemon/routes/rule.hpp", "daemon/config", "daemon/net",
+    "daemon/control": ["daemon/base", "daemon/keys/handover.hpp", "daemon/security", "daemon/ring", "daemon/swim", "daemon/obs", "daemon/routes/rule.hpp", "daemon/config", "daemon/net",
                        "daemon/api", "proto/"],
-    "daemon/worker": ["daemon/base", "daemon/security", "daemon/ring", "daemon/dapr", "daemon/forward", "daemon/state", "daemon/store", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net",
-                      "daemon/api", "proto/"],
+    "daemon/key_service": ["daemon/base", "daemon/ring", "daemon/keys", "daemon/store/store.hpp", "daemon/obs", "daemon/net/clock.hpp"],
+    "daemon/worker/request": in_worker(),
+    "daemon/worker/exchange": in_worker("request"),  # it knows no feature, and so nothing of keys
+    "daemon/worker/state": in_worker("request", "exchange") + KEYS,
+    "daemon/worker/ringpop": in_worker("request", "exchange"),
+    "daemon/worker/upstream": in_worker("request", "exchange", "ringpop"),
+    "daemon/worker/stages": in_worker("request", "exchange", "state", "upstream") + KEYS,
+    "daemon/worker/downstream": in_worker("request", "exchange", "state", "upstream"),
+    "daemon/worker/tchannel": in_worker("request", "exchange", "state", "upstream", "downstream"),
+    "daemon/worker": in_worker("request", "exchange", "state", "ringpop", "upstream", "stages", "downstream", "tchannel") + KEYS,
+    "daemon/dapr": ["daemon/base", "daemon/ring/hash.hpp", "daemon/keys", "proto/http/"],
+    "daemon/dapr/service": in_worker("request", "exchange", "state", "upstream", "stages") + KEYS + ["daemon/dapr", "daemon/control"],
+    "daemon/dapr/commands": ["daemon/base", "daemon/dapr", "daemon/store", "daemon/config", "daemon/net/clock.hpp", "daemon/cli"],
     "daemon/run": ["daemon/base", "daemon/config"],
-    "daemon/cli": ["daemon/base", "daemon/dapr", "daemon/state", "daemon/store/store.hpp", "daemon/store/dapr_rows.hpp", "daemon/security", "daemon/ring", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net", "daemon/api",
+    "daemon/cli": ["daemon/base", "daemon/keys", "daemon/store/store.hpp", "daemon/security", "daemon/ring", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net", "daemon/api",
                    "daemon/run", "proto/"],
     "daemon/tools": ["daemon/base", "daemon/config", "daemon/api/json_body.hpp", "daemon/net/listener.hpp", "daemon/run", "daemon/cli", "daemon/sim/scenario.hpp", "proto/"],
     "daemon/app": ["daemon/", "proto/"],
     "daemon": ["daemon/", "proto/"],  # main.cpp
 }
-# A file that may include more than its folder: the translators of what the core tells, to log lines and to Ringpop's
+# A file that may include more than its folder: the table of commands, and the translators of what the core tells, to log lines and to Ringpop's
 # statistics. Names of metrics are for obs/ alone, and the core must not know them.
-EXTRA = {"daemon/config/config.hpp": ["daemon/swim/settings.hpp"],
+EXTRA = {"daemon/cli/cli.cpp": ["daemon/dapr/commands/commands.hpp"],
+         "daemon/config/config.hpp": ["daemon/swim/settings.hpp"],
          "daemon/config/swim_config.cpp": ["daemon/swim/node.hpp"],
-         "daemon/config/swim_config.hpp": ["daemon/swim/node.hpp"],
+         "daemon/config/swim_config.hpp": ["daemon/swim/node_types.hpp"],
          "daemon/obs/ringpop_stats.cpp": ["proto/ringpop/messages.hpp"],
-         "daemon/obs/ringpop_stats.hpp": ["daemon/swim/node.hpp"],
+         "daemon/obs/ringpop_stats.hpp": ["daemon/swim/node_types.hpp"],
          "daemon/obs/notice_log.cpp": ["daemon/swim/notice.hpp", "daemon/swim/node.hpp"],
          "daemon/obs/notice_log.hpp": ["daemon/swim/notice.hpp"]}
+
+SHELLS = ["daemon/net", "daemon/key_service", "daemon/control", "daemon/worker", "daemon/cli", "daemon/app", "daemon/dapr/service",
+          "daemon/dapr/commands"]
 
 # Outside libraries: the .cpp files of which folders may include them. In .hpp files only what `header` says.
 OUTSIDE = [
@@ -79,13 +104,12 @@ OUTSIDE = [
     ("libpq", r"libpq-fe\.h", ["daemon/store"], ["daemon/store/libraries.hpp"]),
     ("OpenSSL", r"openssl/", ["daemon/security"], ["daemon/security/openssl_ptr.hpp"]),
     ("farmhash", r"farmhash\.h", ["daemon/ring", "proto/tchannel"], []),
-    ("Asio", r"boost/asio", ["daemon/net", "daemon/control", "daemon/worker", "daemon/cli", "daemon/app"],
-     ["daemon/net", "daemon/control", "daemon/worker", "daemon/cli", "daemon/app"]),
+    ("Asio", r"boost/asio", SHELLS, SHELLS),
 ]
 
 # Pure code: same input, same output, on every compiler. No clock, chance, thread, file or socket, and nothing whose
 # order differs between libraries.
-PURE = ["proto/", "daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "daemon/routes", "daemon/dapr", "daemon/state", "daemon/sim"]
+PURE = ["proto/", "daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "daemon/routes", "daemon/dapr", "daemon/keys", "daemon/sim"]
 IMPURE_INCLUDES = {"random", "iostream", "fstream", "thread", "mutex", "shared_mutex", "condition_variable", "future",
                    "unordered_map", "unordered_set", "ctime", "time.h", "unistd.h", "filesystem", "syncstream"}
 IMPURE_PREFIXES = ("sys/", "netinet/", "arpa/")
@@ -96,12 +120,17 @@ IMPURE_CODE = [
     (re.compile(r"\bstd::(shuffle|random_device|mt19937)|\brand\(\)"), "own randomness; take Rng as a parameter"),
     (re.compile(r"\b(std::cout|std::cerr|printf\()"), "prints"),
 ]
+FILE_LINES, STAGE_LINES = 600, 250
+# The options, the wiring, and a header field that every member removes from a client's request.
+NAME_DAPR = {"daemon/config/config.hpp", "daemon/config/options.cpp", "daemon/app/agent.cpp", "daemon/cli/cli.cpp", "proto/http/names.cpp"}
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]')
 
 
 def folder_of(path):
     """proto/http1/parser.cpp -> proto/http1; daemon/main.cpp -> daemon."""
     parts = path.split("/")
+    if len(parts) > 3 and ("/".join(parts[:3]) in LAYERS or parts[1] == "worker"):
+        return "/".join(parts[:3])
     return "/".join(parts[:2]) if len(parts) > 2 else parts[0]
 
 
@@ -112,7 +141,7 @@ def matches(path, prefix):
 
 
 def is_pure(path):
-    return any(matches(path, p) for p in PURE)
+    return any(matches(path, p) for p in PURE) and folder_of(path) not in SHELLS
 
 
 def strip_comment(line):
@@ -134,7 +163,7 @@ def check_include(path, quote, target):
     for name, pattern, in_cpp, in_hpp in OUTSIDE:
         if re.match(pattern, target):
             may = in_hpp if path.endswith(".hpp") else in_cpp
-            if folder not in may and path not in may:
+            if not any(matches(path, place) for place in may):
                 where = "a header" if path.endswith(".hpp") and folder in in_cpp else folder
                 return f"{name} is not for {where} (only for .cpp files of {', '.join(in_cpp)})"
     if target == "boost/asio.hpp":
@@ -189,8 +218,28 @@ def check_private_names(root):
     return problems
 
 
+def check_cycles(layers):
+    """A folder must not be able to reach itself through what it may include."""
+    top = {"daemon", "daemon/app"}  # they may include everything, and nothing may include them
+    graph = {folder: {folder_of(prefix if prefix.endswith(".hpp") else prefix.rstrip("/") + "/a") for prefix in allowed} - {folder}
+             for folder, allowed in layers.items() if folder not in top}
+    try:
+        graphlib.TopologicalSorter(graph).prepare()
+    except graphlib.CycleError as error:
+        return [f"the table of layers has a cycle: {' -> '.join(reversed(error.args[1]))}"]
+    return []
+
+
+def check_size_and_words(path, text):
+    most = STAGE_LINES if path.startswith("daemon/worker/stages/") else FILE_LINES
+    if text.count("\n") > most:
+        yield f"{path}: more than {most} lines; divide it"
+    if "dapr" in text.lower() and not path.startswith("daemon/dapr/") and path not in NAME_DAPR:
+        yield f"{path}: names Dapr, which is an adapter; use worker/state/adapter.hpp or config::adapter_name"
+
+
 def check_tree(root):
-    problems, count = check_private_names(root), 0
+    problems, count = check_private_names(root) + check_cycles(LAYERS), 0
     for top in ("proto", "daemon"):
         for file in sorted((root / top).rglob("*.[ch]pp")):
             path = file.relative_to(root).as_posix()
@@ -199,6 +248,7 @@ def check_tree(root):
                 continue
             count += 1
             problems += check_file(root, path)
+            problems += check_size_and_words(path, file.read_text(encoding="utf-8"))
             if path.endswith(".hpp") and "#pragma once" not in file.read_text(encoding="utf-8"):
                 problems.append(f"{path}: no #pragma once")
     return problems, count
@@ -238,6 +288,13 @@ CASES = [
     ("daemon/swim/a.cpp", "std::shuffle(a, b, c);", "own randomness"),
     ("daemon/net/a.cpp", '#include "stream.hpp"', "not a path from the root"),
     ("daemon/net/a.cpp", "#include <daemon/base/time.hpp>", "angle brackets"),
+    ("daemon/worker/exchange/a.cpp", '#include "daemon/keys/table.hpp"', "must not include"),
+    ("daemon/worker/exchange/a.cpp", '#include "daemon/worker/stages/gate.hpp"', "must not include"),
+    ("daemon/worker/stages/a.cpp", '#include "daemon/worker/exchange/stage.hpp"', None),
+    ("daemon/worker/stages/a.cpp", '#include "daemon/worker/worker.hpp"', "must not include"),
+    ("daemon/worker/stages/a.cpp", "\n" * 250, "more than 250 lines"),
+    ("daemon/worker/state/a.cpp", "// for Dapr", "names Dapr"),
+    ("daemon/worker/extra/a.cpp", "#include <vector>", "not in the table"),
     ("daemon/extra/a.cpp", "#include <vector>", "not in the table"),
 ]
 
@@ -264,7 +321,10 @@ def self_test():
     if len(problems) != 2 or "b.cpp:2: f is a name of" not in problems[0] or "c.cpp:2: h is a name of" not in problems[1]:
         failed += 1
         print(f"self-test: two functions of one name: got {problems}")
-    total = len(CASES) + 1
+    if not check_cycles({**LAYERS, "daemon/worker/request": ["daemon/worker/stages"]}):
+        failed += 1
+        print("self-test: a cycle of folders was not found")
+    total = len(CASES) + 2
     print(f"check_layers: {total - failed} of {total} self-tests passed")
     return failed
 

@@ -1,5 +1,6 @@
 """Adapts pytest to tests that start real processes and are written with unittest. README.md says how to run them."""
 import contextlib
+import os
 import pathlib
 import sys
 import threading
@@ -23,6 +24,8 @@ def pytest_configure(config):
 
 def pytest_collection_modifyitems(items):
     """Large files start first, so that no worker is left with a long one at the end."""
+    if os.environ.get("RINGSIDE_WITHOUT_DAPR"):
+        items[:] = [item for item in items if not item.get_closest_marker("dapr")]
     items.sort(key=lambda item: (not item.get_closest_marker("early"), -item.path.stat().st_size))
 
 

@@ -23,18 +23,18 @@ namespace ringside::api {
 struct KeyringVerb {
   enum class Kind : std::uint8_t {
     list,
-    install,  // accepted from now on
-    use,      // used for outgoing connections from now on
-    remove,   // not accepted any more
+    install,  // the key is accepted from now on
+    use,      // the key is used for outgoing connections from now on
+    remove,   // the key is no longer accepted
   };
   Kind kind = Kind::list;
-  std::string id{};   // for use and remove
+  std::string id{};   // the key's id; for Kind::use and Kind::remove
   std::string key{};  // for install, in `ringside keygen` format; secret: never logged or returned
 };
 
 // A change of this node's labels and weight. Omitted values are unchanged.
 struct SelfPatch {
-  bool without_labels = false;  // removes all, before others are added
+  bool without_labels = false;  // removes all existing labels before `labels` is applied
   std::vector<std::pair<std::string, std::optional<std::string>>> labels{};  // by key; no value: remove it
   std::optional<int> weight{};
 };
@@ -51,7 +51,7 @@ class Configuration {
  public:
   // Reads file, environment and flags again. `by` is for the log: the signal or the request.
   virtual void reload(std::string by, Reply) = 0;
-  // Applies until the next reload or restart.
+  // Sets the log level until the next reload or restart.
   [[nodiscard]] virtual Response set_log_level(obs::Level) = 0;
   // Applies a registering app's settings on top of the configured ones. Each error is one line.
   [[nodiscard]] virtual Result<config::AppSettings, std::vector<std::string>> read_app(
@@ -70,16 +70,16 @@ class Admin {
  public:
   virtual Configuration& configuration() = 0;
 
-  // nullopt: uses drain.timeout.
+  // Starts to drain this node. Without `timeout`, the option drain.timeout applies.
   [[nodiscard]] virtual Response start_drain(std::optional<Millis> timeout) = 0;
   [[nodiscard]] virtual Response cancel_drain() = 0;
   [[nodiscard]] virtual Response leave(std::optional<Millis> timeout) = 0;
 
-  // `member` is an address.
+  // Removes the member with the address `member` from the cluster.
   [[nodiscard]] virtual Response evict(const std::string& member) = 0;
   [[nodiscard]] virtual Response reap() = 0;
   virtual void heal(Reply) = 0;
-  // `peers` have the same syntax as seeds.
+  // Joins the cluster of `peers`, which are written like the entries of join.seeds.
   virtual void join(const std::vector<std::string>& peers, Reply) = 0;
   virtual void find_partitions(Reply) = 0;
   virtual void report_cluster(Reply) = 0;
@@ -89,7 +89,7 @@ class Admin {
   [[nodiscard]] virtual Response change_self(const SelfPatch&) = 0;
   [[nodiscard]] virtual Response register_app(const AppEntry&) = 0;
   [[nodiscard]] virtual Response unregister_app() = 0;
-  // `peer`: an address, or * for all others. nullopt removes the peer's fault.
+  // Injects a test fault for `peer` (an address, or * for all other peers). nullopt removes the fault.
   [[nodiscard]] virtual Response set_fault(const std::string& peer, const std::optional<Fault>&) = 0;
 
  protected:

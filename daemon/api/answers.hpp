@@ -20,21 +20,21 @@ namespace ringside::api {
 
 [[nodiscard]] Response evicted_answer(std::string_view address);
 [[nodiscard]] Response reaped_answer(std::size_t members);
-// `reached`: addresses of members of partitions that had been lost.
+// The response to POST /v1/heal. `reached`: the addresses of the members reached in other partitions.
 [[nodiscard]] Response healed_answer(std::span<const std::string> reached);
 
 struct JoinedPeer {
   std::string peer;   // an address, or the seed that did not resolve
   std::string error;  // empty: the peer is a reachable member
 };
-// 503 when no peer was reached.
+// The response to POST /v1/join: a row for each peer, or 503 if no peer was reached.
 [[nodiscard]] Response joined_answer(std::span<const JoinedPeer>);
 
 struct AskedMember {
   std::string name, address;
-  std::optional<std::uint32_t> checksum;  // of its membership; nullopt: no response
+  std::optional<std::uint32_t> checksum;  // checksum of its member list; nullopt: no response
 };
-// Members of equal checksums see the same cluster. The largest group comes first.
+// Groups the members by checksum, largest group first. The members of one group see the same cluster.
 [[nodiscard]] Response partitions_answer(std::span<const AskedMember>);
 // Extracts the checksum from a Ringpop response to /admin/stats.
 [[nodiscard]] std::optional<std::uint32_t> membership_checksum_in(std::string_view stats);
@@ -63,9 +63,9 @@ struct Words {
 [[nodiscard]] Result<Words, Response> patched(const View&, const Words&, const SelfPatch&);
 [[nodiscard]] Response self_answer(const Context&);  // as GET /v1/self
 
-// As GET /v1/app. 201: there was no app before.
+// The body of GET /v1/app with the given status. Callers pass 201 if there was no app before.
 [[nodiscard]] Response app_answer(const Context&, int status);
-// 422. Each error is one line.
+// The 422 response to an invalid PUT /v1/app. Each error is one line.
 [[nodiscard]] Response bad_app_answer(std::vector<std::string> errors);
 
 struct SettingChange {
@@ -74,11 +74,11 @@ struct SettingChange {
 };
 [[nodiscard]] Response reloaded_answer(std::span<const SettingChange> applied,
                                        std::span<const SettingChange> needs_restart);
-// Each error is one line and includes its location.
+// The 422 response to a rejected reload. Each error is one line and includes its location.
 [[nodiscard]] Response not_reloaded_answer(std::vector<std::string> errors);
 [[nodiscard]] Response log_level_answer(obs::Level level, obs::Level before);
 
-// --- faults (faults.cpp)
+// --- faults (cluster.cpp)
 
 [[nodiscard]] Response faults_answer(const FaultsPtr&);  // as GET /v1/faults
 

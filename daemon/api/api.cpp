@@ -2,8 +2,6 @@
 #include "daemon/api/api.hpp"
 
 #include <algorithm>
-#include <array>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <utility>
 
@@ -14,8 +12,6 @@
 
 namespace ringside::api {
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 std::string phase_reason(const View& view) {
   return view.phase_reason.empty() ? "the node is " + std::string(phase_name(view.phase)) : view.phase_reason;
@@ -31,14 +27,9 @@ std::string app_reason(const View& view) {
   return "the app at " + view.app_settings.address + how + (app.reason.empty() ? "" : ": " + app.reason);
 }
 
-Response not_ready(const View& view, std::vector<std::string> reasons) {
-  Json body;
-  body["ready"] = false;
-  body["phase"] = phase_name(view.phase);
-  body["reasons"] = std::move(reasons);
-  Response response;
-  response.status = 503;
-  response.body = dump(body) + "\n";
+Response not_ready(const View& view, const std::vector<std::string>& reasons) {
+  Response response =
+      json_response({{"ready", false}, {"phase", phase_name(view.phase)}, {"reasons", reasons}}, 503);
   const Code code = view.phase == Phase::draining  ? Code::draining
                     : view.phase == Phase::joining ? Code::not_joined
                     : view.name_conflict.empty()   ? Code::app_down
@@ -58,7 +49,7 @@ Response ready_page(const Call& call) {
   if (view.phase != Phase::ready) reasons.push_back(phase_reason(view));
   if (!view.name_conflict.empty()) reasons.push_back(view.name_conflict);
   if (auto reason = app_reason(view); !reason.empty()) reasons.push_back(std::move(reason));
-  return reasons.empty() ? no_content() : not_ready(view, std::move(reasons));
+  return reasons.empty() ? no_content() : not_ready(view, reasons);
 }
 
 // Whether the app can send requests through this node. A leaving node still forwards its own app's requests.
@@ -70,34 +61,27 @@ Response outbound_page(const Call& call) {
 Response metrics_page(const Call& call) {
   if (!call.context.view.serves_metrics)
     return problem(Code::not_found, "metrics are switched off here (observability.metrics)");
-  Response response;
-  response.content_type = "text/plain; version=0.0.4; charset=utf-8";
-  response.body = obs::render_prometheus(call.context.metrics, RINGSIDE_VERSION);
-  return response;
+  return {.content_type = "text/plain; version=0.0.4; charset=utf-8",
+          .body = obs::render_prometheus(call.context.metrics, RINGSIDE_VERSION)};
 }
 
 Response openapi_page(const Call&) {
-  Response response;
-  response.body = openapi_json();
-  return response;
+  return {.body = std::string(openapi_json())};
 }
 
 // The page is public and contains no data: its script calls the API with a token that the user enters.
 Response ui_page(const Call&) {
-  Response response;
-  response.content_type = "text/html; charset=utf-8";
-  response.body = ui_html();
-  response.headers = {{"Content-Security-Policy", std::string(ui_policy())},
+  return {.content_type = "text/html; charset=utf-8",
+          .body = std::string(ui_html()),
+          .headers = {{"Content-Security-Policy", std::string(ui_policy())},
                       {"Cache-Control", "no-cache"},
                       {"Referrer-Policy", "no-referrer"},
-                      {"X-Content-Type-Options", "nosniff"}};
-  return response;
+                      {"X-Content-Type-Options", "nosniff"}}};
 }
 
 Response front_page(const Call& call) {
   const View& view = call.context.view;
-  Response response;
-  response.content_type = "text/plain; charset=utf-8";
+  Response response{.content_type = "text/plain; charset=utf-8"};
   response.body = "ringside " RINGSIDE_VERSION ", node " + view.name + " of cluster " + view.cluster + ": " +
                   std::string(phase_name(view.phase)) + "\n\n" +
                   R"(ANY  /v1/route/{key}/{path}   to the app that owns the key
@@ -134,6 +118,12 @@ With ?index=N (from Ringside-Index) and &wait=30s, a read waits until something 
   return response;
 }
 
+// The route handler for an admin command that has no parameters.
+template <auto operation>
+Response command(const Call&) {
+  return by_control(operation);
+}
+
 using Page = Response (*)(const Call&);
 struct Route {
   std::string_view path;  // if it ends in '/', it matches every path below; else only itself
@@ -143,68 +133,75 @@ struct Route {
   Page put = nullptr;
   Page patch = nullptr;
   Role to_read = Role::read;
-  Role to_write = Role::ops;   // for any other method
-  bool takes_secrets = false;  // in the body of a POST
+  Role to_write = Role::ops;   // the role for methods other than GET, HEAD and OPTIONS
+  bool takes_secrets = false;  // the body of a POST contains a secret
   bool telemetry = false;      // also served on listen.telemetry
+  bool dev = false;            // requires --dev; otherwise the response is 403
   bool polled = false;         // GET returns Ringside-Index, and with ?index= waits for it to change
 };
-constexpr std::array routes{
-    Route{.path = "/v1/lookup/", .get = lookup_by_path, .polled = true},
-    Route{.path = "/v1/lookup",
-          .get = lookup_by_query,
-          .post = lookup_many,
-          .to_write = Role::app,
-          .polled = true},
-    Route{.path = "/v1/scatter", .post = scatter_page, .to_write = Role::app},
-    Route{"/v1/owners/", owners_by_path},
-    Route{"/v1/owners", owners_by_query},
-    Route{.path = "/v1/ring", .get = ring_page, .polled = true},
-    Route{.path = "/v1/ring/ranges", .get = ranges_page, .polled = true},
-    Route{
-        .path = "/v1/ring/plan", .get = nullptr, .post = plan_page, .to_write = Role::read},  // moves nothing
-    Route{.path = "/v1/members/", .get = member_page, .erase = evict_member, .polled = true},
-    Route{.path = "/v1/members", .get = members_page, .polled = true},
-    Route{.path = "/v1/self",
-          .get = self_page,
-          .patch = patch_self,
-          .to_write = Role::app,  // an app describes its own node
-          .polled = true},
-    Route{.path = "/v1/app", .get = app_page, .erase = unregister_app, .put = register_app, .polled = true},
-    Route{.path = "/v1/faults", .get = faults_page, .to_read = Role::ops},
-    Route{.path = "/v1/faults/", .erase = remove_fault, .put = set_fault},
-    Route{"/v1/events", events_page},
-    Route{"/v1/stats", stats_page},
-    Route{"/v1/cluster", cluster_page},
-    Route{.path = "/ui", .get = ui_page, .to_read = Role::none},
-    Route{.path = "/v1/logs", .get = logs_page, .to_read = Role::ops},
-    Route{.path = "/v1/livez", .get = live_page, .telemetry = true},
-    Route{.path = "/livez", .get = live_page, .telemetry = true},
-    Route{.path = "/v1/readyz", .get = ready_page, .telemetry = true},
-    Route{.path = "/readyz", .get = ready_page, .telemetry = true},
-    Route{.path = "/v1/outboundz", .get = outbound_page, .telemetry = true},
-    Route{.path = "/outboundz", .get = outbound_page, .telemetry = true},
-    Route{.path = "/metrics", .get = metrics_page, .telemetry = true},
-    Route{"/openapi.json", openapi_page},
-    Route{.path = "/v1/drain", .get = drain_page, .post = start_drain, .erase = cancel_drain, .polled = true},
-    Route{.path = "/v1/leave", .post = leave_cluster},
-    Route{.path = "/v1/join", .post = join_peers},
-    Route{.path = "/v1/reap", .post = reap_members},
-    Route{.path = "/v1/heal", .post = heal_partitions},
-    Route{.path = "/v1/partitions", .get = partitions_page},
-    Route{.path = "/v1/config", .get = config_page},
-    Route{.path = "/v1/reload", .post = reload_config},
-    Route{.path = "/v1/log-level", .put = set_log_level},
-    Route{.path = "/v1/keyring",
-          .get = keyring_page,
-          .post = install_key,
-          .to_read = Role::ops,
-          .takes_secrets = true},
-    Route{.path = "/v1/keyring/primary", .put = use_key, .to_read = Role::ops},
-    Route{.path = "/v1/keyring/", .erase = remove_key, .to_read = Role::ops},
+constexpr Route routes[] = {
+    {.path = "/v1/lookup/", .get = lookup_page, .polled = true},
+    {.path = "/v1/lookup", .get = lookup_page, .post = lookup_many, .to_write = Role::app, .polled = true},
+    {.path = "/v1/scatter", .post = scatter_page, .to_write = Role::app},
+    {.path = "/v1/owners/", .get = owners_page},
+    {.path = "/v1/owners", .get = owners_page},
+    {.path = "/v1/ring", .get = ring_page, .polled = true},
+    {.path = "/v1/ring/ranges", .get = ranges_page, .polled = true},
+    {.path = "/v1/ring/plan", .post = plan_page, .to_write = Role::read},  // a plan is read-only
+    {.path = "/v1/members/", .get = member_page, .erase = evict_member, .polled = true},
+    {.path = "/v1/members", .get = members_page, .polled = true},
+    {.path = "/v1/self",
+     .get = self_page,
+     .patch = patch_self,
+     .to_write = Role::app,  // an app describes its own node
+     .polled = true},
+    {.path = "/v1/app",
+     .get = app_page,
+     .erase = command<&Admin::unregister_app>,
+     .put = register_app,
+     .polled = true},
+    {.path = "/v1/faults", .get = faults_page, .to_read = Role::ops, .dev = true},
+    {.path = "/v1/faults/", .erase = remove_fault, .put = set_fault, .dev = true},
+    {.path = "/v1/events", .get = events_page},
+    {.path = "/v1/stats", .get = stats_page},
+    {.path = "/v1/cluster", .get = command<&Admin::report_cluster>},
+    {.path = "/ui", .get = ui_page, .to_read = Role::none},
+    {.path = "/v1/logs", .get = logs_page, .to_read = Role::ops},
+    {.path = "/v1/livez", .get = live_page, .telemetry = true},
+    {.path = "/livez", .get = live_page, .telemetry = true},
+    {.path = "/v1/readyz", .get = ready_page, .telemetry = true},
+    {.path = "/readyz", .get = ready_page, .telemetry = true},
+    {.path = "/v1/outboundz", .get = outbound_page, .telemetry = true},
+    {.path = "/outboundz", .get = outbound_page, .telemetry = true},
+    {.path = "/metrics", .get = metrics_page, .telemetry = true},
+    {.path = "/openapi.json", .get = openapi_page},
+    {.path = "/v1/drain",
+     .get = drain_page,
+     .post = start_drain,
+     .erase = command<&Admin::cancel_drain>,
+     .polled = true},
+    {.path = "/v1/leave", .post = leave_cluster},
+    {.path = "/v1/join", .post = join_peers},
+    {.path = "/v1/reap", .post = command<&Admin::reap>},
+    {.path = "/v1/heal", .post = command<&Admin::heal>},
+    {.path = "/v1/partitions", .get = command<&Admin::find_partitions>},
+    {.path = "/v1/config", .get = config_page},
+    {.path = "/v1/reload", .post = reload_config},
+    {.path = "/v1/log-level", .put = set_log_level},
+    {.path = "/v1/keyring",
+     .get = keyring_page,
+     .post = install_key,
+     .to_read = Role::ops,
+     .takes_secrets = true},
+    {.path = "/v1/keyring/primary", .put = use_key, .to_read = Role::ops},
+    {.path = "/v1/keyring/", .erase = remove_key, .to_read = Role::ops},
 };
 
-bool matches(const Route& route, std::string_view path) {
-  return route.path.ends_with('/') ? path.starts_with(route.path) : path == route.path;
+// The first route that matches, or null.
+const Route* find_route(std::string_view path) {
+  for (const Route& route : routes)
+    if (route.path.ends_with('/') ? path.starts_with(route.path) : path == route.path) return &route;
+  return nullptr;
 }
 
 // Follows Consul's convention: ?index= is the last index that the client saw. Any index other than this
@@ -224,14 +221,7 @@ std::optional<Response> long_poll(const Context& context, const Query& query) {
   if (context.polls_full)
     return no_room(Later::poll, std::to_string(limits::long_polls) +
                                     " reads wait for a change on this worker, which is all it takes");
-  Response later;
-  later.later = Later::poll;
-  later.wait = std::min(*wait, Millis(limits::long_poll_time_max));
-  return later;
-}
-
-bool is_read(std::string_view method) {
-  return method == "GET" || method == "HEAD" || method == "OPTIONS";
+  return Response{.later = Later::poll, .wait = std::min(*wait, Millis(limits::long_poll_time_max))};
 }
 
 Page page_for(const Route& route, std::string_view method) {
@@ -261,6 +251,8 @@ Response serve(const Context& context, const Request& request, const Route& rout
   }
   const auto query = Query::parse(request.query);
   if (!query) return problem(Code::bad_request, query.error());
+  if (route.dev && !context.view.dev)
+    return problem(Code::forbidden, "this node was not started with --dev, so nothing is broken on purpose");
   if (route.polled && page == route.get)
     if (auto answer = long_poll(context, *query)) return std::move(*answer);
   return page({context, request, *query, request.path.substr(route.path.size())});
@@ -269,35 +261,31 @@ Response serve(const Context& context, const Request& request, const Route& rout
 }  // namespace
 
 Role role_needed(std::string_view method, std::string_view path) noexcept {
-  for (const Route& route : routes)
-    if (matches(route, path)) return is_read(method) ? route.to_read : route.to_write;
-  return Role::read;
+  const Route* route = find_route(path);
+  if (route == nullptr) return Role::read;
+  const bool is_read = method == "GET" || method == "HEAD" || method == "OPTIONS";
+  return is_read ? route->to_read : route->to_write;
 }
 
 bool takes_secrets(std::string_view method, std::string_view path) noexcept {
-  return method == "POST" && std::ranges::any_of(routes, [path](const Route& route) {
-           return route.takes_secrets && matches(route, path);
-         });
+  const Route* route = method == "POST" ? find_route(path) : nullptr;
+  return route != nullptr && route->takes_secrets;
 }
 
 bool is_telemetry(std::string_view path) noexcept {
-  return std::ranges::any_of(routes,
-                             [path](const Route& route) { return route.telemetry && matches(route, path); });
+  const Route* route = find_route(path);
+  return route != nullptr && route->telemetry;
 }
 
 Response no_content() {
-  Response response;
-  response.status = 204;
-  response.content_type.clear();
-  return response;
+  return {.status = 204, .content_type = ""};
 }
 
 Response handle(const Context& context, const Request& request) {
   if (request.path == "*" && request.method == "OPTIONS")
     return no_content();  // a ping for HTTP (RFC 9110 9.3.7)
   if (request.path == "/") return serve(context, request, Route{"/", front_page});
-  for (const Route& route : routes)
-    if (matches(route, request.path)) return serve(context, request, route);
+  if (const Route* route = find_route(request.path)) return serve(context, request, *route);
   return problem(Code::not_found, "the API of ringside has no page " + std::string(request.path) +
                                       ", and without a key the request is for no app");
 }

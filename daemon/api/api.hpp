@@ -36,7 +36,7 @@ struct Request {
   std::string_view method;
   std::string_view path;                // raw, percent-encoded, without the query
   std::string_view query;               // raw, without '?'
-  std::string_view body;                // of a POST
+  std::string_view body;                // the request's body; may be empty
   std::string_view last_event_id = {};  // the field Last-Event-ID; empty: none
 };
 
@@ -52,16 +52,16 @@ enum class Later : std::uint8_t {
 struct Response {
   int status = 200;
   std::string content_type = "application/json";
-  std::string body;
+  std::string body{};
   std::vector<std::pair<std::string, std::string>> headers{};  // besides Content-Type and Content-Length
   Later later = Later::no;
   Later full = Later::no;                         // the kind of request whose limit caused the rejection
   Millis wait{};                                  // with Later::poll
   std::optional<Subscription> subscription = {};  // with Later::stream
   obs::Level log_level{};                         // with Later::logs
-  // If one of these is set, the other fields are ignored.
-  Command command{};                         // the control thread replies
-  std::shared_ptr<const Scatter> scatter{};  // many apps reply
+  // If `command` or `scatter` is set, all other fields are ignored.
+  Command command{};                         // to be run on the control thread, which responds
+  std::shared_ptr<const Scatter> scatter{};  // a request to be sent to many apps
 };
 
 struct Context {
@@ -74,8 +74,8 @@ struct Context {
   const Stats* stats = nullptr;                     // gathered from all workers for GET /v1/stats
   bool logs_full = false;                           // the limit of log readers is reached
   std::string (*recent_log)(obs::Level) = nullptr;  // the last lines of the log; null: there are none
-  // Returns the name of the member that holds the key (decisions/0067); empty: unknown.
-  std::function<std::string(std::string_view key)> holder_of{};
+  // Returns the name of the member that serves the key (keys/placement.hpp); empty: there is none.
+  std::function<std::string(std::string_view key)> served_by{};
 };
 
 // Serves the endpoints of proto/openapi.yaml. Other requests get 404 not_found with a hint, or 405 with

@@ -1,13 +1,12 @@
-// Cluster-wide admin commands: evict a member, heal partitions, query every member.
+// Cluster-wide admin commands: evict a member, heal partitions, query every member, inject faults.
 #include <algorithm>
 #include <map>
-#include <nlohmann/json.hpp>
 #include <set>
 
 #include "daemon/api/answers.hpp"
 #include "daemon/api/json_body.hpp"
-#include "daemon/api/json_depth.hpp"
 #include "daemon/api/reads.hpp"
+#include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/stable_sort.hpp"
 #include "daemon/base/text.hpp"
@@ -16,44 +15,36 @@
 namespace ringside::api {
 namespace {
 
-using Json = nlohmann::ordered_json;
-
-Json peer_list(std::span<const std::string> texts) {
-  Json all = Json::array();
-  for (const std::string& text : texts) all.push_back(text);
-  return all;
-}
-
 bool is_list_of_peers(const Json& body) {
-  if (!body.is_object() || body.size() != 1 || !body.contains("peers") || !body["peers"].is_array())
-    return false;
-  const Json& peers = body["peers"];
-  return !peers.empty() &&
-         std::ranges::all_of(peers, [](const Json& peer) { return peer.is_string() && !peer.empty(); });
-}
-
-std::string text_in(const Json& json, const char* name) {
-  const auto at = json.find(name);
-  return at != json.end() && at->is_string() ? at->get<std::string>() : "";
+  const Json& peers = field_of(body, "peers");
+  return body.size() == 1 && peers.is_array() && !peers.empty() &&
+         std::ranges::all_of(peers, [](const Json& peer) { return peer.is_string() && peer != ""; });
 }
 
 // Converts a member's response to a row without its name: {"owner", ...} or {"error"}.
-Json row_of(const View& view, const ToldOwner& told) {
-  if (!told.answer) return {{"error", "no answer within " + print_duration(limits::member_ask_time)}};
-  const Json answer = nests_too_deep(*told.answer) ? Json() : Json::parse(*told.answer, nullptr, false);
-  const std::string owner = answer.is_object() ? text_in(answer, "dest") : "";
+Json row_of(const View& view, const ToldOwner& asked) {
+  if (!asked.answer) return {{"error", "no answer within " + print_duration(limits::member_ask_time)}};
+  const Json answer = parse_json(*asked.answer);
+  const std::string owner = text_at(answer, "dest");
   if (owner.empty()) {
-    const std::string why = answer.is_object() ? text_in(answer, "message") : "";
+    const std::string why = text_at(answer, "message");
     return {{"error", why.empty() ? "its answer names no owner" : why}};
   }
   const MemberView* member = member_at(view, owner);
   Json row{{"owner", member == nullptr ? owner : member->name}, {"owner_address", owner}};
-  const auto ring = answer.find("ring");
-  if (ring == answer.end() || !ring->is_object()) return row;  // a Ringpop node
-  if (ring->contains("version") && ring->at("version").is_number_unsigned())
-    row["version"] = ring->at("version");
-  if (auto checksum = text_in(*ring, "checksum"); !checksum.empty()) row["checksum"] = std::move(checksum);
+  const Json& ring = field_of(answer, "ring");  // a Ringpop node sends none
+  if (const Json& version = field_of(ring, "version"); version.is_number_unsigned()) row["version"] = version;
+  if (auto checksum = text_at(ring, "checksum"); !checksum.empty()) row["checksum"] = std::move(checksum);
   return row;
+}
+
+// The address of the member that the path names, or * for all. The error is the response to send.
+Result<std::string, Response> peer_in(const Call& call) {
+  if (call.rest == "*" || call.rest == "%2A" || call.rest == "%2a") return std::string("*");
+  const auto member = member_in_path(call.context.view, call.rest);
+  if (!member) return member.error();
+  if ((*member)->self) return problem(Code::conflict, "this is the node itself");
+  return (*member)->address;
 }
 
 }  // namespace
@@ -68,38 +59,19 @@ Response evict_member(const Call& call) {
   if (reachable(status) && !call.query.flag("force"))
     return problem(Code::conflict, member.name + " is " + std::string(ringpop::to_string(status)) +
                                        "; ?force=true evicts it all the same, but if it lives it comes back");
-  return by_control(
-      [address = member.address](Admin& admin, const Reply& reply) { reply(admin.evict(address)); });
-}
-
-Response reap_members(const Call&) {
-  return by_control([](Admin& admin, const Reply& reply) { reply(admin.reap()); });
-}
-
-Response heal_partitions(const Call&) {
-  return by_control([](Admin& admin, const Reply& reply) { admin.heal(reply); });
+  return by_control(&Admin::evict, member.address);
 }
 
 Response join_peers(const Call& call) {
-  auto read = json_body(call, "a few peers");
-  if (!read) return std::move(read).error();
-  const Json body = std::move(*read);
+  if (auto refusal = oversized(call, "a few peers")) return *refusal;
+  const Json body = parse_json(call.request.body);
   if (!is_list_of_peers(body))
     return problem(Code::bad_request, R"(the body is not like {"peers": ["10.0.0.5:7601"]})");
   auto peers = body["peers"].get<std::vector<std::string>>();
   if (peers.size() > limits::join_peers)
     return problem(Code::bad_request, "at most " + std::to_string(limits::join_peers) +
                                           " peers at once; the first one that is reached brings the others");
-  return by_control(
-      [peers = std::move(peers)](Admin& admin, const Reply& reply) { admin.join(peers, reply); });
-}
-
-Response partitions_page(const Call&) {
-  return by_control([](Admin& admin, const Reply& reply) { admin.find_partitions(reply); });
-}
-
-Response cluster_page(const Call&) {
-  return by_control([](Admin& admin, const Reply& reply) { admin.report_cluster(reply); });
+  return by_control(&Admin::join, std::move(peers));
 }
 
 Response evicted_answer(std::string_view address) {
@@ -111,15 +83,13 @@ Response reaped_answer(std::size_t members) {
 }
 
 Response healed_answer(std::span<const std::string> reached) {
-  return json_response({{"reached", peer_list(reached)}}, 202);
+  return json_response({{"reached", reached}}, 202);
 }
 
 Response joined_answer(std::span<const JoinedPeer> peers) {
-  const bool any = std::ranges::any_of(peers, [](const JoinedPeer& peer) { return peer.error.empty(); });
-  if (!any) {
-    std::string why;
-    for (const JoinedPeer& peer : peers) why += (why.empty() ? "" : "; ") + peer.peer + ": " + peer.error;
-    return problem(Code::peer_unreachable, "none of the peers was reached: " + why);
+  if (std::ranges::none_of(peers, [](const JoinedPeer& peer) { return peer.error.empty(); })) {
+    const auto why = [](const JoinedPeer& peer) { return peer.peer + ": " + peer.error; };
+    return problem(Code::peer_unreachable, "none of the peers was reached: " + joined(peers, "; ", why));
   }
   Json all = Json::array();
   for (const JoinedPeer& peer : peers) {
@@ -141,21 +111,17 @@ Response partitions_answer(std::span<const AskedMember> members) {
   Json shown = Json::array();
   for (auto& [checksum, names] : groups) {
     std::ranges::sort(names);
-    shown.push_back({{"checksum", hex32(checksum)}, {"members", peer_list(names)}});
+    shown.push_back({{"checksum", hex32(checksum)}, {"members", names}});
   }
   std::ranges::sort(silent);
-  return json_response(
-      {{"agree", groups.size() == 1}, {"groups", std::move(shown)}, {"silent", peer_list(silent)}});
+  return json_response({{"agree", groups.size() == 1}, {"groups", std::move(shown)}, {"silent", silent}});
 }
 
 std::optional<std::uint32_t> membership_checksum_in(std::string_view stats) {
-  if (nests_too_deep(stats)) return std::nullopt;
-  const Json body = Json::parse(stats, nullptr, false);
-  if (!body.is_object() || !body.contains("membership") || !body["membership"].is_object())
-    return std::nullopt;
-  const Json& membership = body["membership"];
-  if (!membership.contains("checksum") || !membership["checksum"].is_number_unsigned()) return std::nullopt;
-  return membership["checksum"].get<std::uint32_t>();
+  const Json body = parse_json(stats);
+  const Json& checksum = field_of(field_of(body, "membership"), "checksum");
+  if (!checksum.is_number_unsigned()) return std::nullopt;
+  return checksum.get<std::uint32_t>();
 }
 
 std::optional<std::string> owners_question(std::string_view key) {
@@ -169,10 +135,10 @@ std::optional<std::string> owners_question(std::string_view key) {
 Response owners_answer(const View& view, std::string_view key, std::span<const ToldOwner> all) {
   std::set<std::string> owners;
   Json nodes = Json::array();
-  for (const ToldOwner& told : all) {
-    const Json row = row_of(view, told);
+  for (const ToldOwner& asked : all) {
+    const Json row = row_of(view, asked);
     if (row.contains("owner_address")) owners.insert(row["owner_address"].get<std::string>());
-    Json node{{"name", told.name}, {"address", told.address}};
+    Json node{{"name", asked.name}, {"address", asked.address}};
     node.update(row);
     nodes.push_back(std::move(node));
   }
@@ -180,6 +146,57 @@ Response owners_answer(const View& view, std::string_view key, std::span<const T
                         {"hash", hex32(ring::fingerprint32(key))},
                         {"agree", owners.size() <= 1},
                         {"nodes", std::move(nodes)}});
+}
+
+// /v1/faults: drops or delays requests and gossip on purpose, for tests. These endpoints require --dev;
+// otherwise they return 403.
+
+Response faults_page(const Call& call) {
+  return faults_answer(call.context.view.faults);
+}
+
+Response set_fault(const Call& call) {
+  if (auto refusal = oversized(call, "what goes wrong, in a word or two")) return *refusal;
+  const Json body = parse_json(call.request.body);
+  const bool drop = body == Json{{"drop", true}};
+  const auto delay = only_text(body, "delay");
+  if (!drop && !delay)
+    return problem(Code::bad_request, R"(the body is not {"drop": true}, nor like {"delay": "200ms"})");
+  auto peer = peer_in(call);
+  if (!peer) return std::move(peer).error();
+  Fault fault{.drop = drop};
+  if (delay) {
+    const auto time = parse_duration(*delay);
+    if (!time) return problem(Code::bad_setting, "delay: " + time.error());
+    if (*time <= Millis{} || *time > Millis(limits::fault_delay_max))
+      return problem(Code::bad_setting, "delay is more than nothing, and at most " +
+                                            print_duration(Millis(limits::fault_delay_max)));
+    fault.delay = *time;
+  }
+  return by_control(&Admin::set_fault, std::move(*peer), fault);
+}
+
+Response remove_fault(const Call& call) {
+  auto peer = peer_in(call);
+  if (!peer) return std::move(peer).error();
+  return by_control(&Admin::set_fault, std::move(*peer), std::nullopt);
+}
+
+Response faults_answer(const FaultsPtr& faults) {
+  const auto one = [](std::string_view peer, const Fault& fault) {
+    Json json{{"peer", peer}};
+    if (fault.drop)
+      json["drop"] = true;
+    else
+      json["delay"] = print_duration(fault.delay);
+    return json;
+  };
+  Json list = Json::array();
+  if (faults) {
+    for (const auto& [address, fault] : faults->by_address) list.push_back(one(address, fault));
+    if (faults->others) list.push_back(one("*", *faults->others));
+  }
+  return json_response({{"faults", std::move(list)}});
 }
 
 }  // namespace ringside::api

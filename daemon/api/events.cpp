@@ -2,9 +2,8 @@
 // state_json() and the member events have the same fields, so that a client can apply events to the state.
 #include "daemon/api/events.hpp"
 
-#include <algorithm>
 #include <charconv>
-#include <nlohmann/json.hpp>
+#include <functional>
 
 #include "daemon/api/json_body.hpp"
 #include "daemon/api/reads.hpp"
@@ -15,34 +14,21 @@
 namespace ringside::api {
 namespace {
 
-using Json = nlohmann::ordered_json;
 using ringpop::Status;
 
 Json member_event_json(const MemberView& member) {
-  Json json;
-  json["name"] = member.name;
-  json["address"] = member.address;
-  json["status"] = to_string(shown_status(member));
-  json["app"] = to_string(member.app);
-  json["incarnation"] = member.incarnation;
-  json["self"] = member.self;
-  json["damped"] = member.damped;
-  json["weight"] = member.weight;
-  Json labels = Json::object();
-  for (const auto& [key, value] : member.labels) labels[key] = value;
-  json["labels"] = std::move(labels);
-  return json;
+  return {{"name", member.name},
+          {"address", member.address},
+          {"status", to_string(shown_status(member))},
+          {"app", to_string(member.app)},
+          {"incarnation", member.incarnation},
+          {"self", member.self},
+          {"damped", member.damped},
+          {"weight", member.weight},
+          {"labels", labels_json(member.labels)}};
 }
 
-Json app_event_json(const View& view) {
-  Json json;
-  json["state"] = to_string(view.app.state);
-  if (view.app.state != AppState::none) json["since"] = rfc3339(view.app.since);
-  if (!view.app.reason.empty()) json["reason"] = view.app.reason;
-  return json;
-}
-
-bool told_alike(const MemberView& a, const MemberView& b) {
+bool shown_alike(const MemberView& a, const MemberView& b) {
   return a.name == b.name && shown_status(a) == shown_status(b) && a.app == b.app &&
          a.incarnation == b.incarnation && a.labels == b.labels && a.weight == b.weight &&
          a.damped == b.damped;
@@ -51,18 +37,14 @@ bool told_alike(const MemberView& a, const MemberView& b) {
 EventType type_of(const MemberView* before, const MemberView& after) {
   const Status now = shown_status(after);
   if (after.damped && !(before != nullptr && before->damped)) return EventType::member_damped;
-  const bool same = before != nullptr && shown_status(*before) == now;
-  if (same) return EventType::member_update;
+  const auto was = [before](Status status) { return before != nullptr && shown_status(*before) == status; };
+  if (was(now)) return EventType::member_update;
   switch (now) {
-    case Status::alive:
-      return before != nullptr && reachable(shown_status(*before)) ? EventType::member_update
-                                                                   : EventType::member_join;
+    case Status::alive: return was(Status::suspect) ? EventType::member_update : EventType::member_join;
     case Status::suspect: return EventType::member_suspect;
     case Status::faulty: return EventType::member_faulty;
     case Status::leave: return EventType::member_leaving;
-    case Status::tombstone:
-      return before != nullptr && shown_status(*before) == Status::leave ? EventType::member_left
-                                                                         : EventType::member_reaped;
+    case Status::tombstone: return was(Status::leave) ? EventType::member_left : EventType::member_reaped;
   }
   return EventType::member_update;
 }
@@ -85,133 +67,95 @@ Count count(const View& view) {
   return count;
 }
 
-class Differ {
- public:
-  Differ(const View& before, const View& after, WallTime now) : before_(before), after_(after), now_(now) {}
+using Add = std::function<void(EventType, Json)>;
 
-  std::vector<News> run() {
-    members();
-    partition();
-    app();
-    ring();
-    if (before_.phase != Phase::draining && after_.phase == Phase::draining) add(EventType::draining, {});
-    return std::move(news_);
-  }
-
- private:
-  void add(EventType type, Json body) {
-    if (body.is_null()) body = Json::object();
-    body["index"] = after_.index;
-    body["at"] = rfc3339(now_);
-    news_.push_back({type, dump(body)});
-  }
-
-  void changed(const MemberView* before, const MemberView& after) {
-    Json body = member_event_json(after);
-    body["before"] = before == nullptr ? Json() : Json(to_string(shown_status(*before)));
-    add(type_of(before, after), std::move(body));
-  }
-
-  // Skips a tombstone, whose removal has already been reported.
-  void forgotten(const MemberView& before) {
-    if (shown_status(before) == Status::tombstone) return;
-    Json body = member_event_json(before);
-    body["before"] = to_string(shown_status(before));
+// Adds an event for each changed member. Walks both member lists in step: they are sorted by address.
+void member_events(const View& before, const View& after, const Add& add) {
+  // Reports a member that is missing from `after`, unless it was a tombstone and so is reported already.
+  const auto forgotten = [&](const MemberView& member) {
+    if (shown_status(member) == Status::tombstone) return;
+    Json body = member_event_json(member);
+    body["before"] = to_string(shown_status(member));
     body["status"] = to_string(Status::tombstone);
-    const bool went = shown_status(before) == Status::leave;
-    add(went ? EventType::member_left : EventType::member_reaped, std::move(body));
+    add(shown_status(member) == Status::leave ? EventType::member_left : EventType::member_reaped,
+        std::move(body));
+  };
+  auto old = before.members.begin();
+  for (const MemberView& member : after.members) {
+    for (; old != before.members.end() && old->address < member.address; ++old) forgotten(*old);
+    const MemberView* was = old != before.members.end() && old->address == member.address ? &*old++ : nullptr;
+    const bool news = shown_status(member) != Status::tombstone ||
+                      (was != nullptr && shown_status(*was) != Status::tombstone);  // report a tombstone once
+    if (!news || (was != nullptr && shown_alike(*was, member))) continue;
+    Json body = member_event_json(member);
+    body["before"] = was == nullptr ? Json() : Json(to_string(shown_status(*was)));
+    add(type_of(was, member), std::move(body));
   }
+  for (; old != before.members.end(); ++old) forgotten(*old);
+}
 
-  // Both lists are sorted by address.
-  void members() {
-    auto old = before_.members.begin();
-    for (const MemberView& member : after_.members) {
-      for (; old != before_.members.end() && old->address < member.address; ++old) forgotten(*old);
-      const bool known = old != before_.members.end() && old->address == member.address;
-      const bool news = shown_status(member) != Status::tombstone ||
-                        (known && shown_status(*old) != Status::tombstone);  // report a tombstone once
-      if (news && !(known && told_alike(*old, member))) changed(known ? &*old : nullptr, member);
-      if (known) ++old;
-    }
-    for (; old != before_.members.end(); ++old) forgotten(*old);
-  }
-
-  void partition() {
-    const Count is = count(after_);
-    const bool was = count(before_).partition();
-    if (was == is.partition()) return;
-    add(was ? EventType::partition_healed : EventType::partition_detected,
-        {{"faulty", is.faulty}, {"living", is.living}});
-  }
-
-  void app() {
-    const AppState was = before_.app.state;
-    const AppState is = after_.app.state;
-    if (was == is) return;
-    Json body = app_event_json(after_);
-    if (is == AppState::up)
-      add(EventType::app_up, std::move(body));
-    else if (is == AppState::restarting || is == AppState::down)
-      add(EventType::app_down, std::move(body));
-  }
-
-  void cause(Json& list, const ring::Server& server, std::string_view what) const {
+// The causes of a ring change: servers that were added, removed or reweighted. Both lists are sorted by
+// address. A server with a new name is treated as a different server.
+Json causes_json(const View& before, const View& after) {
+  Json list = Json::array();
+  const auto cause = [&](const ring::Server& server, std::string_view what) {
     Json one{{"name", server.name}, {"address", server.address}, {"change", what}};
-    if (const MemberView* member = member_at(after_, server.address)) {
+    if (const MemberView* member = member_at(after, server.address)) {
       one["status"] = to_string(shown_status(*member));
       one["app"] = to_string(member->app);
     }
     list.push_back(std::move(one));
-  }
-
-  // The causes of a ring change: servers that were added, removed or reweighted. Both lists are sorted by
-  // address. A server with a new name is treated as a different server.
-  Json causes() const {
-    Json list = Json::array();
-    const auto old = before_.ring->servers();
-    const auto now = after_.ring->servers();
-    for (std::size_t i = 0, j = 0; i < old.size() || j < now.size();) {
-      const bool stays =
-          i < old.size() && j < now.size() && old[i].address == now[j].address && old[i].name == now[j].name;
-      if (stays) {
-        if (old[i].weight != now[j].weight) cause(list, now[j], "weight");
-        ++i;
-        ++j;
-      } else if (j == now.size() || (i < old.size() && old[i].address <= now[j].address)) {
-        cause(list, old[i++], "removed");
-      } else {
-        cause(list, now[j++], "added");
-      }
+  };
+  const auto old = before.ring->servers();
+  const auto now = after.ring->servers();
+  for (std::size_t i = 0, j = 0; i < old.size() || j < now.size();) {
+    const bool stays =
+        i < old.size() && j < now.size() && old[i].address == now[j].address && old[i].name == now[j].name;
+    if (stays) {
+      if (old[i].weight != now[j].weight) cause(now[j], "weight");
+      ++i;
+      ++j;
+    } else if (j == now.size() || (i < old.size() && old[i].address <= now[j].address)) {
+      cause(old[i++], "removed");
+    } else {
+      cause(now[j++], "added");
     }
-    return list;
   }
+  return list;
+}
 
-  void ring() {
-    const ring::Snapshot& was = *before_.ring;
-    const ring::Snapshot& is = *after_.ring;
-    if (was.version() == is.version()) return;
-    const auto had = ranges_at(was, after_.address);
-    const auto has = ranges_at(is, after_.address);
-    Json body;
-    body["version"] = is.version();
-    body["previous"] = was.version();
-    body["checksum"] = hex32(is.checksum());
-    body["gained"] = ranges_json<Json>(ring::difference(has, had));
-    body["lost"] = ranges_json<Json>(ring::difference(had, has));
-    body["cause"] = causes();
-    add(EventType::ring_changed, std::move(body));
-  }
-
-  const View& before_;
-  const View& after_;
-  WallTime now_;
-  std::vector<News> news_;
-};
+Json ring_event_json(const View& before, const View& after) {
+  const auto had = ranges_at(*before.ring, after.address);
+  const auto has = ranges_at(*after.ring, after.address);
+  return {{"version", after.ring->version()},
+          {"previous", before.ring->version()},
+          {"checksum", hex32(after.ring->checksum())},
+          {"gained", ranges_json(ring::difference(has, had))},
+          {"lost", ranges_json(ring::difference(had, has))},
+          {"cause", causes_json(before, after)}};
+}
 
 }  // namespace
 
 std::vector<News> what_happened(const View& before, const View& after, WallTime now) {
-  return Differ(before, after, now).run();
+  std::vector<News> news;
+  const Add add = [&](EventType type, Json body) {
+    body["index"] = after.index;
+    body["at"] = rfc3339(now);
+    news.push_back({type, dump(body)});
+  };
+  member_events(before, after, add);
+  if (const Count is = count(after); is.partition() != count(before).partition())
+    add(is.partition() ? EventType::partition_detected : EventType::partition_healed,
+        {{"faulty", is.faulty}, {"living", is.living}});
+  const AppState app = after.app.state;
+  if (app != before.app.state && app != AppState::none && app != AppState::starting)
+    add(app == AppState::up ? EventType::app_up : EventType::app_down, app_state_json(after.app));
+  if (before.ring->version() != after.ring->version())
+    add(EventType::ring_changed, ring_event_json(before, after));
+  if (before.phase != Phase::draining && after.phase == Phase::draining)
+    add(EventType::draining, Json::object());
+  return news;
 }
 
 bool looks_the_same(const View& a, const View& b) {
@@ -246,10 +190,9 @@ std::string event_id(const View& view, std::uint64_t number) {
 }
 
 std::optional<std::uint64_t> event_number(const View& view, std::string_view id) {
-  if (!id.starts_with(view.boot_id)) return std::nullopt;
-  id.remove_prefix(view.boot_id.size());
-  if (!id.starts_with('-')) return std::nullopt;
-  id.remove_prefix(1);
+  const std::string prefix = view.boot_id + "-";
+  if (!id.starts_with(prefix)) return std::nullopt;
+  id.remove_prefix(prefix.size());
   std::uint64_t number = 0;
   const auto [end, error] = std::from_chars(id.data(), id.data() + id.size(), number);
   if (error != std::errc{} || end != id.data() + id.size()) return std::nullopt;
@@ -260,18 +203,17 @@ std::string state_json(const View& view, std::string_view reason, WallTime now) 
   Json members = Json::array();
   for (const MemberView& member : view.members)
     if (shown_status(member) != Status::tombstone) members.push_back(member_event_json(member));
-  Json body;
-  body["reason"] = reason;
-  body["name"] = view.name;
-  body["phase"] = phase_name(view.phase);
-  body["ring"] = {{"version", view.ring->version()},
+  const Json ring{{"version", view.ring->version()},
                   {"checksum", hex32(view.ring->checksum())},
-                  {"ranges", ranges_json<Json>(ranges_at(*view.ring, view.address))}};
-  body["app"] = app_event_json(view);
-  body["members"] = std::move(members);
-  body["index"] = view.index;
-  body["at"] = rfc3339(now);
-  return dump(body);
+                  {"ranges", ranges_json(ranges_at(*view.ring, view.address))}};
+  return dump({{"reason", reason},
+               {"name", view.name},
+               {"phase", phase_name(view.phase)},
+               {"ring", ring},
+               {"app", app_state_json(view.app)},
+               {"members", std::move(members)},
+               {"index", view.index},
+               {"at", rfc3339(now)}});
 }
 
 }  // namespace ringside::api

@@ -28,7 +28,7 @@ struct News {
 // The events between two views, in this order: members by address, partition, app, ring, draining.
 [[nodiscard]] std::vector<News> what_happened(const View& before, const View& after, WallTime now);
 
-// Whether the two differ in anything that a read of the API shows.
+// True if the two views are equal in everything that a read of the API shows.
 [[nodiscard]] bool looks_the_same(const View&, const View&);
 
 struct Event {
@@ -54,9 +54,9 @@ class EventLog {
   std::size_t bytes_ = 0;
 };
 
-// The external id of an event: "{boot id}-{number}". The boot id exposes ids of an earlier process.
+// An event's id for clients: "{boot id}-{number}". The boot id tells this process's ids from older ones.
 [[nodiscard]] std::string event_id(const View&, std::uint64_t number);
-// nullopt: the id is not from this process.
+// Returns the number in an event's id, or nullopt if this process did not issue the id.
 [[nodiscard]] std::optional<std::uint64_t> event_number(const View&, std::string_view id);
 
 // The full state that events describe changes to, as JSON, for a client that lacks the earlier events.

@@ -2,19 +2,20 @@
 #pragma once
 
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
-#include "daemon/api/json_depth.hpp"
 #include "daemon/api/key_text.hpp"
 #include "daemon/api/reads.hpp"
 #include "daemon/base/limits.hpp"
-#include "daemon/base/result.hpp"
 
 namespace ringside::api {
 
-// JSON allows these characters in strings, but some clients treat them as line ends (findings/).
+using Json = nlohmann::ordered_json;
+
+// Escapes three characters that JSON allows in strings but some clients treat as line ends (findings/).
 [[nodiscard]] inline std::string escape_line_ends(std::string json) {
   for (const auto& [character, escaped] : {std::pair<std::string_view, std::string_view>{"\u2028", "\\u2028"},
                                            {"\u2029", "\\u2029"},
@@ -25,41 +26,90 @@ namespace ringside::api {
 }
 
 // Serializes to one line. Names, labels and keys may hold any bytes: invalid UTF-8 is replaced.
-template <class Json>
-[[nodiscard]] std::string dump(const Json& json) {
-  return escape_line_ends(json.dump(-1, ' ', false, Json::error_handler_t::replace));
+template <class AnyJson>
+[[nodiscard]] std::string dump(const AnyJson& json) {
+  return escape_line_ends(json.dump(-1, ' ', false, AnyJson::error_handler_t::replace));
 }
-[[nodiscard]] inline std::string dump(const nlohmann::ordered_json& json) {  // accepts a braced list
-  return dump<nlohmann::ordered_json>(json);
+[[nodiscard]] inline std::string dump(const Json& json) {  // accepts a braced list
+  return dump<Json>(json);
 }
 
-inline void put_key(nlohmann::ordered_json& json, std::string_view key) {
+inline void put_key(Json& json, std::string_view key) {
   KeyText shown = key_text(key);
   json["key"] = std::move(shown.text);
   if (shown.percent) json["key_encoding"] = "percent";
 }
 
-[[nodiscard]] nlohmann::ordered_json member_json(const View&, const MemberView&);  // a row of GET /v1/members
+// Parts of several pages (state.cpp).
+[[nodiscard]] Json member_json(const View&, const MemberView&);  // a row of GET /v1/members
+[[nodiscard]] Json labels_json(const ringpop::Labels::List&);
+[[nodiscard]] Json app_state_json(const AppView&);
+[[nodiscard]] Json ranges_json(const std::vector<ring::Range>&);
 
-[[nodiscard]] inline Response json_response(const nlohmann::ordered_json& json, int status = 200) {
-  Response response;
-  response.status = status;
-  response.body = dump(json) + "\n";
+[[nodiscard]] inline Response json_response(const Json& json, int status = 200) {
+  return {.status = status, .body = dump(json) + "\n"};
+}
+
+// The response to a read: JSON with Ringside-Index, so that a client can tell whether anything changed.
+[[nodiscard]] inline Response json_answer(const Context& context, const Json& json, int status = 200) {
+  Response response = json_response(json, status);
+  response.headers.emplace_back("Ringside-Index", std::to_string(context.view.index));
   return response;
 }
 
-// Parses a request body. Invalid or too deeply nested JSON yields a value that is neither object nor array
-// (is_discarded, is_null); the handler then reports what it expects. The error is the response to an
-// oversized body; `holds` describes the expected content.
-[[nodiscard]] inline Result<nlohmann::ordered_json, Response> json_body(const Call& call,
-                                                                        std::string_view holds) {
-  using Json = nlohmann::ordered_json;
-  using Read = Result<Json, Response>;
-  const std::string_view text = call.request.body;
-  if (text.size() > limits::api_body_bytes)
-    return problem(Code::body_too_large, "the body holds " + std::string(holds));
-  // The tag is needed: a JSON value can be made from anything, even from the error.
-  return Read(Read::in_place_value, nests_too_deep(text) ? Json() : Json::parse(text, nullptr, false));
+// The nesting limit for external JSON. The library parses any depth, but copies and prints values
+// recursively, with at least one stack frame per level. Deeper input is therefore rejected before parsing.
+inline constexpr std::size_t json_depth_max = 16;
+
+// Counts brackets outside of strings. Invalid JSON is left for the parser to reject.
+[[nodiscard]] constexpr bool nests_too_deep(std::string_view json) noexcept {
+  std::size_t depth = 0;
+  bool in_text = false;
+  for (std::size_t i = 0; i < json.size(); ++i) {
+    const char c = json[i];
+    if (in_text && c == '\\')
+      ++i;
+    else if (c == '"')
+      in_text = !in_text;
+    else if (in_text)
+      continue;
+    else if ((c == '[' || c == '{') && ++depth > json_depth_max)
+      return true;
+    else if ((c == ']' || c == '}') && depth > 0)
+      --depth;
+  }
+  return false;
+}
+
+// Invalid or too deeply nested JSON yields a value that is neither object nor array (is_discarded, is_null);
+// the caller then reports what it expects.
+[[nodiscard]] inline Json parse_json(std::string_view text) {
+  return nests_too_deep(text) ? Json() : Json::parse(text, nullptr, false);
+}
+
+// A field of an object; null if there is no such field, or `json` is no object.
+[[nodiscard]] inline const Json& field_of(const Json& json, const char* name) {
+  static const Json none;
+  const auto found = json.find(name);
+  return found == json.end() ? none : *found;
+}
+
+// A field that is a string; empty otherwise.
+[[nodiscard]] inline std::string text_at(const Json& json, const char* name) {
+  const Json& field = field_of(json, name);
+  return field.is_string() ? field.get<std::string>() : "";
+}
+
+// The string of a body like {"name": "..."}; nullopt if the body has another form.
+[[nodiscard]] inline std::optional<std::string> only_text(const Json& body, const char* name) {
+  if (body.size() != 1 || !field_of(body, name).is_string()) return std::nullopt;
+  return text_at(body, name);
+}
+
+// Returns a 413 response if the body is too large, else nullopt. `holds` describes the expected content.
+[[nodiscard]] inline std::optional<Response> oversized(const Call& call, std::string_view holds) {
+  if (call.request.body.size() <= limits::api_body_bytes) return std::nullopt;
+  return problem(Code::body_too_large, "the body holds " + std::string(holds));
 }
 
 }  // namespace ringside::api

@@ -5,12 +5,18 @@
 #include <string>
 #include <string_view>
 
+#include "daemon/base/utf8.hpp"
+#include "proto/http/message.hpp"
+
 namespace ringside::api {
 
 struct KeyText {
   std::string text;
   bool percent = false;
 };
-[[nodiscard]] KeyText key_text(std::string_view key);
+[[nodiscard]] inline KeyText key_text(std::string_view key) {
+  if (is_utf8(key)) return {std::string(key), false};
+  return {http::percent_encode(key), true};
+}
 
 }  // namespace ringside::api

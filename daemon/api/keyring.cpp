@@ -2,32 +2,20 @@
 
 #include <algorithm>
 #include <array>
-#include <nlohmann/json.hpp>
 #include <set>
 
 #include "daemon/api/json_body.hpp"
-#include "daemon/api/json_depth.hpp"
 #include "daemon/api/reads.hpp"
 #include "daemon/base/limits.hpp"
 
 namespace ringside::api {
 namespace {
 
-using Json = nlohmann::ordered_json;
 using VerbKind = KeyringVerb::Kind;
 
-constexpr std::array<std::string_view, 4> verb_names = {"list", "install", "use", "remove"};  // as VerbKind
+constexpr std::array<std::string_view, 4> verb_names = {"list", "install", "use", "remove"};  // by VerbKind
 constexpr std::size_t id_digits = 8;
 constexpr std::size_t key_digits = 64;
-
-Json parse(std::string_view text) {
-  return nests_too_deep(text) ? Json() : Json::parse(text, nullptr, false);
-}
-
-std::string text_at(const Json& json, const char* name) {
-  return json.is_object() && json.contains(name) && json[name].is_string() ? json[name].get<std::string>()
-                                                                           : "";
-}
 
 bool is_id(std::string_view text) {
   return text.size() == id_digits && text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
@@ -37,50 +25,39 @@ bool has(const MemberKeys& member, std::string_view id) {
   return std::ranges::find(member.ids, id) != member.ids.end();
 }
 
-Response change_by(KeyringVerb verb) {
-  return by_control(
-      [verb = std::move(verb)](Admin& admin, const Reply& reply) { admin.change_keyring(verb, reply); });
-}
-
 Response bad_id(std::string_view found) {
   return problem(Code::bad_request, "'" + std::string(found) +
                                         "' is no id of a key: 8 hex digits, as `ringside keys list` shows");
 }
 
-// Returns the only string of a body like {"key": "..."}. Errors never quote the body: it may hold a key.
-Result<std::string, Response> only_text(const Call& call, const char* name, std::string_view like) {
-  auto read = json_body(call, "one key, or its id");
-  if (!read) return std::move(read).error();
-  const Json body = std::move(*read);
-  if (!body.is_object() || body.size() != 1 || !body.contains(name) || !body[name].is_string())
-    return problem(Code::bad_request, "the body is not like " + std::string(like));
-  return body[name].get<std::string>();
-}
-
 }  // namespace
 
 Response keyring_page(const Call&) {
-  return change_by({});
+  return by_control(&Admin::change_keyring, KeyringVerb{});
 }
 
+// Errors never quote the body: it may hold a key.
 Response install_key(const Call& call) {
-  auto key = only_text(call, "key", R"({"key": "64 hex digits"})");
-  if (!key) return key.error();
+  if (auto refusal = oversized(call, "one key, or its id")) return *refusal;
+  auto key = only_text(parse_json(call.request.body), "key");
+  if (!key) return problem(Code::bad_request, R"(the body is not like {"key": "64 hex digits"})");
   if (key->size() != key_digits || key->find_first_not_of("0123456789abcdefABCDEF") != std::string::npos)
     return problem(Code::bad_request, "the key is none of 64 hex digits; `ringside keygen` makes one");
-  return change_by({.kind = VerbKind::install, .key = std::move(*key)});
+  return by_control(&Admin::change_keyring, KeyringVerb{.kind = VerbKind::install, .key = std::move(*key)});
 }
 
 Response use_key(const Call& call) {
-  auto id = only_text(call, "id", R"({"id": "1a2b3c4d"})");
-  if (!id) return id.error();
+  if (auto refusal = oversized(call, "one key, or its id")) return *refusal;
+  auto id = only_text(parse_json(call.request.body), "id");
+  if (!id) return problem(Code::bad_request, R"(the body is not like {"id": "1a2b3c4d"})");
   if (!is_id(*id)) return bad_id(*id);
-  return change_by({.kind = VerbKind::use, .id = std::move(*id)});
+  return by_control(&Admin::change_keyring, KeyringVerb{.kind = VerbKind::use, .id = std::move(*id)});
 }
 
 Response remove_key(const Call& call) {
   if (!is_id(call.rest)) return bad_id(call.rest);
-  return change_by({.kind = VerbKind::remove, .id = std::string(call.rest)});
+  return by_control(&Admin::change_keyring,
+                    KeyringVerb{.kind = VerbKind::remove, .id = std::string(call.rest)});
 }
 
 std::vector<std::string> objections(const KeyringVerb& verb, std::span<const MemberKeys> members) {
@@ -140,7 +117,7 @@ std::string to_json(const KeyringVerb& verb) {
 }
 
 Result<KeyringVerb, std::string> read_keyring_verb(std::string_view json) {
-  const Json body = parse(json);
+  const Json body = parse_json(json);
   const auto name = std::ranges::find(verb_names, text_at(body, "verb"));
   if (name == verb_names.end()) return std::string("this version of ringside does not know that verb");
   KeyringVerb verb{.kind = static_cast<VerbKind>(name - verb_names.begin()),
@@ -153,15 +130,13 @@ Result<KeyringVerb, std::string> read_keyring_verb(std::string_view json) {
 }
 
 std::string ids_to_json(std::span<const std::string> ids) {
-  Json all = Json::array();
-  for (const std::string& id : ids) all.push_back(id);
-  return dump({{"keys", std::move(all)}});
+  return dump({{"keys", ids}});
 }
 
 Result<std::vector<std::string>, std::string> read_ids(std::string_view json) {
-  const Json body = parse(json);
+  const Json body = parse_json(json);
   std::vector<std::string> ids;
-  if (body.is_object() && body.contains("keys") && body["keys"].is_array())
+  if (field_of(body, "keys").is_array())
     for (const Json& id : body["keys"])
       if (id.is_string() && is_id(id.get<std::string>())) ids.push_back(id.get<std::string>());
   if (ids.empty() || ids.size() > limits::cluster_keys)
@@ -170,7 +145,7 @@ Result<std::vector<std::string>, std::string> read_ids(std::string_view json) {
 }
 
 std::string read_refusal(std::string_view json) {
-  const auto message = text_at(parse(json), "message");
+  const auto message = text_at(parse_json(json), "message");
   return message.empty() ? "it refused and did not say why" : message;
 }
 

@@ -17,10 +17,10 @@ namespace ringside::api {
 // One member's response.
 struct MemberKeys {
   std::string name, address;
-  std::vector<std::string> ids{};  // of its keys; it uses the first for outgoing connections
+  std::vector<std::string> ids{};  // ids of the member's keys; the first is for outgoing connections
   std::string reason{};            // why there are no ids, one sentence; empty: it responded
-  bool ringside = true;            // else a Ringpop node, which has no keys
-  bool left = false;               // it may still run and rejoin with its keys: included if it responds
+  bool ringside = true;            // false: the member is a Ringpop node, which has no keys
+  bool left = false;               // the member has left but may rejoin, so it is listed if it responds
 };
 
 // Reasons to reject a change, each a line that begins with a member's name; empty: the change is allowed. The
@@ -30,7 +30,7 @@ struct MemberKeys {
 
 // 200 if every member has answered, else 207. Rows are sorted by name.
 [[nodiscard]] Response keyring_answer(std::span<const MemberKeys>);
-// 409: no member has changed anything.
+// The 409 response to a rejected change. No member has changed its keys.
 [[nodiscard]] Response keyring_refusal(std::string detail, std::vector<std::string> errors = {});
 
 // The call from one ringside to another (proto/README.md), and its response.

@@ -1,22 +1,18 @@
 // Owner lookups: one key by path or query, with `n` owners and `explain`; many keys by POST, grouped by
 // owner.
 #include <algorithm>
-#include <charconv>
-#include <nlohmann/json.hpp>
 #include <optional>
 
 #include "daemon/api/answers.hpp"
 #include "daemon/api/json_body.hpp"
-#include "daemon/api/json_depth.hpp"
 #include "daemon/api/reads.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
 #include "daemon/ring/hash.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::api {
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 // Returns an error message if the key is invalid.
 std::optional<std::string> key_fault(std::string_view key) {
@@ -39,11 +35,10 @@ std::optional<Response> not_serving(const View& view, std::string_view key) {
 }
 
 Result<std::size_t, std::string> parse_count(std::string_view text, std::size_t max) {
-  std::size_t n = 0;
-  const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size(), n);
-  if (ec != std::errc{} || end != text.data() + text.size() || n == 0 || n > max)
-    return "n is a number from 1 to " + std::to_string(max) + ", not '" + std::string(text) + "'";
-  return n;
+  const auto n = parse_integer(text);
+  if (!n || *n < 1 || static_cast<std::size_t>(*n) > max)
+    return "n is a number from 1 to " + std::to_string(max) + ", not " + quote(text);
+  return static_cast<std::size_t>(*n);
 }
 
 std::vector<MemberId> owners_of(const ring::Snapshot& ring, std::string_view key, std::size_t n) {
@@ -53,14 +48,9 @@ std::vector<MemberId> owners_of(const ring::Snapshot& ring, std::string_view key
 }
 
 Json owner_json(const View& view, const ring::Server& server) {
-  Json json;
-  json["name"] = server.name;
-  json["address"] = server.address;
-  Json labels = Json::object();
-  if (const MemberView* member = member_at(view, server.address))
-    for (const auto& [key, value] : member->labels) labels[key] = value;
-  json["labels"] = std::move(labels);
-  return json;
+  const MemberView* member = member_at(view, server.address);
+  const Json labels = member == nullptr ? Json::object() : labels_json(member->labels);
+  return {{"name", server.name}, {"address", server.address}, {"labels", labels}};
 }
 
 Json point_json(const ring::Snapshot& ring, std::size_t position) {
@@ -97,8 +87,7 @@ Json walk_json(const ring::Snapshot& ring, std::size_t position, std::size_t ser
 Json absent_json(const View& view) {
   Json absent = Json::array();
   for (const auto& member : view.members) {
-    if (std::ranges::any_of(view.ring->servers(), [&](const auto& s) { return s.address == member.address; }))
-      continue;
+    if (server_at(*view.ring, member.address)) continue;
     absent.push_back({{"name", member.name},
                       {"address", member.address},
                       {"status", to_string(shown_status(member))},
@@ -114,81 +103,41 @@ Json explain_json(const View& view, std::uint32_t hash, std::size_t n) {
   Json shares = Json::object();
   for (std::uint32_t i = 0; i < ring.servers().size(); ++i)
     shares[ring.servers()[i].name] = ring.share_ppm(MemberId{i}) / 1e6;
-  Json json;
-  json["position"] = position;
-  json["points"] = ring.points().size();
-  json["why"] = "the first of " + std::to_string(ring.points().size()) + " points at or after " +
-                hex32(hash) + " is " + hex32(point.hash) + " of " + ring.server(point.server).name;
-  json["around"] = around_json(ring, position);
-  json["walk"] = walk_json(ring, position, std::max<std::size_t>(n, 3));
-  json["not_in_ring"] = absent_json(view);
-  json["shares"] = std::move(shares);
-  return json;
+  const std::string why = "the first of " + std::to_string(ring.points().size()) + " points at or after " +
+                          hex32(hash) + " is " + hex32(point.hash) + " of " + ring.server(point.server).name;
+  return {{"position", position},
+          {"points", ring.points().size()},
+          {"why", why},
+          {"around", around_json(ring, position)},
+          {"walk", walk_json(ring, position, std::max<std::size_t>(n, 3))},
+          {"not_in_ring", absent_json(view)},
+          {"shares", std::move(shares)}};
 }
 
-Response lookup_one(const Call& call, std::string_view key) {
-  const View& view = call.context.view;
-  if (auto fault = key_fault(key)) return problem(Code::bad_key, *fault, key.substr(0, limits::key_bytes));
-  const auto n = parse_count(call.query.get("n").value_or("1"), limits::members);
-  if (!n) return problem(Code::bad_request, n.error(), key);
-  if (auto refusal = not_serving(view, key)) return *refusal;
-
-  const ring::Snapshot& ring = *view.ring;
-  const std::uint32_t hash = ring::fingerprint32(key);
-  Json owners = Json::array();
-  const auto ids = owners_of(ring, key, *n);
-  for (const MemberId id : ids) owners.push_back(owner_json(view, ring.server(id)));
-  Json body;
-  put_key(body, key);
-  body["hash"] = hex32(hash);
-  body["owner"] = owners.front();
-  body["owners"] = std::move(owners);
-  body["local"] = ring.server(ids.front()).address == view.address;
-  const std::string holder = call.context.holder_of ? call.context.holder_of(key) : std::string();
-  if (!holder.empty() && holder != ring.server(ids.front()).name) body["stays_at"] = holder;
-  body["version"] = ring.version();
-  body["checksum"] = hex32(ring.checksum());
-  if (call.query.flag("explain")) body["explain"] = explain_json(view, hash, *n);
-  return json_answer(call.context, dump(body));
-}
-
-// Asks each member for the owner.
-Response ask_all(const Call& call, std::string_view key) {
-  if (auto fault = key_fault(key)) return problem(Code::bad_key, *fault, key.substr(0, limits::key_bytes));
-  if (auto refusal = not_serving(call.context.view, key)) return *refusal;
-  if (!owners_question(key))
-    return problem(Code::bad_key, "the members are asked in JSON, which cannot hold a key that is no UTF-8");
-  return by_control(
-      [key = std::string(key)](Admin& admin, const Reply& reply) { admin.ask_owners(key, reply); });
-}
-
-Result<std::string, Response> key_in_path(const Call& call) {
-  using Read = Result<std::string, Response>;
-  if (call.rest.find('/') != std::string_view::npos)
-    return problem(Code::bad_key, "a '/' that belongs to the key is written %2F", call.rest);
-  auto key = http::percent_decode(call.rest);
-  if (!key) return problem(Code::bad_key, "in the path, a % stands without two hex digits", call.rest);
-  return Read(Read::in_place_value, std::move(*key));
-}
-
-Result<std::string, Response> key_in_query(const Call& call) {
-  using Read = Result<std::string, Response>;
-  const auto key = call.query.get("key");
-  if (!key) return problem(Code::missing_key, "the key is neither in the path nor in ?key=");
-  return Read(Read::in_place_value, *key);
+// The valid key that the path or the query names. The error is the response to send.
+Result<std::string, Response> key_in(const Call& call) {
+  std::optional<std::string> key;
+  // A path that ends with '/' has an empty key in it.
+  const bool is_in_query = call.rest.empty() && !call.request.path.ends_with('/');
+  if (is_in_query) {
+    key = call.query.get("key");
+    if (!key) return problem(Code::missing_key, "the key is neither in the path nor in ?key=");
+  } else {
+    if (call.rest.find('/') != std::string_view::npos)
+      return problem(Code::bad_key, "a '/' that belongs to the key is written %2F", call.rest);
+    key = http::percent_decode(call.rest);
+    if (!key) return problem(Code::bad_key, "in the path, a % stands without two hex digits", call.rest);
+  }
+  if (auto fault = key_fault(*key)) return problem(Code::bad_key, *fault, key->substr(0, limits::key_bytes));
+  return std::move(*key);
 }
 
 struct Batch {
-  std::vector<std::string> shown;  // as the caller wrote them
-  std::vector<std::string> keys;   // as they are hashed
+  std::vector<std::string> shown;  // the keys as the caller wrote them
+  std::vector<std::string> keys;   // the decoded keys, which are hashed
   std::size_t n = 1;
   bool percent = false;
 };
-
-Result<std::size_t, std::string> batch_count(const Json& body) {
-  if (!body.contains("n")) return std::size_t{1};
-  return parse_count(dump(body["n"]), limits::lookup_many_owners);
-}
 
 // Decodes and validates one key of the list.
 Result<std::string, Response> batch_key(const Json& item, std::size_t index, bool percent) {
@@ -217,14 +166,14 @@ Result<Batch, Response> parse_batch(std::string_view text) {
   } catch (const Json::out_of_range&) {
     return problem(Code::bad_request, "the body holds a number that no computer can");
   }
-  if (!body.is_object() || !body.contains("keys") || !body["keys"].is_array())
+  if (!field_of(body, "keys").is_array())
     return problem(Code::bad_request, R"(the body is not like {"keys": ["user:42"], "n": 1})");
   if (body["keys"].size() > limits::lookup_keys)
     return problem(Code::body_too_large, std::to_string(body["keys"].size()) +
                                              " keys in one request, at most " +
                                              std::to_string(limits::lookup_keys) + " are taken");
   Batch batch;
-  auto n = batch_count(body);
+  auto n = parse_count(body.contains("n") ? dump(body["n"]) : "1", limits::lookup_many_owners);
   if (!n) return problem(Code::bad_request, n.error());
   batch.n = *n;
   if (body.contains("key_encoding") && body["key_encoding"] != "percent")
@@ -241,24 +190,41 @@ Result<Batch, Response> parse_batch(std::string_view text) {
 
 }  // namespace
 
-Response lookup_by_path(const Call& call) {
-  const auto key = key_in_path(call);
-  return key ? lookup_one(call, *key) : key.error();
+Response lookup_page(const Call& call) {
+  const View& view = call.context.view;
+  const auto key = key_in(call);
+  if (!key) return key.error();
+  const auto n = parse_count(call.query.get("n").value_or("1"), limits::members);
+  if (!n) return problem(Code::bad_request, n.error(), *key);
+  if (auto refusal = not_serving(view, *key)) return *refusal;
+
+  const ring::Snapshot& ring = *view.ring;
+  const std::uint32_t hash = ring::fingerprint32(*key);
+  Json owners = Json::array();
+  const auto ids = owners_of(ring, *key, *n);
+  for (const MemberId id : ids) owners.push_back(owner_json(view, ring.server(id)));
+  Json body;
+  put_key(body, *key);
+  body["hash"] = hex32(hash);
+  body["owner"] = owners.front();
+  body["owners"] = std::move(owners);
+  body["local"] = ring.server(ids.front()).address == view.address;
+  const std::string holder = call.context.served_by ? call.context.served_by(*key) : std::string();
+  if (!holder.empty() && holder != ring.server(ids.front()).name) body["stays_at"] = holder;
+  body["version"] = ring.version();
+  body["checksum"] = hex32(ring.checksum());
+  if (call.query.flag("explain")) body["explain"] = explain_json(view, hash, *n);
+  return json_answer(call.context, body);
 }
 
-Response lookup_by_query(const Call& call) {
-  const auto key = key_in_query(call);
-  return key ? lookup_one(call, *key) : key.error();
-}
-
-Response owners_by_path(const Call& call) {
-  const auto key = key_in_path(call);
-  return key ? ask_all(call, *key) : key.error();
-}
-
-Response owners_by_query(const Call& call) {
-  const auto key = key_in_query(call);
-  return key ? ask_all(call, *key) : key.error();
+// Asks each member for the owner.
+Response owners_page(const Call& call) {
+  const auto key = key_in(call);
+  if (!key) return key.error();
+  if (auto refusal = not_serving(call.context.view, *key)) return *refusal;
+  if (!owners_question(*key))
+    return problem(Code::bad_key, "the members are asked in JSON, which cannot hold a key that is no UTF-8");
+  return by_control(&Admin::ask_owners, *key);
 }
 
 Response lookup_many(const Call& call) {
@@ -283,7 +249,7 @@ Response lookup_many(const Call& call) {
   if (batch->percent) body["key_encoding"] = "percent";
   body["version"] = ring.version();
   body["checksum"] = hex32(ring.checksum());
-  return json_answer(call.context, dump(body));
+  return json_answer(call.context, body);
 }
 
 }  // namespace ringside::api

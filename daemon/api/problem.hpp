@@ -73,17 +73,16 @@ const CodeRow* find_row(std::string_view name) noexcept;  // nullptr: no such co
 
 struct Problem {
   Code code = Code::internal;
-  std::string detail{};  // what happened here, names the cause
-  std::string key{};     // when the request had one
+  std::string detail{};  // what happened to this request, and why
+  std::string key{};     // the request's key; empty: none
   std::string owner{};   // name of the owner, when known
   int attempts = 0;
   std::string request_id{};
   std::vector<std::string> errors{};   // further errors besides the detail, each with its location
-  std::optional<int> status{};         // overrides the row's (parser refusals: 400, 413, 414, ...)
-  std::optional<int> retry_after_s{};  // overrides the row's
-  std::string_view remedy{};           // overrides the row's, unless empty; a literal
+  std::optional<int> status{};         // overrides CodeRow::status (parser errors: 400, 413, 414, ...)
+  std::optional<int> retry_after_s{};  // overrides CodeRow::retry_after_s
+  std::string_view remedy{};           // overrides CodeRow::remedy unless empty; must be a string literal
 };
 std::string to_json(const Problem&);
-inline constexpr std::string_view problem_content_type = "application/problem+json";
 
 }  // namespace ringside::api

@@ -16,7 +16,7 @@ class Query {
   // The error is one sentence about the first escape that does not decode.
   [[nodiscard]] static Result<Query, std::string> parse(std::string_view raw);
 
-  [[nodiscard]] std::optional<std::string_view> get(std::string_view name) const;  // the first one
+  [[nodiscard]] std::optional<std::string_view> get(std::string_view name) const;  // the first value
   [[nodiscard]] std::vector<std::string_view> all(std::string_view name) const;
   // True for `explain`, `explain=1` and `explain=true`. False if absent or with any other value.
   [[nodiscard]] bool flag(std::string_view name) const;

@@ -1,24 +1,19 @@
 // The hash ranges that a member owns, and plans of what would move if the ring's members changed.
 #include <algorithm>
-#include <nlohmann/json.hpp>
 #include <optional>
 
 #include "daemon/api/json_body.hpp"
-#include "daemon/api/json_depth.hpp"
 #include "daemon/api/reads.hpp"
 #include "daemon/base/limits.hpp"
-#include "proto/http/message.hpp"
 
 namespace ringside::api {
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 double fraction(std::uint64_t hashes) {
   return static_cast<double>(hashes) / static_cast<double>(ring::hash_space);
 }
 
-struct Wish {
+struct PlanRequest {
   std::vector<ring::Server> added;
   std::vector<MemberId> removed;
 };
@@ -53,12 +48,12 @@ Result<ring::Server, std::string> read_newcomer(const View& view, const Json& en
   return newcomer;
 }
 
-Result<Wish, std::string> read_wish(const View& view, std::string_view text) {
+Result<PlanRequest, std::string> read_plan_request(const View& view, std::string_view text) {
   if (nests_too_deep(text)) return std::string("the body nests too deeply");
   const Json body = Json::parse(text, nullptr, false);
   if (!body.is_object())
     return std::string(R"(the body is not like {"add": [{"name": "d"}], "remove": ["b"]})");
-  Wish wish;
+  PlanRequest request;
   int weight = 0;
   for (const auto& [key, list] : body.items()) {
     if ((key != "add" && key != "remove") || !list.is_array())
@@ -71,23 +66,24 @@ Result<Wish, std::string> read_wish(const View& view, std::string_view text) {
       if (key == "add") {
         auto newcomer = read_newcomer(view, list[i], where);
         if (!newcomer) return std::move(newcomer).error();
-        if (std::ranges::any_of(wish.added, [&](const auto& other) { return other.name == newcomer->name; }))
+        if (std::ranges::any_of(request.added,
+                                [&](const auto& other) { return other.name == newcomer->name; }))
           return where + " is there twice";
         weight += newcomer->weight;
         if (weight > limits::plan_weight)
           return "the weights of add come to more than " + std::to_string(limits::plan_weight);
-        wish.added.push_back(std::move(*newcomer));
+        request.added.push_back(std::move(*newcomer));
       } else {
         if (!list[i].is_string()) return where + " is no name";
         const auto name = list[i].get<std::string>();
         const MemberView* member = find_member(view, name);
         const auto id = member == nullptr ? std::nullopt : server_at(*view.ring, member->address);
         if (!id) return where + ": '" + name + "' is not in the ring";
-        if (std::ranges::find(wish.removed, *id) == wish.removed.end()) wish.removed.push_back(*id);
+        if (std::ranges::find(request.removed, *id) == request.removed.end()) request.removed.push_back(*id);
       }
     }
   }
-  return wish;
+  return request;
 }
 
 Json plan_json(const View& view, const ring::Plan& plan) {
@@ -107,13 +103,11 @@ Json plan_json(const View& view, const ring::Plan& plan) {
   for (const ring::Share& share : plan.shares)
     members.push_back(
         {{"name", share.server.name}, {"before", fraction(share.before)}, {"after", fraction(share.after)}});
-  Json body;
-  body["version"] = view.ring->version();
-  body["checksum"] = hex32(view.ring->checksum());
-  body["moved"] = {{"hashes", moved}, {"fraction", fraction(moved)}};
-  body["moves"] = std::move(moves);
-  body["members"] = std::move(members);
-  return body;
+  return {{"version", view.ring->version()},
+          {"checksum", hex32(view.ring->checksum())},
+          {"moved", {{"hashes", moved}, {"fraction", fraction(moved)}}},
+          {"moves", std::move(moves)},
+          {"members", std::move(members)}};
 }
 
 }  // namespace
@@ -126,24 +120,22 @@ Response ranges_page(const Call& call) {
     return problem(Code::unknown_node, "no member is called '" + std::string(asked) + "'");
   const std::string& address = member == nullptr ? view.address : member->address;
   const auto ranges = ranges_at(*view.ring, address);
-  Json body;
-  body["node"] = member == nullptr ? view.name : member->name;
-  body["address"] = address;
-  body["version"] = view.ring->version();
-  body["checksum"] = hex32(view.ring->checksum());
-  body["hashes"] = ring::hashes_in(ranges);
-  body["share"] = fraction(ring::hashes_in(ranges));
-  body["ranges"] = ranges_json<Json>(ranges);
-  return json_answer(call.context, dump(body));
+  return json_answer(call.context, {{"node", member == nullptr ? view.name : member->name},
+                                    {"address", address},
+                                    {"version", view.ring->version()},
+                                    {"checksum", hex32(view.ring->checksum())},
+                                    {"hashes", ring::hashes_in(ranges)},
+                                    {"share", fraction(ring::hashes_in(ranges))},
+                                    {"ranges", ranges_json(ranges)}});
 }
 
 Response plan_page(const Call& call) {
   const View& view = call.context.view;
-  const auto wish = read_wish(view, call.request.body);
-  if (!wish) return problem(Code::bad_request, wish.error());
+  const auto request = read_plan_request(view, call.request.body);
+  if (!request) return problem(Code::bad_request, request.error());
   const auto plan =
-      ring::plan(*view.ring, wish->added, wish->removed, static_cast<std::uint32_t>(view.points));
-  return json_answer(call.context, dump(plan_json(view, plan)));
+      ring::plan(*view.ring, request->added, request->removed, static_cast<std::uint32_t>(view.points));
+  return json_answer(call.context, plan_json(view, plan));
 }
 
 }  // namespace ringside::api

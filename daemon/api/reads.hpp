@@ -1,14 +1,15 @@
 // The pages of the API, one function each; api.cpp has the table of routes. Inside api/ only.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
+#include <type_traits>
 #include <vector>
 
+#include "daemon/api/admin.hpp"
 #include "daemon/api/api.hpp"
 #include "daemon/api/query.hpp"
 #include "daemon/ring/ranges.hpp"
@@ -23,11 +24,9 @@ struct Call {
   std::string_view rest;
 };
 
-Response lookup_by_path(const Call&);   // /v1/lookup/{key}
-Response lookup_by_query(const Call&);  // GET /v1/lookup?key=
-Response lookup_many(const Call&);      // POST /v1/lookup
-Response owners_by_path(const Call&);   // GET /v1/owners/{key}
-Response owners_by_query(const Call&);  // GET /v1/owners?key=
+Response lookup_page(const Call&);  // GET /v1/lookup/{key}, or ?key=
+Response lookup_many(const Call&);  // POST /v1/lookup
+Response owners_page(const Call&);  // GET /v1/owners/{key}, or ?key=
 Response ring_page(const Call&);
 Response ranges_page(const Call&);
 Response plan_page(const Call&);
@@ -35,8 +34,7 @@ Response members_page(const Call&);
 Response member_page(const Call&);
 Response self_page(const Call&);
 Response app_page(const Call&);
-Response register_app(const Call&);    // PUT {"address": "127.0.0.1:5000"}
-Response unregister_app(const Call&);  // DELETE
+Response register_app(const Call&);  // PUT {"address": "127.0.0.1:5000"}
 Response faults_page(const Call&);
 Response set_fault(const Call&);     // PUT {"drop": true}, or {"delay": "200ms"}
 Response remove_fault(const Call&);  // DELETE
@@ -45,14 +43,9 @@ Response stats_page(const Call&);
 Response logs_page(const Call&);
 Response drain_page(const Call&);
 Response start_drain(const Call&);    // POST /v1/drain
-Response cancel_drain(const Call&);   // DELETE /v1/drain
 Response leave_cluster(const Call&);  // POST /v1/leave?wait=
 Response evict_member(const Call&);   // DELETE /v1/members/{name}?force=
-Response reap_members(const Call&);
-Response heal_partitions(const Call&);
-Response join_peers(const Call&);  // POST {"peers": [..]}
-Response partitions_page(const Call&);
-Response cluster_page(const Call&);
+Response join_peers(const Call&);     // POST {"peers": [..]}
 Response config_page(const Call&);
 Response reload_config(const Call&);
 Response set_log_level(const Call&);  // PUT {"level": "debug"}
@@ -63,36 +56,32 @@ Response remove_key(const Call&);    // DELETE /v1/keyring/{id}
 Response scatter_page(const Call&);  // POST {"path": "/online"}
 Response patch_self(const Call&);    // PATCH {"labels": {"zone": "eu"}, "weight": 2}
 
-// The result of a handler whose work is done on the control thread.
-inline Response by_control(Command command) {
-  Response response;
-  response.command = std::move(command);
-  return response;
+// The result of a handler whose work is done on the control thread. `operation` gets the Admin and the
+// arguments. It either returns the response, or takes the Reply as its last parameter.
+template <class Operation, class... Arguments>
+Response by_control(Operation operation, Arguments... arguments) {
+  return {.command = [=](Admin& admin, const Reply& reply) {
+    if constexpr (std::is_invocable_v<Operation, Admin&, const Arguments&...>)
+      reply(std::invoke(operation, admin, arguments...));
+    else
+      std::invoke(operation, admin, arguments..., reply);
+  }};
 }
 
 // Finds a member by its percent-encoded name or address. The error is the response to send.
 [[nodiscard]] Result<const MemberView*, Response> member_in_path(const View&, std::string_view raw);
 
-// The response to a read: JSON with Ringside-Index, so that a client can tell whether anything changed.
-Response json_answer(const Context&, std::string body);
 Response problem(Code, std::string detail, std::string_view key = {});
 // The response when the worker has reached its limit for this kind of request.
 Response no_room(Later, std::string detail);
 
 [[nodiscard]] std::string hex32(std::uint32_t);  // "0x0000002a"
 [[nodiscard]] std::string_view phase_name(Phase) noexcept;
-// What the server at that address owns; empty when the ring has none there.
-[[nodiscard]] std::vector<ring::Range> ranges_at(const ring::Snapshot&, std::string_view address);
-template <class Json>
-[[nodiscard]] Json ranges_json(const std::vector<ring::Range>& ranges) {
-  Json list = Json::array();
-  for (const ring::Range& range : ranges)
-    list.push_back({{"from", hex32(range.from)}, {"to", hex32(range.to)}});
-  return list;
-}
-// The ring's entry of a member.
+// The ring's id of the server at that address; nullopt: it is not in the ring.
 [[nodiscard]] std::optional<MemberId> server_at(const ring::Snapshot&, std::string_view address) noexcept;
-// This node's flap score for the member; 0 for an unknown address.
+// The fraction of the keys that the server at that address owns.
+[[nodiscard]] double share_at(const ring::Snapshot&, std::string_view address) noexcept;
+// How much the member has flapped (left the ring and returned), as this node scores it; 0 if unknown.
 [[nodiscard]] int damp_score(const View&, std::string_view address) noexcept;
 
 }  // namespace ringside::api

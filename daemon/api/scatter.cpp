@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <nlohmann/json.hpp>
-#include <optional>
 
 #include "daemon/api/json_body.hpp"
 #include "daemon/api/reads.hpp"
@@ -15,32 +13,31 @@
 namespace ringside::api {
 namespace {
 
-using Json = nlohmann::ordered_json;
-using Complaint = std::string;  // one sentence; empty: none
+using ErrorText = std::string;  // an error message of one sentence; empty: success
 
 // --- the request
 
-Complaint read_path(const Json& value, Scatter& ask) {
-  if (value.is_string()) ask.path = value.get<std::string>();
-  const bool good = ask.path.starts_with('/') && http::all_of(ask.path, http::target_byte);
+ErrorText read_path(const Json& value, Scatter& scatter) {
+  if (value.is_string()) scatter.path = value.get<std::string>();
+  const bool good = scatter.path.starts_with('/') && http::all_of(scatter.path, http::target_byte);
   return good ? "" : R"(path is the percent-encoded path of a request, such as "/online")";
 }
 
-Complaint read_method(const Json& value, Scatter& ask) {
-  if (value.is_string()) ask.method = value.get<std::string>();
-  const bool good = value.is_string() && http::all_of(ask.method, http::token_byte) &&
-                    ask.method.size() <= limits::method_bytes && ask.method != "CONNECT";
+ErrorText read_method(const Json& value, Scatter& scatter) {
+  if (value.is_string()) scatter.method = value.get<std::string>();
+  const bool good = value.is_string() && http::all_of(scatter.method, http::token_byte) &&
+                    scatter.method.size() <= limits::method_bytes && scatter.method != "CONNECT";
   return good ? "" : R"(method is an HTTP method, such as "POST")";
 }
 
-// Ringside-Timeout comes from `timeout`.
+// Whether ringside sets this header, so the caller must not. Ringside-Timeout is set from `timeout`.
 bool is_set_by_ringside(std::string_view name) {
   const http::Name known = http::name_of(name);
   return known == http::Name::host || known == http::Name::ringside_timeout ||
          http::is_of_one_connection(known);
 }
 
-Complaint read_headers(const Json& value, Scatter& ask) {
+ErrorText read_headers(const Json& value, Scatter& scatter) {
   if (!value.is_object()) return R"(headers is an object, such as {"Accept": "text/plain"})";
   if (value.size() > limits::scatter_fields)
     return "headers has at most " + std::to_string(limits::scatter_fields) + " fields";
@@ -52,88 +49,83 @@ Complaint read_headers(const Json& value, Scatter& ask) {
                       (field.empty() || http::all_of(field, http::value_byte));
     if (!good) return "headers: " + quote(name) + " is not a header field that HTTP allows";
     if (is_set_by_ringside(name)) return "headers: " + name + " is set by ringside";
-    ask.headers.emplace_back(name, http::trim(field));
+    scatter.headers.emplace_back(name, http::trim(field));
   }
   return "";
 }
 
-bool head_is_too_long(const Scatter& ask) {
-  std::size_t bytes = ask.path.size();
-  for (const auto& [name, value] : ask.headers) bytes += name.size() + value.size();
-  return bytes > limits::scatter_head_bytes;
-}
-
-Complaint read_body(const Json& value, Scatter& ask) {
+ErrorText read_body(const Json& value, Scatter& scatter) {
   if (!value.is_string()) return "body is a text";
-  ask.body = value.get<std::string>();
+  scatter.body = value.get<std::string>();
   return "";
 }
 
-Complaint read_time(const Json& value, Scatter& ask) {
-  const auto time = value.is_string() ? parse_duration(value.get<std::string>())
-                                      : Result<Millis, std::string>(std::string("it is not a text"));
+ErrorText read_time(const Json& value, Scatter& scatter) {
+  const auto time = parse_duration(value.is_string() ? value.get<std::string>() : "");
   if (!time || *time <= Millis::zero()) return R"(timeout is a duration, such as "5s")";
-  ask.timeout = std::min(*time, Millis(limits::timeout_max));
+  scatter.timeout = std::min(*time, Millis(limits::timeout_max));
   return "";
 }
 
-Complaint read_min_coverage(const Json& value, Scatter& ask) {
+ErrorText read_min_coverage(const Json& value, Scatter& scatter) {
   if (!value.is_number_unsigned()) return "min_coverage is a number of apps, such as 18";
-  ask.min_coverage = value.get<std::size_t>();
+  scatter.min_coverage = value.get<std::size_t>();
   return "";
 }
 
-Complaint read_keys(const Json& value, bool percent, Scatter& ask) {
+ErrorText read_keys(const Json& value, bool percent, Scatter& scatter) {
   if (!value.is_array() || value.size() > limits::scatter_keys)
     return "keys is a list of at most " + std::to_string(limits::scatter_keys) +
            R"( keys, such as ["user:1"])";
-  ask.by_key = true;
+  scatter.by_key = true;
   for (const Json& each : value) {
-    const std::string place = "keys[" + std::to_string(ask.targets.size()) + "]";
+    const std::string place = "keys[" + std::to_string(scatter.targets.size()) + "]";
     if (!each.is_string()) return place + " is not a text";
     const auto text = each.get<std::string>();
     auto key = percent ? http::percent_decode(text) : text;
     if (!key) return place + " has a % without two hex digits";
     if (key->empty() || key->size() > limits::key_bytes)
       return place + " does not have 1 to " + std::to_string(limits::key_bytes) + " bytes";
-    ask.targets.push_back(std::move(*key));
+    scatter.targets.push_back(std::move(*key));
   }
   return "";
 }
 
-// Members whose app is in the ring, or will return to it.
-Complaint read_members(const Json* label, const View& view, Scatter& ask) {
+// Targets the members whose app is in the ring or will return to it; with `label`, only those that have it.
+ErrorText read_members(const Json* label, const View& view, Scatter& scatter) {
   const std::string wanted = label != nullptr && label->is_string() ? label->get<std::string>() : "";
   if (label != nullptr && wanted.find('=') == wanted.npos) return R"(label is NAME=VALUE, such as "zone=eu")";
   for (const MemberView& member : view.members) {
     const bool chosen = label == nullptr || std::ranges::any_of(member.labels, [&](const auto& each) {
                           return each.first + "=" + each.second == wanted;
                         });
-    if (member.app == MemberApp::up && chosen) ask.targets.push_back(member.name);
+    if (member.app == MemberApp::up && chosen) scatter.targets.push_back(member.name);
   }
   return "";
 }
 
-Complaint read_targets(const Json& body, const View& view, Scatter& ask) {
+ErrorText read_targets(const Json& body, const View& view, Scatter& scatter) {
   const auto keys = body.find("keys"), label = body.find("label"), encoding = body.find("key_encoding");
   if (keys != body.end() && label != body.end()) return "keys and label cannot be combined";
   if (encoding != body.end() && *encoding != "percent") return R"(the only key_encoding is "percent")";
-  if (keys != body.end()) return read_keys(*keys, encoding != body.end(), ask);
-  return read_members(label == body.end() ? nullptr : &*label, view, ask);
+  if (keys != body.end()) return read_keys(*keys, encoding != body.end(), scatter);
+  return read_members(label == body.end() ? nullptr : &*label, view, scatter);
 }
 
-struct FieldReader {
-  std::string_view name;
-  Complaint (*read)(const Json&, Scatter&);
-};
-constexpr std::array readers{
-    FieldReader{"path", read_path},       FieldReader{"method", read_method},
-    FieldReader{"headers", read_headers}, FieldReader{"body", read_body},
-    FieldReader{"timeout", read_time},    FieldReader{"min_coverage", read_min_coverage},
-};
-constexpr std::array<std::string_view, 3> target_fields{"keys", "key_encoding", "label"};
+ErrorText read_scatter_field(const std::string& name, const Json& value, Scatter& scatter) {
+  if (name == "path") return read_path(value, scatter);
+  if (name == "method") return read_method(value, scatter);
+  if (name == "headers") return read_headers(value, scatter);
+  if (name == "body") return read_body(value, scatter);
+  if (name == "timeout") return read_time(value, scatter);
+  if (name == "min_coverage") return read_min_coverage(value, scatter);
+  if (name == "keys" || name == "key_encoding" || name == "label") return "";  // for read_targets()
+  return quote(name) +
+         " is unknown; the fields are path, method, headers, body, timeout, min_coverage, keys, "
+         "key_encoding and label";
+}
 
-// --- the lines
+// --- the JSON lines of the response
 
 Json line_of(const Asked& asked) {
   Json line = Json::object();
@@ -157,34 +149,26 @@ std::size_t bytes_of_cut_character(std::string_view text) {
 }  // namespace
 
 Result<Scatter, std::string> parse_scatter(std::string_view json, const View& view) {
-  const Json body = nests_too_deep(json) ? Json() : Json::parse(json, nullptr, false);
+  const Json body = parse_json(json);
   if (!body.is_object() || !body.contains("path"))
-    return Complaint(R"(the body is not like {"path": "/online"})");
-  Scatter ask;
-  for (const auto& [name, value] : body.items()) {
-    const auto reader = std::ranges::find(readers, name, &FieldReader::name);
-    if (reader == readers.end()) {
-      if (std::ranges::find(target_fields, name) != target_fields.end()) continue;
-      return quote(name) +
-             " is unknown; the fields are path, method, headers, body, timeout, min_coverage, keys, "
-             "key_encoding and label";
-    }
-    if (auto fault = reader->read(value, ask); !fault.empty()) return fault;
-  }
-  if (head_is_too_long(ask))
+    return ErrorText(R"(the body is not like {"path": "/online"})");
+  Scatter scatter;
+  for (const auto& [name, value] : body.items())
+    if (auto fault = read_scatter_field(name, value, scatter); !fault.empty()) return fault;
+  std::size_t head_bytes = scatter.path.size();
+  for (const auto& [name, value] : scatter.headers) head_bytes += name.size() + value.size();
+  if (head_bytes > limits::scatter_head_bytes)
     return "path and headers have at most " + std::to_string(limits::scatter_head_bytes) + " bytes together";
-  if (auto fault = read_targets(body, view, ask); !fault.empty()) return fault;
-  return ask;
+  if (auto fault = read_targets(body, view, scatter); !fault.empty()) return fault;
+  return scatter;
 }
 
 Response scatter_page(const Call& call) {
-  auto ask = parse_scatter(call.request.body, call.context.view);
-  if (!ask) return problem(Code::bad_request, ask.error());
+  auto scatter = parse_scatter(call.request.body, call.context.view);
+  if (!scatter) return problem(Code::bad_request, scatter.error());
   if (call.context.view.phase == Phase::joining)
     return problem(Code::not_joined, call.context.view.phase_reason);
-  Response response;
-  response.scatter = std::make_shared<const Scatter>(std::move(*ask));
-  return response;
+  return {.scatter = std::make_shared<const Scatter>(std::move(*scatter))};
 }
 
 bool is_text(std::string_view content_type, std::string_view first_bytes) {
@@ -236,8 +220,8 @@ void AnswerLine::write(std::string_view bytes, std::string& out) const {
 std::string failure_line(const Asked& asked, std::string_view code, std::string_view problem) {
   Json line = line_of(asked);
   line["error"] = code;
-  const Json document = nests_too_deep(problem) ? Json() : Json::parse(problem, nullptr, false);
-  if (document.is_object() && document.contains("detail")) line["detail"] = document["detail"];
+  const Json document = parse_json(problem);
+  if (document.contains("detail")) line["detail"] = document["detail"];
   return dump(line) + "\n";
 }
 

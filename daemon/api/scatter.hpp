@@ -20,13 +20,14 @@ struct Scatter {
   Millis timeout = limits::scatter_time;
   std::size_t min_coverage = 0;      // the minimum number of apps that must respond
   bool by_key = false;               // `targets` are keys; otherwise names of members
-  std::vector<std::string> targets;  // one app each, in this order
+  std::vector<std::string> targets;  // each selects one app; asked in this order
 };
 
-// `json` is the body of the call. The error is one sentence, which names the field.
+// Parses the body of POST /v1/scatter. The error is one sentence, which names the field.
 [[nodiscard]] Result<Scatter, std::string> parse_scatter(std::string_view json, const View&);
 
-// The subject of a line. `key` is empty if members were targeted, `member` if the key's owner is unknown.
+// The target that a response line is about. `key` is empty if the targets are members. `member` is empty if
+// the key's owner is unknown.
 struct Asked {
   std::string_view member, key;
 };
@@ -56,7 +57,7 @@ class AnswerLine {
 // The line for an app that did not respond. `code`: a ringside error; `problem`: its document, may be empty.
 [[nodiscard]] std::string failure_line(const Asked&, std::string_view code, std::string_view problem);
 
-[[nodiscard]] std::string coverage(std::size_t answered, std::size_t asked);       // 47/50
+[[nodiscard]] std::string coverage(std::size_t answered, std::size_t asked);  // returns text like "47/50"
 [[nodiscard]] std::string coverage_line(std::size_t answered, std::size_t asked);  // the last line
 
 }  // namespace ringside::api

@@ -1,19 +1,17 @@
-// Admin commands for this node alone: its labels and weight, its app, its configuration and log level.
+// Admin commands for this node alone: its labels and weight, its app, its configuration and its log.
 #include <algorithm>
 #include <array>
 #include <map>
-#include <nlohmann/json.hpp>
 
 #include "daemon/api/answers.hpp"
 #include "daemon/api/json_body.hpp"
 #include "daemon/api/reads.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/config/syntax.hpp"
+#include "daemon/obs/log_tap.hpp"
 
 namespace ringside::api {
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 // --- the body of PATCH /v1/self. The functions return an error message; empty: success.
 
@@ -38,13 +36,10 @@ std::string read_labels(const Json& labels, SelfPatch& patch) {
 }
 
 std::string read_weight(const Json& weight, SelfPatch& patch) {
-  if (weight.is_null()) {
-    patch.weight = 1;
-    return "";
-  }
-  const bool fits = weight.is_number_integer() && weight >= 1 && weight <= limits::weight;
+  const bool fits =
+      weight.is_null() || (weight.is_number_integer() && weight >= 1 && weight <= limits::weight);
   if (!fits) return "weight is a whole number from 1 to " + std::to_string(limits::weight);
-  patch.weight = weight.get<int>();
+  patch.weight = weight.is_null() ? 1 : weight.get<int>();
   return "";
 }
 
@@ -66,37 +61,29 @@ std::string read_field(std::span<const Field> fields, const std::string& folder,
                        const Json& value, AppEntry& into) {
   const auto field = std::ranges::find(fields, name, &Field::name);
   if (field == fields.end()) return "there is no field '" + name + "'";
-  const bool fits = field->is == Is::text     ? value.is_string()
-                    : field->is == Is::number ? value.is_number_integer()
-                                              : value.is_boolean();
-  if (!fits)
-    return name + (field->is == Is::text     ? " is a text"
-                   : field->is == Is::number ? " is a whole number"
-                                             : " is true or false");
+  if (field->is == Is::text && !value.is_string()) return name + " is a text";
+  if (field->is == Is::number && !value.is_number_integer()) return name + " is a whole number";
+  if (field->is == Is::flag && !value.is_boolean()) return name + " is true or false";
   into.settings.emplace_back(folder + name, value.is_string() ? value.get<std::string>() : value.dump());
   return "";
 }
 
 std::string read_entry(const Json& body, AppEntry& entry) {
   for (const auto& [name, value] : body.items()) {
-    std::string wrong;
     if (name == "id") {
-      if (!value.is_string() || value.get<std::string>().size() > limits::name_bytes)
-        wrong = "id is a text of at most " + std::to_string(limits::name_bytes) + " bytes";
-      else
-        entry.id = value.get<std::string>();
+      entry.id = text_at(body, "id");
+      if (!value.is_string() || entry.id.size() > limits::name_bytes)
+        return "id is a text of at most " + std::to_string(limits::name_bytes) + " bytes";
     } else if (name == "health") {
       if (!value.is_object()) return R"(health is not like {"path": "/health", "interval": "2s"})";
-      for (const auto& [part, of_it] : value.items()) {
-        wrong = read_field(health_fields, "app.health.", part, of_it, entry);
-        if (!wrong.empty()) return "health: " + wrong;
-      }
-    } else {
-      wrong = read_field(app_fields, "app.", name, value, entry);
+      for (const auto& [part, of_it] : value.items())
+        if (auto wrong = read_field(health_fields, "app.health.", part, of_it, entry); !wrong.empty())
+          return "health: " + wrong;
+    } else if (auto wrong = read_field(app_fields, "app.", name, value, entry); !wrong.empty()) {
+      return wrong;
     }
-    if (!wrong.empty()) return wrong;
   }
-  if (!body.contains("address") || body["address"].get<std::string>().empty())
+  if (text_at(body, "address").empty())
     return "address says where the app listens; to take it away: DELETE /v1/app";
   return "";
 }
@@ -116,9 +103,8 @@ Json change_list(std::span<const SettingChange> changes) {
 // A merge patch (RFC 7396): omitted fields are unchanged, null removes. The control thread applies it to the
 // current values, so that two concurrent patches both take effect.
 Response patch_self(const Call& call) {
-  auto read = json_body(call, "a few labels");
-  if (!read) return std::move(read).error();
-  const Json body = std::move(*read);
+  if (auto refusal = oversized(call, "a few labels")) return *refusal;
+  const Json body = parse_json(call.request.body);
   if (!body.is_object())
     return problem(Code::bad_request, R"(the body is not like {"labels": {"zone": "eu"}, "weight": 2})");
   SelfPatch patch;
@@ -128,7 +114,7 @@ Response patch_self(const Call& call) {
                                                 : "'" + key + "' cannot be changed, only labels and weight";
     if (!wrong.empty()) return problem(Code::bad_setting, wrong);
   }
-  return by_control([patch](Admin& admin, const Reply& reply) { reply(admin.change_self(patch)); });
+  return by_control(&Admin::change_self, patch);
 }
 
 Result<Words, Response> patched(const View& view, const Words& words, const SelfPatch& patch) {
@@ -158,34 +144,17 @@ Result<Words, Response> patched(const View& view, const Words& words, const Self
   return wanted;
 }
 
-Response self_answer(const Context& context) {
-  static const Query no_query;
-  return self_page({context, {}, no_query, {}});
-}
-
 // --- the app
 
 Response register_app(const Call& call) {
-  auto read = json_body(call, "an address and how to look after it");
-  if (!read) return std::move(read).error();
-  const Json body = std::move(*read);
+  if (auto refusal = oversized(call, "an address and how to look after it")) return *refusal;
+  const Json body = parse_json(call.request.body);
   if (!body.is_object())
     return problem(Code::bad_request, R"(the body is not like {"address": "127.0.0.1:5000"})");
   AppEntry entry;
   if (auto wrong = read_entry(body, entry); !wrong.empty())
     return problem(Code::bad_request, std::move(wrong));
-  return by_control([entry](Admin& admin, const Reply& reply) { reply(admin.register_app(entry)); });
-}
-
-Response unregister_app(const Call&) {
-  return by_control([](Admin& admin, const Reply& reply) { reply(admin.unregister_app()); });
-}
-
-Response app_answer(const Context& context, int status) {
-  static const Query no_query;
-  Response response = app_page({context, {}, no_query, {}});
-  response.status = status;
-  return response;
+  return by_control(&Admin::register_app, entry);
 }
 
 Response bad_app_answer(std::vector<std::string> errors) {
@@ -198,9 +167,7 @@ Response bad_app_answer(std::vector<std::string> errors) {
 
 Response config_page(const Call& call) {
   const auto& shown = call.context.view.settings;
-  Response response;
-  response.body = shown ? shown->json : "{}\n";
-  return response;
+  return {.body = shown ? shown->json : "{}\n"};
 }
 
 Response reload_config(const Call&) {
@@ -209,19 +176,14 @@ Response reload_config(const Call&) {
 }
 
 Response set_log_level(const Call& call) {
-  auto read = json_body(call, "one word for the level");
-  if (!read) return std::move(read).error();
-  const Json body = std::move(*read);
-  if (!body.is_object() || body.size() != 1 || !body.contains("level") || !body["level"].is_string())
-    return problem(Code::bad_request, R"(the body is not like {"level": "debug"})");
-  const auto word = body["level"].get<std::string>();
-  const auto level = obs::parse_level(word);
+  if (auto refusal = oversized(call, "one word for the level")) return *refusal;
+  const auto word = only_text(parse_json(call.request.body), "level");
+  if (!word) return problem(Code::bad_request, R"(the body is not like {"level": "debug"})");
+  const auto level = obs::parse_level(*word);
   if (!level)
     return problem(Code::bad_setting,
-                   "level: expected trace, debug, info, warn or error, found '" + word + "'");
-  return by_control([level = *level](Admin& admin, const Reply& reply) {
-    reply(admin.configuration().set_log_level(level));
-  });
+                   "level: expected trace, debug, info, warn or error, found '" + *word + "'");
+  return by_control([level = *level](Admin& admin) { return admin.configuration().set_log_level(level); });
 }
 
 Response reloaded_answer(std::span<const SettingChange> applied,
@@ -239,6 +201,33 @@ Response not_reloaded_answer(std::vector<std::string> errors) {
 
 Response log_level_answer(obs::Level level, obs::Level before) {
   return json_response({{"level", obs::to_string(level)}, {"before", obs::to_string(before)}});
+}
+
+// --- the log
+
+// GET /v1/logs: the most recent log lines, and with ?follow=true new lines as they are written.
+Response logs_page(const Call& call) {
+  const std::string_view word = call.query.get("level").value_or("info");
+  const auto level = obs::parse_level(word);
+  if (!level)
+    return problem(Code::bad_request,
+                   "level is trace, debug, info, warn or error, not '" + std::string(word) + "'");
+  const std::string_view follow = call.query.get("follow").value_or("false");
+  if (follow != "true" && follow != "false")
+    return problem(Code::bad_request, "follow is true or false, not '" + std::string(follow) + "'");
+  Response response{.content_type = std::string(obs::log_content_type()),
+                    .headers = {{"Cache-Control", "no-store"}}};
+  if (follow == "false") {
+    if (call.context.recent_log != nullptr) response.body = call.context.recent_log(*level);
+    if (response.body.empty()) response.body = "\n";  // a response with a content type needs a body
+    return response;
+  }
+  if (call.context.logs_full)
+    return no_room(Later::logs, std::to_string(limits::log_streams) +
+                                    " readers of the log are open on this worker, which is all it takes");
+  response.later = Later::logs;
+  response.log_level = *level;
+  return response;
 }
 
 }  // namespace ringside::api

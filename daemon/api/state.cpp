@@ -1,8 +1,8 @@
 // What this node sees: the ring, the members, itself.
 #include <algorithm>
 #include <array>
-#include <nlohmann/json.hpp>
 
+#include "daemon/api/answers.hpp"
 #include "daemon/api/json_body.hpp"
 #include "daemon/api/reads.hpp"
 #include "daemon/base/text.hpp"
@@ -11,46 +11,11 @@
 namespace ringside::api {
 namespace {
 
-using Json = nlohmann::ordered_json;
-
 constexpr std::array statuses{ringpop::Status::alive, ringpop::Status::suspect, ringpop::Status::faulty,
                               ringpop::Status::leave, ringpop::Status::tombstone};
 
-Json labels_json(const ringpop::Labels::List& labels) {
-  Json json = Json::object();
-  for (const auto& [key, value] : labels) json[key] = value;
-  return json;
-}
-
-}  // namespace
-
-Json member_json(const View& view, const MemberView& member) {
-  Json json;
-  json["name"] = member.name;
-  json["address"] = member.address;
-  json["status"] = to_string(shown_status(member));
-  json["app"] = to_string(member.app);
-  json["incarnation"] = member.incarnation;
-  const auto server = server_at(*view.ring, member.address);
-  json["in_ring"] = server.has_value();
-  json["damped"] = member.damped;
-  json["unreachable"] = member.unreachable;
-  const auto measured = view.measured.find(member.address);
-  json["damp_score"] = damp_score(view, member.address);
-  if (measured != view.measured.end() && measured->second.rtt)
-    json["rtt"] = print_measured(*measured->second.rtt);
-  json["weight"] = member.weight;
-  json["share"] = server ? view.ring->share_ppm(*server) / 1e6 : 0.0;
-  json["self"] = member.self;
-  json["kind"] = to_string(member.kind);
-  if (!member.version.empty()) json["ringside_version"] = member.version;
-  json["labels"] = labels_json(member.labels);
-  return json;
-}
-
-namespace {
-
-// ?status=alive&status=suspect: any of them; ?label=zone==eu&label=tier!=gold: all of them.
+// The filter of GET /v1/members. A member must have one of the statuses (?status=alive&status=suspect) and
+// pass all label tests (?label=zone==eu&label=tier!=gold).
 struct Filter {
   struct LabelTest {
     std::string key, value;
@@ -95,62 +60,57 @@ Json counts_json(const View& view) {
   return counts;
 }
 
-std::string_view protocol_name(config::AppProtocol protocol) {
-  switch (protocol) {
-    case config::AppProtocol::http1: return "http1";
-    case config::AppProtocol::tchannel: return "tchannel";
-    case config::AppProtocol::h2c: return "h2c";
-  }
-  return "";
-}
+constexpr std::array protocol_names{"http1", "tchannel", "h2c"};  // indexed by config::AppProtocol
 
 Json app_json(const View& view) {
-  Json json;
-  json["address"] = view.app_settings.address.empty() ? Json() : Json(view.app_settings.address);
-  json["state"] = to_string(view.app.state);
-  if (view.app.state != AppState::none) json["since"] = rfc3339(view.app.since);
-  if (!view.app.reason.empty()) json["reason"] = view.app.reason;
+  Json json{{"address", view.app_settings.address.empty() ? Json() : Json(view.app_settings.address)}};
+  json.update(app_state_json(view.app));
   return json;
 }
 
 }  // namespace
 
-std::string_view to_string(AppState state) noexcept {
-  switch (state) {
-    case AppState::none: return "none";
-    case AppState::starting: return "starting";
-    case AppState::up: return "up";
-    case AppState::restarting: return "restarting";
-    case AppState::down: return "down";
-  }
-  return "";
+Json labels_json(const ringpop::Labels::List& labels) {
+  Json json = Json::object();
+  for (const auto& [key, value] : labels) json[key] = value;
+  return json;
 }
 
-std::string_view to_string(MemberApp app) noexcept {
-  switch (app) {
-    case MemberApp::unknown: return "unknown";
-    case MemberApp::up: return "up";
-    case MemberApp::down: return "down";
-    case MemberApp::none: return "none";
-  }
-  return "";
+Json app_state_json(const AppView& app) {
+  Json json{{"state", to_string(app.state)}};
+  if (app.state != AppState::none) json["since"] = rfc3339(app.since);
+  if (!app.reason.empty()) json["reason"] = app.reason;
+  return json;
 }
 
-ringpop::Status shown_status(const MemberView& member) noexcept {
-  const bool lives = member.app != MemberApp::unknown && !member.silent;
-  return member.status == ringpop::Status::leave && lives ? ringpop::Status::alive : member.status;
+Json ranges_json(const std::vector<ring::Range>& ranges) {
+  Json list = Json::array();
+  for (const ring::Range& range : ranges)
+    list.push_back({{"from", hex32(range.from)}, {"to", hex32(range.to)}});
+  return list;
 }
 
-const MemberView* ringpop_member(const View& view) noexcept {
-  const auto found = std::ranges::find_if(view.members, [](const MemberView& member) {
-    return reachable(member.status) && is_ringpop(member.kind);
-  });
-  return found == view.members.end() ? nullptr : &*found;
-}
-
-PeerKind kind_of(const View& view, std::string_view address) noexcept {
-  const MemberView* member = member_at(view, address);
-  return member == nullptr ? PeerKind::unknown : member->kind;
+Json member_json(const View& view, const MemberView& member) {
+  Json json;
+  json["name"] = member.name;
+  json["address"] = member.address;
+  json["status"] = to_string(shown_status(member));
+  json["app"] = to_string(member.app);
+  json["incarnation"] = member.incarnation;
+  json["in_ring"] = server_at(*view.ring, member.address).has_value();
+  json["damped"] = member.damped;
+  json["unreachable"] = member.unreachable;
+  const auto measured = view.measured.find(member.address);
+  json["damp_score"] = damp_score(view, member.address);
+  if (measured != view.measured.end() && measured->second.rtt)
+    json["rtt"] = print_measured(*measured->second.rtt);
+  json["weight"] = member.weight;
+  json["share"] = share_at(*view.ring, member.address);
+  json["self"] = member.self;
+  json["kind"] = to_string(member.kind);
+  if (!member.version.empty()) json["ringside_version"] = member.version;
+  json["labels"] = labels_json(member.labels);
+  return json;
 }
 
 Response ring_page(const Call& call) {
@@ -178,7 +138,7 @@ Response ring_page(const Call& call) {
       points.push_back({{"hash", hex32(point.hash)}, {"member", ring.server(point.server).name}});
     body["point_list"] = std::move(points);
   }
-  return json_answer(call.context, dump(body));
+  return json_answer(call.context, body);
 }
 
 Response members_page(const Call& call) {
@@ -188,11 +148,9 @@ Response members_page(const Call& call) {
   Json members = Json::array();
   for (const MemberView& member : view.members)
     if (filter->takes(member)) members.push_back(member_json(view, member));
-  Json body;
-  body["version"] = view.index;
-  body["checksum"] = hex32(view.membership_checksum);
-  body["members"] = std::move(members);
-  return json_answer(call.context, dump(body));
+  return json_answer(call.context, {{"version", view.index},
+                                    {"checksum", hex32(view.membership_checksum)},
+                                    {"members", std::move(members)}});
 }
 
 // A name may appear twice while its member moves to another address. The one in the ring is preferred.
@@ -207,11 +165,15 @@ Result<const MemberView*, Response> member_in_path(const View& view, std::string
 Response member_page(const Call& call) {
   const auto found = member_in_path(call.context.view, call.rest);
   if (!found) return found.error();
-  return json_answer(call.context, dump(member_json(call.context.view, **found)));
+  return json_answer(call.context, member_json(call.context.view, **found));
 }
 
 Response self_page(const Call& call) {
-  const View& view = call.context.view;
+  return self_answer(call.context);
+}
+
+Response self_answer(const Context& context) {
+  const View& view = context.view;
   Json body;
   body["name"] = view.name;
   body["address"] = view.address;
@@ -222,15 +184,14 @@ Response self_page(const Call& call) {
   }
   body["phase"] = phase_name(view.phase);
   if (!view.phase_reason.empty()) body["reason"] = view.phase_reason;
-  Json warnings = Json::array();
+  body["warnings"] = Json::array();
   for (const Warning& warning : view.warnings)
-    warnings.push_back({{"code", warning.code}, {"detail", warning.detail}});
-  body["warnings"] = std::move(warnings);
+    body["warnings"].push_back({{"code", warning.code}, {"detail", warning.detail}});
   body["ringside_version"] = RINGSIDE_VERSION;
   body["boot_id"] = view.boot_id;
   body["pid"] = view.pid;
   body["started"] = rfc3339(view.started);
-  body["uptime"] = print_duration(std::max(Millis{0}, call.context.now - view.started));
+  body["uptime"] = print_duration(std::max(Millis{0}, context.now - view.started));
   body["identity"] = view.identity;
   body["ring"] = {{"version", view.ring->version()},
                   {"checksum", hex32(view.ring->checksum())},
@@ -240,21 +201,23 @@ Response self_page(const Call& call) {
   body["local_health"] = {{"score", view.local_health}, {"max", view.local_health_max}};
   if (view.settings) {
     body["config_digest"] = view.settings->digest;
-    Json features = Json::object();
-    for (const auto& [name, how] : view.settings->features) features[name] = how;
-    body["features"] = std::move(features);
+    body["features"] = labels_json(view.settings->features);
   }
   body["app"] = app_json(view);
   body["api_listeners"] = view.api_listeners;
   body["io"] = view.io;
-  return json_answer(call.context, dump(body));
+  return json_answer(context, body);
 }
 
 Response app_page(const Call& call) {
-  const View& view = call.context.view;
+  return app_answer(call.context, 200);
+}
+
+Response app_answer(const Context& context, int status) {
+  const View& view = context.view;
   Json body = app_json(view);
   if (const auto id = app_id_of(view); !id.empty()) body["id"] = id;
-  body["protocol"] = protocol_name(view.app_settings.protocol);
+  body["protocol"] = protocol_names.at(static_cast<std::size_t>(view.app_settings.protocol));
   body["in_ring"] = server_at(*view.ring, view.address).has_value();
   body["grace"] = print_duration(view.app_settings.grace);
   const auto& health = view.app_settings.health;
@@ -266,7 +229,7 @@ Response app_page(const Call& call) {
                     {"fail", health.fail},
                     {"pass", health.pass},
                     {"required", health.required}};
-  return json_answer(call.context, dump(body));
+  return json_answer(context, body, status);
 }
 
 }  // namespace ringside::api

@@ -10,11 +10,11 @@
 
 namespace ringside::api {
 
-// `limit`: the request's limit. A full page may have a successor, so it includes the next page's URL.
+// Both render one page as JSON. A page with `limit` entries may not be the last, so it links to the next.
 [[nodiscard]] std::string state_keys(const std::vector<store::Listed>&, std::string_view prefix, int limit);
 
-[[nodiscard]] std::string state_alarms(const std::vector<state::Alarm>&, int limit);
-// Parses the `after` parameter of such a URL; nullopt: invalid.
-[[nodiscard]] std::optional<state::Alarm> parse_after(std::string_view);
+[[nodiscard]] std::string state_alarms(const std::vector<keys::Alarm>&, int limit);
+// Parses the `after` parameter in the URL of the next page of alarms; nullopt: invalid.
+[[nodiscard]] std::optional<keys::Alarm> parse_after(std::string_view);
 
 }  // namespace ringside::api

@@ -1,8 +1,9 @@
 #include "daemon/api/stats.hpp"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
+#include <array>
 
+#include "daemon/api/answers.hpp"
 #include "daemon/api/json_body.hpp"
 #include "daemon/api/reads.hpp"
 #include "daemon/base/limits.hpp"
@@ -10,8 +11,6 @@
 
 namespace ringside::api {
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 double share(std::uint64_t part, std::uint64_t whole) {
   return whole == 0 ? 0 : static_cast<double>(part) / static_cast<double>(whole);
@@ -23,12 +22,11 @@ Json owners_json(const View& view, const Stats& stats) {
   Json owners = Json::array();
   for (const auto& [address, requests] : stats.owners) {
     const MemberView* member = member_at(view, address);
-    const auto server = server_at(*view.ring, address);
     owners.push_back({{"name", member == nullptr ? address : member->name},
                       {"address", address},
                       {"requests", requests},
                       {"share", share(requests, all)},
-                      {"ring_share", server ? view.ring->share_ppm(*server) / 1e6 : 0.0}});
+                      {"ring_share", share_at(*view.ring, address)}});
   }
   return owners;
 }
@@ -52,6 +50,22 @@ Json keys_json(const View& view, const Stats& stats) {
   return list;
 }
 
+Json traffic_json(const obs::Metrics& metrics) {
+  using obs::WorkerMetrics;
+  std::array<std::uint64_t, obs::Histogram::buckets> counts{};
+  for (const auto& worker : metrics.workers)
+    for (std::size_t i = 0; i < counts.size(); ++i) counts.at(i) += worker->request_seconds.count(i);
+  Json bounds = Json::array();
+  for (std::size_t i = 0; i + 1 < counts.size(); ++i) bounds.push_back(obs::Histogram::bound_us(i));
+  return {{"local", metrics.sum(&WorkerMetrics::requests_local)},
+          {"forwarded", metrics.sum(&WorkerMetrics::requests_forwarded)},
+          {"received", metrics.sum(&WorkerMetrics::requests_received)},
+          {"errors", metrics.sum(&WorkerMetrics::errors_executed_no) +
+                         metrics.sum(&WorkerMetrics::errors_executed_maybe)},
+          {"in_flight", metrics.sum(&WorkerMetrics::in_flight)},
+          {"latency", {{"bounds_us", std::move(bounds)}, {"counts", counts}}}};
+}
+
 }  // namespace
 
 void add(Stats& sum, const Stats& one) {
@@ -70,20 +84,37 @@ void add(Stats& sum, const Stats& one) {
 }
 
 Response stats_page(const Call& call) {
-  Response response;
-  if (call.context.stats == nullptr) {
-    response.later = Later::stats;
-    return response;
-  }
+  if (call.context.stats == nullptr) return {.later = Later::stats};
   const View& view = call.context.view;
-  Json body;
-  body["node"] = view.name;
-  body["owners"] = owners_json(view, *call.context.stats);
-  body["hot_keys"] = keys_json(view, *call.context.stats);
-  body["requests_sampled"] = call.context.stats->counted;
-  body["sampled_one_in"] = limits::hot_key_sample;
-  response.body = dump(body) + "\n";
-  return response;
+  return json_response({{"node", view.name},
+                        {"owners", owners_json(view, *call.context.stats)},
+                        {"hot_keys", keys_json(view, *call.context.stats)},
+                        {"requests_sampled", call.context.stats->counted},
+                        {"sampled_one_in", limits::hot_key_sample}});
+}
+
+std::string report(const Context& context, const Stats& stats) {
+  return dump({{"self", Json::parse(self_answer(context).body)},
+               {"traffic", traffic_json(context.metrics)},
+               {"hot_keys", keys_json(context.view, stats)},
+               {"requests_sampled", stats.counted}});
+}
+
+Response cluster_answer(const View& view, std::span<const Reported> reports) {
+  std::size_t answered = 0;
+  Json members = Json::array();
+  for (const MemberView& member : view.members) {
+    Json row = member_json(view, member);
+    const auto found = std::ranges::find(reports, member.address, &Reported::address);
+    Json own = found != reports.end() && found->report ? parse_json(*found->report) : Json();
+    if (own.is_object()) ++answered;
+    row["report"] = own.is_object() ? std::move(own) : Json();
+    members.push_back(std::move(row));
+  }
+  return json_response({{"node", view.name},
+                        {"asked", reports.size()},
+                        {"answered", answered},
+                        {"members", std::move(members)}});
 }
 
 }  // namespace ringside::api

@@ -1,27 +1,46 @@
 // The data of GET /v1/stats: requests per owner, and hot keys. Each worker counts separately; the counts are
-// summed on request.
+// summed on request. Also the report of GET /v1/cluster, which includes them.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <optional>
+#include <span>
 #include <string>
+#include <string_view>
 #include <vector>
+
+#include "daemon/api/api.hpp"
 
 namespace ringside::api {
 
 struct HotKey {
-  std::string key;          // its first bytes, at most limits::hot_key_bytes
-  std::uint64_t bytes = 0;  // of the whole key
+  std::string key;          // the key's first bytes, at most limits::hot_key_bytes
+  std::uint64_t bytes = 0;  // length of the whole key
   std::uint64_t count = 0;  // upper bound of the sampled requests with this key
   std::uint64_t error = 0;  // count - error is the lower bound
 };
 struct Stats {
-  std::map<std::string, std::uint64_t> owners;  // by address: requests sent to its app or its ringside
+  std::map<std::string, std::uint64_t> owners;  // number of requests sent to each owner, by its address
   std::vector<HotKey> hot_keys;                 // unordered
   std::uint64_t counted = 0;                    // requests sampled for hot_keys
 };
 
 // Adds one worker's statistics to the sum.
 void add(Stats& sum, const Stats& one);
+
+// GET /v1/cluster: the members, each with its own report. The member that receives the request calls the
+// others over the service `ringside` (proto/README.md). Pure.
+inline constexpr std::string_view report_endpoint = "/report";
+
+// This member's own part, as JSON: GET /v1/self, the traffic since its start, and its hottest keys.
+[[nodiscard]] std::string report(const Context&, const Stats&);
+
+struct Reported {
+  std::string address;
+  std::optional<std::string> report{};  // nullopt: no response
+};
+// Lists all members of the view. `reports` covers those that were queried.
+[[nodiscard]] Response cluster_answer(const View&, std::span<const Reported> reports);
 
 }  // namespace ringside::api

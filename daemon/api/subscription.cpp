@@ -1,27 +1,39 @@
 #include "daemon/api/subscription.hpp"
 
+#include <chrono>
+
+#include "daemon/api/json_body.hpp"
 #include "daemon/api/reads.hpp"
 #include "daemon/base/limits.hpp"
 
 namespace ringside::api {
 namespace {
 
-constexpr std::string_view beginning = "start";      // the client sent no event id
-constexpr std::string_view stranger = "unknown_id";  // this process has no such event
-constexpr std::string_view missed = "too_old";       // the event is no longer in the log
+constexpr std::string_view reason_start = "start";         // the client sent no event id
+constexpr std::string_view reason_unknown = "unknown_id";  // this process has no such event
+constexpr std::string_view reason_too_old = "too_old";     // the event is no longer in the log
 
-void append(std::string& out, const std::string& id, std::string_view type, std::string_view data) {
-  out += "id: " + id + "\nevent: ";
-  out += type;
-  out += "\ndata: ";
-  out += data;
-  out += "\n\n";
+std::string event_text(const std::string& id, std::string_view type, const std::string& data) {
+  return "id: " + id + "\nevent: " + std::string(type) + "\ndata: " + data + "\n\n";
+}
+
+std::string seconds(WallTime now) {
+  return std::to_string(std::chrono::floor<std::chrono::seconds>(now).time_since_epoch().count());
+}
+
+// Builds the webhook post for one event. `data` is already JSON, so it is inserted without escaping.
+WebhookQueue::Post post_of(const View& view, std::uint64_t number, std::string_view type,
+                           const std::string& data) {
+  const std::string id = event_id(view, number);
+  return {id, type,
+          R"({"id":")" + id + R"(","type":")" + std::string(type) + R"(","node":)" + Json(view.name).dump() +
+              R"(,"data":)" + data + "}"};
 }
 
 }  // namespace
 
 Subscription::Subscription(EventFilter filter, const View& view, std::string_view last_id)
-    : filter_(filter), reason_(last_id.empty() ? beginning : stranger) {
+    : filter_(filter), reason_(last_id.empty() ? reason_start : reason_unknown) {
   const auto number = event_number(view, last_id);
   if (number && *number <= view.events->last()) seen_ = *number;
 }
@@ -36,19 +48,19 @@ Subscription::Piece Subscription::next(const View& view, WallTime now, std::size
   Piece piece;
   if (seen_ && !view.events->after(*seen_)) {
     seen_.reset();
-    reason_ = missed;
+    reason_ = reason_too_old;
   }
   if (!seen_) {
     seen_ = view.events->last();
-    piece.reset = reason_ != beginning;
-    append(piece.text, event_id(view, *seen_), "reset", state_json(view, reason_, now));
+    piece.reset = reason_ != reason_start;
+    piece.text += event_text(event_id(view, *seen_), "reset", state_json(view, reason_, now));
   }
   const auto waiting = *view.events->after(*seen_);
   for (const EventPtr& event : waiting) {
     if (piece.text.size() >= room) break;
     seen_ = event->number;
     if (filter_.takes(event->type))
-      append(piece.text, event_id(view, event->number), to_string(event->type), event->data);
+      piece.text += event_text(event_id(view, event->number), to_string(event->type), event->data);
   }
   return piece;
 }
@@ -69,9 +81,7 @@ Response events_page(const Call& call) {
     return problem(Code::bad_request, "follow is true or false, not '" + std::string(follow) + "'");
   const View& view = call.context.view;
   const std::string_view last_id = call.request.last_event_id;
-  Response response;
-  response.content_type = "text/event-stream";
-  response.headers.emplace_back("Cache-Control", "no-store");
+  Response response{.content_type = "text/event-stream", .headers = {{"Cache-Control", "no-store"}}};
   if (follow == "true") {
     if (call.context.streams_full)
       return no_room(Later::stream, std::to_string(limits::event_streams) +
@@ -87,6 +97,31 @@ Response events_page(const Call& call) {
     response.body += piece.text;
   if (response.body.empty()) response.body = kept.comment(view);  // a content type requires a body
   return response;
+}
+
+std::optional<WebhookQueue::Post> WebhookQueue::next(const View& view, WallTime now) {
+  const auto waiting = seen_ ? view.events->after(*seen_) : std::nullopt;
+  if (!waiting) {
+    in_flight_ = view.events->last();
+    Post post =
+        post_of(view, *in_flight_, "reset", state_json(view, seen_ ? reason_too_old : reason_start, now));
+    post.missed = seen_.has_value();
+    return post;
+  }
+  for (const EventPtr& event : *waiting) {
+    in_flight_ = event->number;
+    if (filter_.takes(event->type)) return post_of(view, event->number, to_string(event->type), event->data);
+    seen_ = event->number;
+  }
+  return std::nullopt;
+}
+
+std::string signed_text(WallTime now, std::string_view body) {
+  return seconds(now) + "." + std::string(body);
+}
+
+std::string signature_field(WallTime now, std::string_view hex_digest) {
+  return "t=" + seconds(now) + ",v1=" + std::string(hex_digest);
 }
 
 }  // namespace ringside::api

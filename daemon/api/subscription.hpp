@@ -1,7 +1,4 @@
-// One subscriber's position in the event log. Produces the next output as server-sent events (WHATWG HTML
-// 9.2). It has no clock or connection: the caller polls it whenever there is buffer space. It buffers
-// nothing: a slow subscriber reads from the log, and receives the full state if its next event has been
-// dropped.
+// Readers of the event log: subscribers of GET /v1/events, and webhooks.
 #pragma once
 
 #include <cstddef>
@@ -14,6 +11,10 @@
 
 namespace ringside::api {
 
+// One subscriber's position in the event log. Produces the next output as server-sent events (WHATWG HTML
+// 9.2). It has no clock or connection: the caller polls it whenever there is buffer space. It buffers
+// nothing: a slow subscriber reads from the log, and receives the full state if its next event has been
+// dropped.
 class Subscription {
  public:
   // Resumes after the event `last_id`. Starts with the full state if the id is empty or unknown.
@@ -25,7 +26,7 @@ class Subscription {
     std::string text;    // whole events; empty: there is no more
     bool reset = false;  // includes the full state, because events were missed
   };
-  // Returns the next output. Stops after the event that reaches `room` bytes.
+  // Returns the next output. Adds no more events once the output has `room` bytes.
   [[nodiscard]] Piece next(const View&, WallTime now, std::size_t room);
   // The keepalive for an idle stream. It carries the id of the last event, even a filtered one, so that a
   // reconnecting subscriber is not treated as having missed it.
@@ -36,5 +37,33 @@ class Subscription {
   std::optional<std::uint64_t> seen_;  // nullopt: the full state must be sent
   std::string_view reason_;            // why the full state is sent
 };
+
+// Selects the next post for one webhook (events.webhooks): first the full state, then each matching event in
+// order, repeated until it is accepted. The queue is the event log itself and has its capacity. A webhook
+// that falls further behind receives the full state again. Has no clock or connection.
+class WebhookQueue {
+ public:
+  explicit WebhookQueue(EventFilter filter) : filter_(filter) {}
+
+  struct Post {
+    std::string id;         // "{boot id}-{number}"
+    std::string_view type;  // "ring-changed", or "reset"
+    std::string body;       // {"id","type","node","data"}
+    bool missed = false;    // this is a "reset" post, because unsent events were dropped from the log
+  };
+  // Returns nullopt if the webhook is up to date. Returns the same event until done() is called.
+  [[nodiscard]] std::optional<Post> next(const View&, WallTime now);
+  // Marks the post from next() as delivered or abandoned.
+  void done() { seen_ = in_flight_; }
+
+ private:
+  EventFilter filter_;
+  std::optional<std::uint64_t> seen_;       // nullopt: the full state must be sent
+  std::optional<std::uint64_t> in_flight_;  // the event number of the post in flight
+};
+
+// The signature field is "t=1700000000,v1=...". The signed text is the seconds, a dot and the body.
+[[nodiscard]] std::string signed_text(WallTime now, std::string_view body);
+[[nodiscard]] std::string signature_field(WallTime now, std::string_view hex_digest);
 
 }  // namespace ringside::api

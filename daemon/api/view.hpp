@@ -17,7 +17,6 @@
 #include "daemon/base/peer_kind.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/config/config.hpp"
-#include "daemon/dapr/app_config.hpp"
 #include "daemon/ring/snapshot.hpp"
 #include "daemon/ring/tenure.hpp"
 #include "daemon/routes/callbacks.hpp"
@@ -27,7 +26,7 @@
 namespace ringside::api {
 
 enum class Phase : std::uint8_t {
-  joining,  // no join round has ended yet: nothing is promised, requests get 503 not_joined
+  joining,  // the node has not joined the cluster yet; requests get 503 not_joined
   ready,
   draining,  // leaving; requests in flight are completed
 };
@@ -50,7 +49,7 @@ struct DrainView {
   std::int64_t cut = 0;  // requests still in flight at the deadline
   friend bool operator==(const DrainView&, const DrainView&) = default;
 };
-// Whether this node's app gets no more requests of its sessions, or of the keys that it holds.
+// True once the drain is complete or overdue. The app then gets no requests for its sessions or held keys.
 [[nodiscard]] bool has_drained(const DrainView&) noexcept;
 
 // The app beside this node (control/app/app_health.hpp).
@@ -59,9 +58,9 @@ struct AppView {
   AppState state = AppState::none;
   WallTime since{};
   std::string reason;    // why the last probe failed; empty when up
-  bool required = true;  // the node is in the ring only while the app is there
-  std::uint64_t answers =
-      0;  // incremented on every state change, and after a check caused by a refused request
+  bool required = true;  // the node leaves the ring while the app is down
+  // Incremented on every state change, and after a check caused by a refused request.
+  std::uint64_t answers = 0;
 };
 [[nodiscard]] std::string_view to_string(AppState) noexcept;
 
@@ -84,13 +83,13 @@ struct MemberView {
   int weight = 1;             // multiplies its number of ring points
   std::string app_life{};     // changes with each restart of its app; empty: unknown
   std::string version{};      // from its handshake; empty: not contacted yet, or not a ringside
-  std::string actor_types{};  // the Dapr actor types of its app (dapr/app_config.hpp)
+  std::string actor_types{};  // its app's actor types, in a format that only the adapter reads
   friend bool operator==(const MemberView&, const MemberView&) = default;
 };
 // Measurements of a member. They change constantly, so they are not treated as a change of the view.
 struct Measured {
-  std::optional<Duration> rtt{};  // of this node's direct pings, smoothed
-  int damp_score = 0;             // flap score, from its returns to the ring as seen by this node
+  std::optional<Duration> rtt{};  // smoothed round-trip time of this node's direct pings
+  int damp_score = 0;             // rises when this node sees the member return to the ring (flapping)
 };
 // The status shown to users. A member that left the ring for lack of an app is alive; gossip says `leave`.
 [[nodiscard]] ringpop::Status shown_status(const MemberView&) noexcept;
@@ -108,6 +107,11 @@ struct Warning {
   std::string code;    // "ringpop_node_peer"; the same as in the log
   std::string detail;  // what is wrong, what it means, what to do
   friend bool operator==(const Warning&, const Warning&) = default;
+};
+
+// What the adapter has learned from this node's app. Only the adapter reads it.
+struct AdapterView {
+  virtual ~AdapterView() = default;
 };
 
 class EventLog;  // events.hpp
@@ -132,18 +136,18 @@ struct Process {
 
 struct View : Process {
   ring::SnapshotPtr ring;    // never null; empty before joining
-  std::string ring_version;  // its version, with boot_id before it: the field Ringside-Version
+  std::string ring_version;  // "{boot_id}-{version of the ring}": the header Ringside-Version
   // Since when this node has owned each of its ranges; never null.
   ring::TenurePtr tenure = std::make_shared<const ring::Tenure>();
-  // Since when no other node can have served this node's keys, ring changes aside, on the clock of `tenure`.
-  // It is the last time that a server joined the ring or that others declared this node dead. 0: this node
+  // The last time that a server joined the ring or that others declared this node dead, on the clock of
+  // `tenure`. Since then no other node can have served this node's keys, ring changes aside. 0: this node
   // cannot reach a majority of the members, which may have reassigned its keys.
   std::int64_t alone_since = 0;
   std::vector<MemberView> members;                        // sorted by address, self included
   std::map<std::string, Measured, std::less<>> measured;  // of members, by address
-  std::vector<SessionMark> session_marks;                 // sorted by mark; none without routes of sessions
-  // For keys that stay (worker/held_keys.hpp): the last ring for which all members reported their held keys,
-  // followed by the later rings. Null at first. Empty without routes that have `stay`.
+  std::vector<SessionMark> session_marks;                 // sorted by mark; empty if no route has sessions
+  // For keys that stay (keys/stay.hpp): the last ring for which all members reported their held keys,
+  // followed by the later rings. The first is null until then. Empty without `stay` and state.store.
   std::vector<ring::SnapshotPtr> holder_rings;
   int local_health = 0;  // Lifeguard's score of this node; 0 is healthy
   std::uint32_t membership_checksum = 0;
@@ -152,23 +156,23 @@ struct View : Process {
   std::shared_ptr<const EventLog> events;  // the history; the last event produced this view
   Phase phase = Phase::joining;
   AppView app;
-  std::string app_id;                // as it was registered; empty: as it was configured
-  config::AppSettings app_settings;  // its address empty: no app
+  std::string app_id;                // the id from PUT /v1/app; empty: app_settings.id applies
+  config::AppSettings app_settings;  // an empty address means that there is no app
   // The app's addresses: IP literals and unix sockets, starting with the last one that responded. Empty:
   // there is no app, or its name is not resolved yet.
   std::vector<Address> app_at;
-  std::shared_ptr<const dapr::AppConfig> actors;  // the app's; null: unknown, or no listen.dapr
-  FaultsPtr faults;                               // injected faults; null: none
+  std::shared_ptr<const AdapterView> adapter;  // null: unknown, or the adapter is off
+  FaultsPtr faults;                            // injected faults; null: none
   DrainView drain;
   struct ShownConfig {
     std::string json;    // the configuration in force, without secrets
-    std::string digest;  // of the settings that all members should share
+    std::string digest;  // hash of the settings that all members should share
     std::vector<std::pair<std::string, std::string>> features;  // the enabled features and their modes
   };
   std::shared_ptr<const ShownConfig> settings;  // null until settings are published
-  std::shared_ptr<const routes::Rules> routes;  // of listen.ingress, in force; null while `settings` is
+  std::shared_ptr<const routes::Rules> routes;  // the routes of listen.ingress; null until published
   std::string phase_reason;  // why not ready, one sentence with the remedy; empty when ready
-  // Like phase_reason. Set if this node left the ring because another live member uses its name.
+  // A sentence with the remedy, if this node left the ring because a live member has its name; else empty.
   std::string name_conflict;
   std::vector<Warning> warnings;
   std::string cluster_app;  // app.id of the cluster's members, once one is known
@@ -187,6 +191,9 @@ using ViewPtr = std::shared_ptr<const View>;
 [[nodiscard]] const MemberView* find_member(const View&, std::string_view name) noexcept;
 // The member at that address, or null. Takes log(members).
 [[nodiscard]] const MemberView* member_at(const View&, std::string_view address) noexcept;
+// Whether the member still serves its sessions and held keys. A leaving member does so until it has drained.
+[[nodiscard]] bool still_serves(const View&, const MemberView&) noexcept;
+
 // A member in the ring that runs Ringpop, or null.
 [[nodiscard]] const MemberView* ringpop_member(const View&) noexcept;
 

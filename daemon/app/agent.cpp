@@ -33,9 +33,11 @@
 #include "daemon/obs/log.hpp"
 #include "daemon/routes/rule.hpp"
 #include "daemon/run/slots.hpp"
-#include "daemon/worker/dapr/actor_service.hpp"
-#include "daemon/worker/state/state_service.hpp"
 #include "daemon/worker/worker.hpp"
+
+#if RINGSIDE_DAPR
+#include "daemon/dapr/service/service.hpp"
+#endif
 
 namespace ringside::app {
 namespace {
@@ -45,7 +47,7 @@ std::size_t worker_count(const config::Config& config) {
   return usable_cpus();
 }
 
-// For `systemctl status`.
+// Returns the line that `systemctl status` shows for this node.
 std::string status_line(const api::View& view) {
   if (!view.phase_reason.empty()) return view.phase_reason;
   switch (view.phase) {
@@ -56,7 +58,7 @@ std::string status_line(const api::View& view) {
   return "";
 }
 
-// `file` is one database shared by all ringsides of this machine and cluster.
+// Returns the store's location. The value `file` means one database for this cluster's nodes on this machine.
 std::string store_of(const config::Config& config) {
   if (config.state.store != "file") return config.state.store;
   const auto folder = run::group_folder(config::environment(::environ), config.cluster);
@@ -68,7 +70,7 @@ std::uint64_t random_seed() {
   return (std::uint64_t{device()} << 32) | device();
 }
 
-// Many connections need many descriptors.
+// Raises the soft limit of open files to the hard limit, because each connection needs a descriptor.
 void raise_descriptor_limit() {
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
@@ -76,7 +78,7 @@ void raise_descriptor_limit() {
   ::setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-// The error is one sentence.
+// Opens a listener for each address and appends it to `into`. The error is one sentence.
 Result<void, std::string> open_all(const std::vector<std::string>& addresses, std::string_view option,
                                    std::vector<net::ListeningSocket>& into) {
   for (const auto& text : addresses) {
@@ -100,11 +102,21 @@ class Agent final : public control::Workers, public worker::Control, public Conf
         service_manager_(io_) {
     for (std::size_t i = 0; i < worker_count(config_); ++i)
       metrics_.workers.push_back(std::make_unique<obs::WorkerMetrics>());
+    shared_.emplace(config_, metrics_, random_seed());
+#if RINGSIDE_DAPR
+    if (!config_.state.store.empty()) {
+      dapr_.emplace(shared_->key_service, !config_.listen.dapr.empty());
+      shared_->make_adapter = std::bind_front(&dapr::Service::make_adapter, &*dapr_);
+    }
+#endif
     control_ = std::make_unique<control::ControlPlane>(io_, config_, metrics_, *this, settings_,
                                                        [this](const std::string& error) { end(error); });
   }
 
-  // The error is one sentence.
+  // The store's threads call the control plane and the workers, so they must stop before those are destroyed.
+  ~Agent() { stop_threads(); }
+
+  // Opens the data folder, the secrets, the store and the listeners. The error is one sentence.
   Result<void, std::string> open() {
     if (const auto& folder = config_.node.data_dir; !folder.empty())
       if (auto opened = data_folder_.open(folder); !opened) return opened;
@@ -118,7 +130,6 @@ class Agent final : public control::Workers, public worker::Control, public Conf
     }
     if (auto opened = open_urings(); !opened) return opened;
     if (auto opened = open_state(); !opened) return opened;
-    if (!config_.listen.dapr.empty()) actors_ = std::make_shared<worker::ActorService>();
     const auto& listen = config_.listen;
     for (const auto& [listed, option, into] :
          {std::tuple(&listen.api, "listen.api, --listen-api", &api_listeners_),
@@ -162,13 +173,17 @@ class Agent final : public control::Workers, public worker::Control, public Conf
     control_->start();  // publishes the first view, which makes the workers
     service_manager_.ready();
     net::run_until_stopped(io_, "ringside");
-    for (auto& worker : workers_) worker->stop();
-    if (state_) state_->stop();
+    stop_threads();
     return !gave_up_;
   }
 
  private:
-  // One for each worker, or none.
+  void stop_threads() {
+    for (auto& worker : workers_) worker->stop();
+    if (shared_->store) shared_->store->stop();
+  }
+
+  // Opens an io_uring for each worker. If one fails, all workers use epoll, unless net.io demands uring.
   Result<void, std::string> open_urings() {
     if (config_.net.io == config::NetIo::epoll) return {};
     while (urings_.size() < metrics_.workers.size()) {
@@ -186,31 +201,22 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   }
 
   Result<void, std::string> open_state() {
-    const auto& config = config_.state;
-    if (config.store.empty() && config_.app.key_concurrency == 0) return {};
-    const std::size_t workers = metrics_.workers.size();
-    const bool stored = !config.store.empty();
-    state_ = std::make_shared<worker::StateService>(
-        worker::StateService::Settings{
-            .table = {.stored = stored,
-                      .concurrency = std::max(1, config_.app.key_concurrency),
-                      .queue = static_cast<std::size_t>(config_.forward.queue_per_key) * workers,
-                      .memory = static_cast<std::size_t>(config.memory),
-                      .patience = limits::store_patience},
-            .store = {.where = stored ? store_of(config_) : "",
-                      .app = config_.app.id,
-                      .fsync = config.fsync}},
-        metrics_.state, workers, random_seed());
-    return state_->start([this](std::string id, std::string trouble) {
-      control_->set_store(std::move(id), std::move(trouble));
-    });
+    if (config_.state.store.empty()) return {};
+    const store::Options options{
+        .where = store_of(config_), .app = config_.app.id, .fsync = config_.state.fsync};
+    return shared_->store.emplace(shared_->key_service, options, metrics_.state)
+        .start([this](std::string id, std::string trouble) {
+          control_->set_store(std::move(id), std::move(trouble));
+        });
   }
 
   // --- control::Workers
 
   void publish(api::ViewPtr view) override {
     service_manager_.status(status_line(*view));
-    if (actors_) actors_->on_view(*view);
+#if RINGSIDE_DAPR
+    if (dapr_) dapr_->on_view(*view);
+#endif
     if (workers_.empty()) return start_workers(view);
     for (auto& worker : workers_) worker->set_view(view);
   }
@@ -230,36 +236,47 @@ class Agent final : public control::Workers, public worker::Control, public Conf
     workers_[news.connection % workers_.size()]->relay(std::move(news));
   }
   void gather_served_keys(ServedKeys answer) override {
-    add_served_keys_of(0, std::make_shared<worker::Worker::KeysServed>(), std::move(answer));
+    keys::KeyService& service = shared_->key_service;
+    std::vector<std::string> names, encoded;
+    const std::size_t bytes = limits::served_keys_bytes * workers_.size();
+    bool complete = true;
+    service.in_shards(keys::all_shards, [&](const keys::Table& table, std::size_t) {
+      complete = table.list_served(names, bytes / service.shards()) && complete;
+    });
+    for (const std::string& name : names) http::encode_value(name, encoded.emplace_back());
+    std::ranges::sort(encoded);
+    boost::asio::post(io_, [answer = std::move(answer), encoded = std::move(encoded), complete] {
+      answer(encoded, complete);
+    });
   }
   void gather_held_keys(ring::SnapshotPtr ring, std::string owner,
-                        std::function<void(api::HeldAnswer)> answer) override {
+                        std::function<void(keys::HeldAnswer)> answer) override {
     after_all_workers(0,
                       [this, ring = std::move(ring), owner = std::move(owner), answer = std::move(answer)] {
-                        const auto is_theirs = [&](std::string_view key) {
-                          const auto id = ring->owner(key);
+                        answer(shared_->key_service.report([&](std::uint32_t hash) {
+                          const auto id = ring->owner_of(hash);
                           return id && ring->server(*id).address == owner;
-                        };
-                        api::HeldAnswer held;
-                        held.keys = held_keys_->held_here(Clock::now(), is_theirs);
-                        if (state_) held.in_use = state_->in_use(is_theirs);
-                        answer(std::move(held));
+                        }));
                       });
   }
   void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) override {
-    if (state_) state_->set_in_use_elsewhere(std::move(keys), wait);
+    shared_->key_service.set_handover(std::move(keys),
+                                      wait ? keys::Handover::awaited : keys::Handover::overdue);
   }
-  std::vector<api::HeldBy> set_holders(const std::vector<api::HeldBy>& held) override {
-    auto losers = held_keys_->replace_told(held, Clock::now());
-    // Rows read from now on are not trusted while their keys are held. This covers rows read earlier.
-    if (state_)
-      for (const auto& each : held) state_->doubt(each.keys);
-    return losers;
+  std::vector<keys::HeldBy> set_holders(const std::vector<keys::HeldBy>& held) override {
+    return shared_->key_service.take_claims(held);
   }
   void give_up_keys(const std::vector<std::string>& keys) override {
-    held_keys_->give_up(keys);
+    for (const std::string& key : keys) shared_->key_service.use_stay(key, &keys::Stay::give_up);
     for (auto& worker : workers_) worker->end_moved();
   }
+#if RINGSIDE_DAPR
+  std::unique_ptr<control::AppObserver> observe_app(boost::asio::io_context& io, const control::AppWatch& app,
+                                                    std::function<void(std::string)> changed) override {
+    if (config_.listen.dapr.empty()) return nullptr;
+    return std::make_unique<dapr::ActorTypes>(io, app, std::move(changed));
+  }
+#endif
   void cut(bool all) override {
     for (auto& worker : workers_) worker->cut(all);
   }
@@ -322,13 +339,9 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   }
 
   void start_workers(const api::ViewPtr& view) {
-    auto app = worker::SharedApp::make(config_.app.max_concurrency, metrics_.workers.size());
-    app.state = state_;
-    app.actors = actors_;
-    held_keys_ = app.held_keys;
     for (std::size_t i = 0; i < metrics_.workers.size(); ++i)
       workers_.push_back(std::make_unique<worker::Worker>(static_cast<int>(i), config_, metrics_,
-                                                          random_seed(), view, *this, app));
+                                                          random_seed(), view, *this, *shared_));
     use_secrets(settings_.secrets());
     for (std::size_t i = 0; i < workers_.size(); ++i)
       workers_[i]->start(
@@ -350,17 +363,6 @@ class Agent final : public control::Workers, public worker::Control, public Conf
     workers_[index]->after_all(
         [this, index, done = std::move(done)]() mutable { after_all_workers(index + 1, std::move(done)); });
   }
-  void add_served_keys_of(std::size_t index, std::shared_ptr<worker::Worker::KeysServed> sum,
-                          ServedKeys answer) {
-    if (index == workers_.size())
-      return boost::asio::post(io_, [sum = std::move(sum), answer = std::move(answer)] {
-        answer({sum->names.begin(), sum->names.end()}, sum->complete);
-      });
-    workers_[index]->add_served_keys(sum, [this, index, sum, answer = std::move(answer)]() mutable {
-      add_served_keys_of(index + 1, std::move(sum), std::move(answer));
-    });
-  }
-
   // --- signals and shutdown
 
   void wait_for_signal() {
@@ -406,12 +408,13 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   DataFolder data_folder_;
   std::vector<net::ListeningSocket> api_listeners_, ingress_listeners_, tchannel_listeners_,
       telemetry_listeners_, dapr_listeners_;
-  std::shared_ptr<worker::StateService> state_;
-  std::shared_ptr<worker::ActorService> actors_;  // with listen.dapr
+  std::optional<worker::Shared> shared_;
+#if RINGSIDE_DAPR
+  std::optional<dapr::Service> dapr_;  // set only with state.store
+#endif
   std::unique_ptr<control::ControlPlane> control_;
-  std::vector<std::unique_ptr<net::Uring>> urings_;  // until the workers start
+  std::vector<std::unique_ptr<net::Uring>> urings_;  // handed to the workers when they start
   std::vector<std::unique_ptr<worker::Worker>> workers_;
-  std::shared_ptr<worker::HeldKeys> held_keys_;
   std::size_t next_worker_ = 0, busy_workers_ = 0;
   bool told_to_leave_ = false, interrupted_ = false, gave_up_ = false;
 };

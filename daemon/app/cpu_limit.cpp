@@ -14,13 +14,13 @@ namespace fs = std::filesystem;
 
 constexpr double unlimited = std::numeric_limits<double>::infinity();
 
-// Version 2: cpu.max holds "max 100000" or "50000 100000", microseconds of each period.
+// The CPU limit in cgroup v2. cpu.max holds quota and period in microseconds: "50000 100000" or "max 100000".
 double limit_of_v2(const fs::path& group) {
   double quota = 0, period = 0;
   return std::ifstream(group / "cpu.max") >> quota >> period && period > 0 ? quota / period : unlimited;
 }
 
-// Version 1: two files; a quota of -1 is no limit.
+// The CPU limit in cgroup v1, where quota and period are separate files. A quota of -1 means no limit.
 double limit_of_v1(const fs::path& group) {
   double quota = 0, period = 0;
   const bool read = std::ifstream(group / "cpu.cfs_quota_us") >> quota &&

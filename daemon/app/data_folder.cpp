@@ -8,21 +8,17 @@
 #include <cstring>
 
 namespace ringside::app {
-namespace {
-
-std::string failed(const std::string& what, const std::string& path) {
-  return "cannot " + what + " " + path + ": " + std::strerror(errno);
-}
-
-}  // namespace
 
 Result<void, std::string> DataFolder::open(const std::string& path) {
-  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return "node.data_dir: " + failed("make", path);
+  const auto failed = [](const std::string& what, const std::string& file) {
+    return "node.data_dir: cannot " + what + " " + file + ": " + std::strerror(errno);
+  };
+  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return failed("make", path);
   const std::string lock = path + "/lock";
   lock_ = run::Descriptor(::open(lock.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  if (!lock_) return "node.data_dir: " + failed("write", lock);
+  if (!lock_) return failed("write", lock);
   if (::flock(lock_.get(), LOCK_EX | LOCK_NB) == 0) return {};
-  if (errno != EWOULDBLOCK) return "node.data_dir: " + failed("lock", lock);
+  if (errno != EWOULDBLOCK) return failed("lock", lock);
   return "node.data_dir: another ringside uses " + path + "; give each a folder of its own";
 }
 

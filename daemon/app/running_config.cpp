@@ -7,7 +7,6 @@
 #include "daemon/api/answers.hpp"
 #include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
-#include "daemon/config/changes.hpp"
 #include "daemon/config/show.hpp"
 #include "daemon/config/sources.hpp"
 #include "daemon/obs/access_log.hpp"
@@ -36,6 +35,29 @@ std::vector<std::string> lines(std::span<const config::Problem> problems) {
   return all;
 }
 
+// Refuses what Ringpop nodes do not support before a restart applies it. Values that are in force already do
+// not block other changes. Returns an error if `wanted` is incompatible with `peer`; empty: compatible.
+std::string check_ringpop_members(const config::Config& present, const config::Config& wanted,
+                                  const std::string& peer) {
+  const bool points =
+      wanted.ring.points != present.ring.points && wanted.ring.points != limits::ringpop_points;
+  const bool weight = wanted.node.weight != present.node.weight && wanted.node.weight != 1;
+  if (peer.empty() || (!points && !weight)) return "";
+  const std::string what = points ? "ring.points: " + std::to_string(wanted.ring.points)
+                                  : "node.weight: " + std::to_string(wanted.node.weight);
+  return what + " does not go with the member at " + peer + ", a Ringpop node, which has " +
+         (points ? "100 points a member" : "no weights") +
+         ": the two would disagree on the owners of keys; leave it at " + (points ? "100" : "1") +
+         " as long as Ringpop nodes are members";
+}
+
+api::Response refuse_reload(std::string_view by, std::vector<std::string> errors) {
+  for (const std::string& error : errors)
+    obs::log(Level::error, "not_reloaded",
+             {{"by", by}, {"cause", error}, {"meaning", "the old configuration stays in force"}});
+  return api::not_reloaded_answer(std::move(errors));
+}
+
 }  // namespace
 
 obs::Level log_level(config::LogLevel level) noexcept {
@@ -62,7 +84,7 @@ void RunningConfig::reload(std::string by, api::Reply reply) {
   blocking_.run([this] { return Snapshot{in_force_, user_.ringpop_member()}; },
                 [sources = sources_, by](const Snapshot& now) { return read(sources, now, by); },
                 [this, by, reply = std::move(reply)](Result<Read, std::vector<std::string>> read) {
-                  reply(read ? apply(by, std::move(*read)) : refuse(by, std::move(read).error()));
+                  reply(read ? apply(by, std::move(*read)) : refuse_reload(by, std::move(read).error()));
                 });
 }
 
@@ -73,7 +95,8 @@ Result<RunningConfig::Read, std::vector<std::string>> RunningConfig::read(const 
   auto wanted = config::load(sources.arguments, sources.environment, sources.read_file);
   if (!wanted) return lines(wanted.error());
   name_node(wanted->config);
-  if (auto wrong = check_ringpop_members(now, wanted->config); !wrong.empty())
+  if (auto wrong = check_ringpop_members(now.in_force.config, wanted->config, now.ringpop_member);
+      !wrong.empty())
     return Errors{std::move(wrong)};
   auto merged = config::with_live(now.in_force, *wanted);
   if (!merged) return lines(merged.error());
@@ -115,30 +138,6 @@ api::Response RunningConfig::apply(std::string_view by, Read read) {
   return api::reloaded_answer(applied, waiting);
 }
 
-// Refuses what Ringpop nodes do not support before a restart applies it. Values that are in force already do
-// not block other changes.
-std::string RunningConfig::check_ringpop_members(const Snapshot& now, const config::Config& wanted) {
-  const auto& present = now.in_force.config;
-  const bool points =
-      wanted.ring.points != present.ring.points && wanted.ring.points != limits::ringpop_points;
-  const bool weight = wanted.node.weight != present.node.weight && wanted.node.weight != 1;
-  const std::string& peer = now.ringpop_member;
-  if (peer.empty() || (!points && !weight)) return "";
-  const std::string what = points ? "ring.points: " + std::to_string(wanted.ring.points)
-                                  : "node.weight: " + std::to_string(wanted.node.weight);
-  return what + " does not go with the member at " + peer + ", a Ringpop node, which has " +
-         (points ? "100 points a member" : "no weights") +
-         ": the two would disagree on the owners of keys; leave it at " + (points ? "100" : "1") +
-         " as long as Ringpop nodes are members";
-}
-
-api::Response RunningConfig::refuse(std::string_view by, std::vector<std::string> errors) {
-  for (const std::string& error : errors)
-    obs::log(Level::error, "not_reloaded",
-             {{"by", by}, {"cause", error}, {"meaning", "the old configuration stays in force"}});
-  return api::not_reloaded_answer(std::move(errors));
-}
-
 api::Response RunningConfig::set_log_level(obs::Level level) {
   const Level before = obs::log_level();
   change_level(level, [&] {
@@ -172,20 +171,16 @@ void RunningConfig::use(Secrets secrets) {
 }
 
 void RunningConfig::change_keys(const api::KeyringVerb& verb, std::function<void(KeyIds)> answer) {
+  const auto done = [this, answer = std::move(answer)](Result<Secrets, std::string> changed) {
+    if (!changed) return answer(std::move(changed).error());
+    const auto ids = changed->keyring->ids();
+    if (ids == secrets_.keyring->ids()) return answer(ids);
+    use(std::move(*changed));
+    obs::log(Level::info, "keyring_changed", {{"dials_with", ids.front()}, {"accepts", joined(ids, ",")}});
+    answer(ids);
+  };
   blocking_.run([this] { return std::pair(in_force_.config, secrets_); },
-                [verb](const auto& now) { return change_keyring(now.first, now.second, verb); },
-                [this, answer = std::move(answer)](Result<Secrets, std::string> changed) {
-                  if (!changed) return answer(std::move(changed).error());
-                  answer(use_keyring(std::move(*changed)));
-                });
-}
-
-std::vector<std::string> RunningConfig::use_keyring(Secrets changed) {
-  auto ids = changed.keyring->ids();
-  if (ids == secrets_.keyring->ids()) return ids;
-  use(std::move(changed));
-  obs::log(Level::info, "keyring_changed", {{"dials_with", ids.front()}, {"accepts", joined(ids, ",")}});
-  return ids;
+                [verb](const auto& now) { return change_keyring(now.first, now.second, verb); }, done);
 }
 
 }  // namespace ringside::app

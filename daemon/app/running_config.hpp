@@ -56,24 +56,20 @@ class RunningConfig final : public api::Configuration {
   [[nodiscard]] const Secrets& secrets() const noexcept { return secrets_; }
 
  private:
-  struct Snapshot {  // when a reload begins
+  struct Snapshot {  // the state at the start of a reload
     config::Loaded in_force;
     std::string ringpop_member;
   };
   struct Read {
     config::Loaded wanted;  // from file, environment and flags
-    config::Loaded merged;  // the same, but options that need a restart keep their current values
+    config::Loaded merged;  // `wanted`, but options that need a restart keep their current values
     Secrets secrets;
   };
-  // On any thread.
+  // Reads and validates the new configuration and its secrets. May run on any thread.
   [[nodiscard]] static Result<Read, std::vector<std::string>> read(const Sources&, const Snapshot&,
                                                                    std::string_view by);
-  // Returns an error if `wanted` is incompatible with the current members; empty: compatible.
-  [[nodiscard]] static std::string check_ringpop_members(const Snapshot&, const config::Config& wanted);
   api::Response apply(std::string_view by, Read);
-  api::Response refuse(std::string_view by, std::vector<std::string> errors);
   void use(Secrets);
-  [[nodiscard]] std::vector<std::string> use_keyring(Secrets changed);
 
   Sources sources_;
   config::Loaded in_force_;

@@ -23,7 +23,7 @@ std::string keyring_file(const config::Config& config) {
   return config.node.data_dir + "/keyring";
 }
 
-// nullopt: no keyring is stored.
+// Reads the keyring that is stored in node.data_dir; nullopt: there is none.
 Result<std::optional<security::StoredKeyring>, std::string> read_stored(const config::Config& config) {
   using Stored = std::optional<security::StoredKeyring>;
   if (config.node.data_dir.empty()) return Stored();
@@ -38,8 +38,8 @@ Result<std::optional<security::StoredKeyring>, std::string> read_stored(const co
   return Stored(std::move(*stored));
 }
 
-// The cluster keys: from security.cluster_key_file, or stored ones that were made from it.
-Result<void, std::string> read_keys(const config::Config& config, Secrets& into) {
+// Reads the cluster keys from security.cluster_key_file. A stored keyring derived from it takes priority.
+Result<TlsPtr, std::string> read_keys(const config::Config& config, Secrets& into) {
   const auto& file = config.security.cluster_key_file;
   const auto text = security::read_secret_file(file);
   if (!text) return "security.cluster_key_file: " + text.error();
@@ -56,26 +56,26 @@ Result<void, std::string> read_keys(const config::Config& config, Secrets& into)
                                      : "security.cluster_key_file has changed since, so its keys are used"}});
   if (*stored && !use_stored) into.outdated = keyring_file(config);
   into.keyring.emplace(use_stored ? std::move((*stored)->keys) : std::move(*keys));
-  return {};
+  return security::Tls::with_keys(into.keyring->keys());
 }
 
 // Reads a certificate and its key. `option` is the prefix of their options.
 Result<security::CertificateFiles, std::string> read_certificate(const std::string& option,
                                                                  const std::string& cert_file,
                                                                  const std::string& key_file) {
-  security::CertificateFiles files;
-  files.cert_file = cert_file;
-  files.key_file = key_file;
   const auto cert = security::read_public_file(cert_file);
   if (!cert) return option + ".cert: " + cert.error();
   const auto key = security::read_secret_file(key_file);
   if (!key) return option + ".key: " + key.error();
-  files.cert = cert->text;
-  files.key = key->text;
-  return files;
+  return security::CertificateFiles{.ca = {},
+                                    .cert = cert->text,
+                                    .key = key->text,
+                                    .ca_file = {},
+                                    .cert_file = cert_file,
+                                    .key_file = key_file};
 }
 
-// Warns in the log before peers and clients refuse the certificate.
+// Records the certificate's expiry. Logs a warning from notice_days before it, so that it is renewed in time.
 void check_expiry(const security::CertificateFiles& files, Secrets& into) {
   const auto end = security::end_of_certificate(files.cert);
   if (!end) return;
@@ -100,31 +100,7 @@ Result<TlsPtr, std::string> read_certificates(const config::Config& config, Secr
   return security::Tls::with_certificates(*files, config.node.name);
 }
 
-void protect(const config::Config& config, TlsPtr tls, Secrets& secrets) {
-  const auto plain = config.security.tls.plain;
-  secrets.peers = {.tls = std::move(tls),
-                   .takes_plain = plain != config::PlainPeers::refuse,
-                   .dials_plain = plain == config::PlainPeers::dial};
-}
-
-Result<void, std::string> read_peers(const config::Config& config, Secrets& into) {
-  switch (config.security.tls.mode) {
-    case config::TlsMode::off: return {};
-    case config::TlsMode::certs: {
-      auto tls = read_certificates(config, into);
-      if (!tls) return std::move(tls).error();
-      protect(config, std::move(*tls), into);
-      return {};
-    }
-    case config::TlsMode::automatic: break;
-  }
-  if (config.security.cluster_key_file.empty()) return {};
-  if (auto read = read_keys(config, into); !read) return read;
-  protect(config, security::Tls::with_keys(into.keyring->keys()), into);
-  return {};
-}
-
-// The error is one sentence.
+// Applies one change to the keyring, in memory only. The error is one sentence.
 Result<void, std::string> apply(const api::KeyringVerb& verb, security::Keyring& keyring) {
   switch (verb.kind) {
     case Kind::list: return {};
@@ -141,7 +117,16 @@ Result<void, std::string> apply(const api::KeyringVerb& verb, security::Keyring&
 
 Result<Secrets, std::string> read_secrets(const config::Config& config) {
   Secrets secrets;
-  if (auto read = read_peers(config, secrets); !read) return std::move(read).error();
+  const auto mode = config.security.tls.mode;
+  const bool with_keys = mode == config::TlsMode::automatic && !config.security.cluster_key_file.empty();
+  if (with_keys || mode == config::TlsMode::certs) {
+    auto tls = with_keys ? read_keys(config, secrets) : read_certificates(config, secrets);
+    if (!tls) return std::move(tls).error();
+    const auto plain = config.security.tls.plain;
+    secrets.peers = {.tls = std::move(*tls),
+                     .takes_plain = plain != config::PlainPeers::refuse,
+                     .dials_plain = plain == config::PlainPeers::dial};
+  }
   if (const auto& names = config.listen.tls; !names.cert.empty()) {
     const auto files = read_certificate("listen.tls", names.cert, names.key);
     auto tls = files ? security::Tls::for_clients(*files) : Result<TlsPtr, std::string>(files.error());
@@ -185,7 +170,7 @@ Result<Secrets, std::string> change_keyring(const config::Config& config, const 
         "its security.cluster_key_file and reload it");
   const auto text = security::to_text({changed.keyring->keys(), changed.file_ids});
   if (auto kept = net::write_whole(keyring_file(config), text); !kept) return std::move(kept).error();
-  protect(config, security::Tls::with_keys(changed.keyring->keys()), changed);
+  changed.peers.tls = security::Tls::with_keys(changed.keyring->keys());
   return changed;
 }
 

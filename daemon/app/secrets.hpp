@@ -11,7 +11,7 @@
 #include "daemon/api/admin.hpp"
 #include "daemon/base/result.hpp"
 #include "daemon/config/config.hpp"
-#include "daemon/security/keyring.hpp"
+#include "daemon/security/cluster_key.hpp"
 #include "daemon/security/tls.hpp"
 #include "daemon/security/tokens.hpp"
 
@@ -20,15 +20,15 @@ namespace ringside::app {
 struct Secrets {
   security::PeerSecurity peers;
   std::optional<security::Keyring> keyring;  // nullopt: members use plaintext or certificates
-  std::vector<std::string> file_ids;         // of the keys in security.cluster_key_file
+  std::vector<std::string> file_ids;         // ids of the keys in security.cluster_key_file
   std::string outdated;                      // path of a stored keyring that is no longer valid; empty: none
   security::TlsPtr clients;                  // null: no listener speaks TLS to clients
   std::int64_t certificates_end = 0;         // earliest certificate expiry, in seconds since 1970; 0: none
-  security::TokensPtr tokens;                // null: clients need none
-  security::AppTokenPtr app_token;           // null: the app is sent none
+  security::TokensPtr tokens;                // null: API clients need no token
+  security::AppTokenPtr app_token;           // null: no token is sent to the app
 };
 
-// `config.node.name` must be set. The error is one sentence: option, file, cause, remedy.
+// Reads all secrets. `config.node.name` must be set. The error names option, file, cause and remedy.
 [[nodiscard]] Result<Secrets, std::string> read_secrets(const config::Config&);
 
 // Deletes the outdated keyring. Call it when these secrets are in force.

@@ -33,20 +33,12 @@ void ServiceManager::ready() {
   if (watchdog_.count() > 0 && !socket_.empty()) ping_watchdog();
 }
 
-void ServiceManager::stopping() {
-  notify("STOPPING=1");
-}
-
 void ServiceManager::status(std::string_view text) {
   if (text == status_) return;
   status_ = text;
   std::string line = "STATUS=" + status_;
   std::ranges::replace(line, '\n', ' ');  // each line is one assignment
   notify(line);
-}
-
-void ServiceManager::stop() {
-  timer_.cancel();
 }
 
 // Best effort: errors are ignored. Nobody may be listening, and a full socket means that systemd is busy.

@@ -18,11 +18,11 @@ class ServiceManager {
   explicit ServiceManager(boost::asio::io_context& io);
 
   void ready();
-  void stopping();
+  void stopping() { notify("STOPPING=1"); }
   // Sets the line that `systemctl status` shows. Sent only when it changes.
   void status(std::string_view text);
   // Stops the watchdog, because the event loop is ending.
-  void stop();
+  void stop() { timer_.cancel(); }
 
  private:
   void notify(const std::string& words) const;

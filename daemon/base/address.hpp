@@ -23,11 +23,11 @@ struct Address {
   friend bool operator==(const Address&, const Address&) = default;
 };
 
-// The error is one sentence that names what is wrong, e.g. "port 70000 is over 65535". `default_port` 0: a
-// port is required.
+// Parses an address. The error is one sentence that names what is wrong, e.g. "port 70000 is over 65535". If
+// `default_port` is 0, the text must have a port.
 [[nodiscard]] Result<Address, std::string> parse_address(std::string_view text,
                                                          std::uint16_t default_port = 0);
-// The same for HTTP: http:// or https:// may precede the address, and a '/' may follow it.
+// Parses an HTTP address: http:// or https:// may precede the address, and a '/' may follow it.
 [[nodiscard]] Result<Address, std::string> parse_http_address(std::string_view text,
                                                               std::uint16_t default_port = 0);
 

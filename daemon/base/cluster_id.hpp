@@ -8,7 +8,7 @@
 namespace ringside {
 
 struct ClusterId {
-  std::string cluster;  // each may be empty: unknown
+  std::string cluster;  // in each field, empty means unknown
   std::string app;
   // On a connection for requests, the name of the member that accepts it. The dialler sends the name that it
   // expects at the address (decision 0081).
@@ -16,14 +16,14 @@ struct ClusterId {
   friend bool operator==(const ClusterId&, const ClusterId&) = default;
 };
 
-// An unknown part matches everything: Ringpop nodes and older ringsides send neither, and a member without an
-// app may have no app.id.
+// Whether both ids may name the same cluster. An unknown part matches everything: Ringpop nodes and older
+// ringsides send no id, and a member without an app may have no app.id.
 [[nodiscard]] inline bool may_be_one(const ClusterId& a, const ClusterId& b) {
   const auto fits = [](std::string_view x, std::string_view y) { return x.empty() || y.empty() || x == y; };
   return fits(a.cluster, b.cluster) && fits(a.app, b.app) && fits(a.member, b.member);
 }
 
-// For messages: cluster 'shop', app.id 'orders'.
+// Formats the id for messages: cluster 'shop', app.id 'orders'.
 [[nodiscard]] inline std::string to_text(const ClusterId& id) {
   return "cluster '" + id.cluster + "'" + (id.app.empty() ? "" : ", app.id '" + id.app + "'");
 }

@@ -1,5 +1,5 @@
 // Deadlines in a 4-ary heap. Each entry knows its position, so moving or cancelling one costs O(log n) and
-// leaves no stale entry. Used by the workers' timers and by dapr::Actors.
+// leaves no stale entry. Used by the workers' timers and by those of keys.
 #pragma once
 
 #include <cstddef>

@@ -5,7 +5,7 @@
 namespace ringside {
 namespace {
 
-// Boost's base has a protected destructor and a friend; categories are never destroyed through it.
+// The warning about Boost's base class does not apply: a category is never destroyed through its base.
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wnon-virtual-dtor"
 class Category final : public boost::system::error_category {
@@ -32,13 +32,9 @@ class Category final : public boost::system::error_category {
 
 }  // namespace
 
-const boost::system::error_category& ringside_category() noexcept {
-  static const Category category;
-  return category;
-}
-
 boost::system::error_code make_error_code(Errc code) noexcept {
-  return {static_cast<int>(code), ringside_category()};
+  static const Category category;
+  return {static_cast<int>(code), category};
 }
 
 }  // namespace ringside

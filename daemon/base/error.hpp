@@ -12,14 +12,13 @@ enum class Errc {
   connection_lost,  // the connection ended with the call open
   remote_error,     // the other side answered with an error frame
   bad_message,      // bytes that do not parse
-  cancelled,        // by this node
+  cancelled,        // this node has cancelled the operation
   too_large,        // over a limit of daemon/base/limits.hpp
   other_cluster,    // the peer at the address is not a member of this cluster
   oneself,          // this node itself listens at the address
   turned_away,      // the peer there refuses the connection: another key, or plain instead of TLS
 };
 
-const boost::system::error_category& ringside_category() noexcept;
 boost::system::error_code make_error_code(Errc) noexcept;
 
 }  // namespace ringside

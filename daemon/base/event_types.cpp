@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
 
 namespace ringside {
@@ -29,12 +30,9 @@ Result<EventFilter, std::string> EventFilter::parse(std::string_view text) {
     std::uint32_t found = 0;
     for (std::size_t i = 0; i < names.size(); ++i)
       if (fits(pattern, names[i])) found |= 1U << i;
-    if (found == 0) {
-      std::string all;
-      for (const auto name : names) all += (all.empty() ? "" : ", ") + std::string(name);
-      return "'" + pattern + "' is not an event type; the types are " + all +
+    if (found == 0)
+      return quote(pattern) + " is not an event type; the types are " + joined(names, ", ") +
              ", and * matches the rest of a name";
-    }
     filter.types_ |= found;
   }
   if (filter.types_ == 0) return std::string("no event type is given, e.g. ring-*,member-join");

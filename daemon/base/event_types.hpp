@@ -13,10 +13,10 @@ namespace ringside {
 
 enum class EventType : std::uint8_t {
   member_join,     // a new or returned member is alive
-  member_suspect,  // it does not answer
-  member_faulty,   // it was declared faulty
-  member_damped,   // it is alive, but out of the ring for a while because it left and returned too often
-  member_leaving,  // it has announced that it leaves
+  member_suspect,  // a member does not answer
+  member_faulty,   // a member was declared faulty
+  member_damped,   // a live member is out of the ring for a while because it left and returned too often
+  member_leaving,  // a member has announced that it leaves
   member_left,     // a member that left was removed
   member_update,   // a suspicion was refuted, or labels, name, app or incarnation have changed
   member_reaped,   // a faulty member was removed
@@ -25,7 +25,7 @@ enum class EventType : std::uint8_t {
   app_down,
   draining,            // this node leaves
   partition_detected,  // this node considers most members gone
-  partition_healed,    // they have returned
+  partition_healed,    // the members that were considered gone have returned
 };
 inline constexpr std::size_t event_types = 14;
 [[nodiscard]] std::string_view to_string(EventType) noexcept;  // "member-join"
@@ -33,8 +33,8 @@ inline constexpr std::size_t event_types = 14;
 // A set of event types, written as names and beginnings of names: "ring-*,app-up".
 class EventFilter {
  public:
-  EventFilter() = default;  // all of them
-  // The error is one sentence. A part that matches no type is an error.
+  EventFilter() = default;  // accepts all types
+  // Parses a filter. The error is one sentence. A part that matches no type is an error.
   [[nodiscard]] static Result<EventFilter, std::string> parse(std::string_view text);
   [[nodiscard]] bool takes(EventType type) const noexcept {
     return ((types_ >> static_cast<unsigned>(type)) & 1U) != 0;

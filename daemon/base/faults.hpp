@@ -15,7 +15,7 @@ namespace ringside {
 
 struct Fault {
   bool drop = false;  // nothing arrives
-  Millis delay{};     // else everything arrives this much later
+  Millis delay{};     // without `drop`, everything arrives this much later
   friend bool operator==(const Fault&, const Fault&) = default;
 };
 
@@ -26,8 +26,8 @@ struct Fault {
 }
 
 struct Faults {
-  std::map<std::string, Fault, std::less<>> by_address;  // for single members
-  std::optional<Fault> others;                           // for all other members
+  std::map<std::string, Fault, std::less<>> by_address;  // faults towards individual members
+  std::optional<Fault> others;                           // the fault towards all other members
 
   [[nodiscard]] bool empty() const noexcept { return by_address.empty() && !others; }
   // The fault towards the member at that address, or null.

@@ -7,7 +7,7 @@
 
 namespace ringside {
 
-// The last `digits` digits of `value`, with leading zeros.
+// Appends the last `digits` hex digits of `value`, with leading zeros.
 inline void append_hex(std::string& out, std::uint64_t value, int digits) {
   out.resize(out.size() + static_cast<std::size_t>(digits));
   char* const to = out.data() + out.size() - digits;

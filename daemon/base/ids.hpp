@@ -3,7 +3,6 @@
 
 #include <compare>
 #include <cstdint>
-#include <functional>
 
 namespace ringside {
 
@@ -19,10 +18,3 @@ using TicketId = Id<struct TicketTag>;                 // a task of the SWIM cor
 using MemberId = Id<struct MemberTag, std::uint32_t>;  // index, valid within one ring snapshot only
 
 }  // namespace ringside
-
-template <class Tag, class Rep>
-struct std::hash<ringside::Id<Tag, Rep>> {
-  std::size_t operator()(const ringside::Id<Tag, Rep>& id) const noexcept {
-    return std::hash<Rep>{}(id.value);
-  }
-};

@@ -3,22 +3,19 @@
 #include <arpa/inet.h>
 
 #include <algorithm>
-#include <charconv>
+
+#include "daemon/base/text.hpp"
 
 namespace ringside {
-namespace {
 
-// Whether the first `count` bits are equal.
-bool same_start(const std::array<std::uint8_t, 16>& a, const std::array<std::uint8_t, 16>& b, int count) {
-  for (int i = 0; count > 0; ++i, count -= 8) {
-    const auto mask = static_cast<std::uint8_t>(count >= 8 ? 0xff : 0xff << (8 - count));
-    const auto at = static_cast<std::size_t>(i);
-    if (((a[at] ^ b[at]) & mask) != 0) return false;
+Network::Bits Network::Bits::first(int count) const noexcept {
+  Bits kept = *this;
+  for (std::uint8_t& byte : kept.bytes) {
+    byte &= static_cast<std::uint8_t>(0xff00 >> std::clamp(count, 0, 8));
+    count -= 8;
   }
-  return true;
+  return kept;
 }
-
-}  // namespace
 
 Network::Bits Network::bits_of(const std::string& address) noexcept {
   Bits bits;
@@ -38,31 +35,24 @@ Network::Bits Network::bits_of(const std::string& address) noexcept {
 
 Result<Network, std::string> Network::parse(std::string_view text) {
   const auto slash = text.find('/');
-  const std::string address(text.substr(0, slash));
-  const std::string shown = "'" + std::string(text) + "'";
   Network network;
-  network.base_ = bits_of(address);
+  network.base_ = bits_of(std::string(text.substr(0, slash)));
   if (network.base_.size == 0)
-    return shown + " is not a network, e.g. 10.0.0.0/8, 2001:db8::/32 or a single address";
+    return quote(text) + " is not a network, e.g. 10.0.0.0/8, 2001:db8::/32 or a single address";
   network.prefix_ = network.base_.size;
   if (slash == std::string_view::npos) return network;
-  const auto length = text.substr(slash + 1);
-  const auto [end, ec] = std::from_chars(length.data(), length.data() + length.size(), network.prefix_);
-  if (length.empty() || ec != std::errc{} || end != length.data() + length.size() || network.prefix_ < 0 ||
-      network.prefix_ > network.base_.size)
-    return shown + " needs a prefix of 0 to " + std::to_string(network.base_.size) + " bits behind the slash";
-  Bits zero;
-  auto rest = network.base_.bytes;
-  for (int i = 0; i < network.prefix_; ++i)
-    rest[static_cast<std::size_t>(i / 8)] &= static_cast<std::uint8_t>(~(0x80 >> (i % 8)));
-  if (!same_start(rest, zero.bytes, network.base_.size))
-    return shown + " has bits set behind its prefix of " + std::to_string(network.prefix_);
+  const auto prefix = parse_integer(text.substr(slash + 1));
+  if (!prefix || *prefix < 0 || *prefix > network.base_.size)
+    return quote(text) + " needs a prefix of 0 to " + std::to_string(network.base_.size) +
+           " bits behind the slash";
+  network.prefix_ = static_cast<int>(*prefix);
+  if (network.base_.first(network.prefix_) != network.base_)
+    return quote(text) + " has bits set behind its prefix of " + std::to_string(network.prefix_);
   return network;
 }
 
 bool Network::contains(const std::string& address) const noexcept {
-  const Bits bits = bits_of(address);
-  return bits.size == base_.size && bits.size != 0 && same_start(bits.bytes, base_.bytes, prefix_);
+  return base_.size != 0 && bits_of(address).first(prefix_) == base_;
 }
 
 bool is_plain_unicast(const std::string& address) noexcept {

@@ -12,16 +12,18 @@ namespace ringside {
 
 class Network {
  public:
-  // The error is one sentence. Bits after the prefix must be 0: 10.0.0.1/8 is probably a typing error.
+  // Parses a range; the error is one sentence. Bits after the prefix must be 0: 10.0.0.1/8 is likely a typo.
   [[nodiscard]] static Result<Network, std::string> parse(std::string_view text);
-  // `address` is numeric, without brackets and port; an invalid one is in no network. An IPv4 address is in
-  // no IPv6 network. ::ffff:10.0.0.1 counts as an IPv4 address.
+  // Whether the range contains `address`, which is numeric, without brackets and port. False if it is
+  // invalid. No IPv6 range contains an IPv4 address. ::ffff:10.0.0.1 counts as an IPv4 address.
   [[nodiscard]] bool contains(const std::string& address) const noexcept;
 
  private:
   struct Bits {
     std::array<std::uint8_t, 16> bytes{};
-    int size = 0;  // in bits: 32 or 128; 0: no address
+    int size = 0;                                        // in bits: 32 or 128; 0: no address
+    [[nodiscard]] Bits first(int count) const noexcept;  // keeps the first `count` bits, clears the rest
+    friend bool operator==(const Bits&, const Bits&) = default;
   };
   static Bits bits_of(const std::string& address) noexcept;
   Bits base_;

@@ -3,6 +3,7 @@
 // (proto/spec/forwarding.md).
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <string_view>
 
@@ -20,13 +21,8 @@ enum class PeerKind : std::uint8_t {
 }
 
 [[nodiscard]] constexpr std::string_view to_string(PeerKind kind) noexcept {
-  switch (kind) {
-    case PeerKind::unknown: return "unknown";
-    case PeerKind::ringside: return "ringside";
-    case PeerKind::ringpop_go: return "ringpop-go";
-    case PeerKind::ringpop_node: return "ringpop-node";
-  }
-  return "unknown";
+  constexpr std::array<std::string_view, 4> names{"unknown", "ringside", "ringpop-go", "ringpop-node"};
+  return names[static_cast<std::size_t>(kind)];
 }
 
 }  // namespace ringside

@@ -1,4 +1,4 @@
-// Result<T>: a value or an error_code. boost::system::result of Boost 1.81 is not [[nodiscard]]; this is.
+// Result<T>: a value or an error_code. It adds [[nodiscard]], which Boost 1.81's system::result lacks.
 #pragma once
 
 #include <boost/system/result.hpp>

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cassert>
 #include <cstdint>
 #include <span>
@@ -24,18 +25,18 @@ class Rng {
   }
 
   constexpr std::uint64_t next() noexcept {
-    const std::uint64_t result = rotate(state_[1] * 5, 7) * 9;
+    const std::uint64_t result = std::rotl(state_[1] * 5, 7) * 9;
     const std::uint64_t t = state_[1] << 17;
     state_[2] ^= state_[0];
     state_[3] ^= state_[1];
     state_[1] ^= state_[2];
     state_[0] ^= state_[3];
     state_[2] ^= t;
-    state_[3] = rotate(state_[3], 45);
+    state_[3] = std::rotl(state_[3], 45);
     return result;
   }
 
-  // Uniform in [0, bound), by rejection.
+  // Returns a uniform number in [0, bound), by rejection sampling.
   constexpr std::uint64_t below(std::uint64_t bound) noexcept {
     assert(bound != 0);
     const std::uint64_t limit = -bound % bound;
@@ -53,13 +54,10 @@ class Rng {
     for (std::size_t i = items.size(); i > 1; --i) std::swap(items[i - 1], items[below(i)]);
   }
 
-  // An independent generator: using it does not change the draws of this one.
+  // Returns an independent generator: using it does not change the draws of this one.
   constexpr Rng fork() noexcept { return Rng(next()); }
 
  private:
-  static constexpr std::uint64_t rotate(std::uint64_t x, int k) noexcept {
-    return (x << k) | (x >> (64 - k));
-  }
   std::array<std::uint64_t, 4> state_{};
 };
 

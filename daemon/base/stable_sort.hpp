@@ -3,9 +3,8 @@
 #pragma once
 
 #include <algorithm>
-#include <cstddef>
-#include <numeric>
-#include <utility>
+#include <iterator>
+#include <list>
 #include <vector>
 
 namespace ringside {
@@ -13,16 +12,9 @@ namespace ringside {
 // `before(a, b)`: whether a must come before b.
 template <class T, class Before>
 void stable_sort(std::vector<T>& elements, Before before) {
-  std::vector<std::size_t> order(elements.size());
-  std::iota(order.begin(), order.end(), std::size_t{0});
-  std::sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) {
-    if (before(elements[a], elements[b])) return true;
-    return !before(elements[b], elements[a]) && a < b;
-  });
-  std::vector<T> sorted;
-  sorted.reserve(elements.size());
-  for (const std::size_t i : order) sorted.push_back(std::move(elements[i]));
-  elements = std::move(sorted);
+  std::list<T> sorted(std::make_move_iterator(elements.begin()), std::make_move_iterator(elements.end()));
+  sorted.sort(before);
+  std::ranges::move(sorted, elements.begin());
 }
 
 }  // namespace ringside

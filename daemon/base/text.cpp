@@ -1,14 +1,13 @@
 #include "daemon/base/text.hpp"
 
 #include <algorithm>
-#include <array>
 #include <charconv>
-#include <optional>
 
 namespace ringside {
 namespace {
 
 constexpr std::string_view digits = "0123456789";
+constexpr std::string_view base64_digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 struct Unit {
   std::string_view name;
@@ -19,7 +18,7 @@ constexpr std::array<Unit, 3> whole_times{{{"h", 3'600'000}, {"m", 60'000}, {"s"
 constexpr std::array<Unit, 4> sizes{
     {{"TiB", std::int64_t{1} << 40}, {"GiB", std::int64_t{1} << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}}};
 
-// "1.25" times factor, exactly; nullopt if it is not a number, not whole, or does not fit.
+// Multiplies a decimal such as "1.25" by `factor`. nullopt: no number, or the product is no whole int64.
 std::optional<std::int64_t> scaled(std::string_view number, std::int64_t factor) {
   const auto dot = number.find('.');
   const auto whole = parse_integer(number.substr(0, dot));
@@ -38,6 +37,13 @@ std::optional<std::int64_t> scaled(std::string_view number, std::int64_t factor)
   return value;
 }
 
+// Formats thousandths as a decimal: 1500 gives "1.5".
+std::string decimal(std::int64_t thousandths) {
+  std::string fraction = "." + std::to_string(1000 + thousandths % 1000).substr(1);
+  fraction.erase(fraction.find_last_not_of('0') + 1);
+  return std::to_string(thousandths / 1000) + (fraction == "." ? "" : fraction);
+}
+
 }  // namespace
 
 Result<std::int64_t, std::string> parse_integer(std::string_view text) {
@@ -48,17 +54,6 @@ Result<std::int64_t, std::string> parse_integer(std::string_view text) {
   if (ec == std::errc::result_out_of_range) return std::string(text) + " is too large for a number";
   return value;
 }
-
-namespace {
-
-// 1500 thousandths as "1.5".
-std::string decimal(std::int64_t thousandths) {
-  std::string fraction = "." + std::to_string(1000 + thousandths % 1000).substr(1);
-  fraction.erase(fraction.find_last_not_of('0') + 1);
-  return std::to_string(thousandths / 1000) + (fraction == "." ? "" : fraction);
-}
-
-}  // namespace
 
 std::string print_duration(Millis duration) {
   const std::int64_t ms = duration.count();
@@ -90,7 +85,7 @@ std::string print_size(std::int64_t bytes) {
   return std::to_string(bytes) + "B";
 }
 
-// Optimal string alignment: three rows of the usual table, since a swap looks back two.
+// Optimal string alignment distance. Three rows of the table are kept, since a swap looks back two rows.
 std::size_t edit_distance(std::string_view a, std::string_view b) {
   std::vector<std::size_t> before_last(b.size() + 1), last(b.size() + 1), row(b.size() + 1);
   for (std::size_t j = 0; j <= b.size(); ++j) row[j] = j;
@@ -122,13 +117,8 @@ std::string closest(std::string_view word, std::span<const std::string> candidat
 
 std::vector<std::string> split(std::string_view text, char separator) {
   std::vector<std::string> parts;
-  while (!text.empty()) {
-    const auto end = text.find(separator);
-    parts.emplace_back(text.substr(0, end));
-    if (end == std::string_view::npos) return parts;
-    text.remove_prefix(end + 1);
-    if (text.empty()) parts.emplace_back();
-  }
+  for (std::string_view rest = text; !rest.empty();) parts.emplace_back(take_until(rest, separator));
+  if (text.ends_with(separator)) parts.emplace_back();
   return parts;
 }
 
@@ -141,31 +131,6 @@ std::vector<std::string> wrap(std::string_view text, std::size_t width) {
       lines.back() += " " + word;
   }
   return lines;
-}
-
-namespace {
-
-constexpr std::string_view base64_digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-}  // namespace
-
-std::optional<std::string> decode_base64(std::string_view text) {
-  const std::size_t length = text.find_last_not_of('=') + 1;
-  const std::size_t padding = text.size() - length;
-  if (length % 4 == 1 || padding > 2 || (padding > 0 && text.size() % 4 != 0)) return std::nullopt;
-  std::string out;
-  std::uint32_t bits = 0;
-  int held = 0;
-  for (const char c : text.substr(0, length)) {
-    const auto digit = base64_digits.find(c);
-    if (digit == std::string_view::npos) return std::nullopt;
-    bits = bits << 6 | static_cast<std::uint32_t>(digit);
-    held += 6;
-    if (held < 8) continue;
-    held -= 8;
-    out += static_cast<char>(bits >> held & 0xff);
-  }
-  return out;
 }
 
 TimeText rfc3339_text(WallTime time) noexcept {
@@ -240,6 +205,25 @@ std::optional<WallTime> parse_rfc3339(std::string_view text) {
   }
   if (!good || !text.empty() || !date.ok() || hour > 23 || minute > 59 || second > 60) return std::nullopt;
   return WallTime(sys_days(date)) + hours(hour) + minutes(minute) + seconds(second) + Millis(millis) - offset;
+}
+
+std::optional<std::string> decode_base64(std::string_view text) {
+  const std::size_t length = text.find_last_not_of('=') + 1;
+  const std::size_t padding = text.size() - length;
+  if (length % 4 == 1 || padding > 2 || (padding > 0 && text.size() % 4 != 0)) return std::nullopt;
+  std::string out;
+  std::uint32_t bits = 0;
+  int held = 0;
+  for (const char c : text.substr(0, length)) {
+    const auto digit = base64_digits.find(c);
+    if (digit == std::string_view::npos) return std::nullopt;
+    bits = bits << 6 | static_cast<std::uint32_t>(digit);
+    held += 6;
+    if (held < 8) continue;
+    held -= 8;
+    out += static_cast<char>(bits >> held & 0xff);
+  }
+  return out;
 }
 
 std::string encode_base64(std::string_view bytes) {

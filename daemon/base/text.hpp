@@ -15,14 +15,14 @@
 
 namespace ringside {
 
-// A duration as programs print it:
+// Parses a duration in the formats that programs print:
 //   Go          "200ms", "1m30s", "1.5us" (also with a micro sign), "720h0m0s"; a plain "0"
 //   Prometheus  "30d", "1w2d", "1y"; a day has 24 hours, a year 365 days
 //   Python      "1e-05s"; "0:01:30" and "1 day, 2:03:04.500000" of a timedelta
 // A fraction of a millisecond is rounded up, so only zero gives zero. The error is one sentence. A negative
 // duration is an error, and so is one beyond duration_max.
 [[nodiscard]] Result<Millis, std::string> parse_duration(std::string_view);
-// The same for the time until a deadline, which a program has computed. The result is negative if the text
+// Like parse_duration(), for a computed time until a deadline. The result is negative if the text
 // is, as in "-0.25s" and "-1 day, 23:59:59.750000". More than duration_max, in either direction, is reduced
 // to it.
 [[nodiscard]] Result<Millis, std::string> parse_time_left(std::string_view);
@@ -30,37 +30,51 @@ namespace ringside {
 inline constexpr Millis duration_max = std::chrono::hours(200 * 365 * 24);
 [[nodiscard]] std::string print_duration(Millis);  // "1.5s"; parse_duration reads it back
 
-// A time in UTC as in RFC 3339: "2025-01-02T03:04:05.678Z". Years from 0 to 9999.
+// Formats a time in UTC as in RFC 3339: "2025-01-02T03:04:05.678Z". Years from 0 to 9999.
 using TimeText = std::array<char, 24>;
 [[nodiscard]] TimeText rfc3339_text(WallTime) noexcept;
 [[nodiscard]] std::string rfc3339(WallTime);
-// Parses that format. The fraction is optional, and an offset is allowed: "2025-01-02T04:04:05+01:00".
+// Parses RFC 3339. The fraction is optional, and an offset is allowed: "2025-01-02T04:04:05+01:00".
 [[nodiscard]] std::optional<WallTime> parse_rfc3339(std::string_view);
-// A measured time: "0.412ms", "12.3ms", "1.5s". Exact to the microsecond below a second, else to the
-// millisecond.
+// Formats a measured time: "0.412ms", "12.3ms", "1.5s". Exact to the microsecond below a second, else to
+// the millisecond.
 [[nodiscard]] std::string print_measured(std::chrono::nanoseconds);
 
-// "64GiB", "512KiB", "100" (bytes). The error is one sentence.
+// Parses a size into bytes: "64GiB", "512KiB", "100". The error is one sentence.
 [[nodiscard]] Result<std::int64_t, std::string> parse_size(std::string_view);
 [[nodiscard]] std::string print_size(std::int64_t bytes);  // "64GiB"; parse_size reads it back
 
 [[nodiscard]] Result<std::int64_t, std::string> parse_integer(std::string_view);
 
-// Insertions, deletions, replacements and swaps of neighbours that turn one word into the other.
+// Counts the insertions, deletions, replacements and swaps of neighbours that turn one word into the other.
 [[nodiscard]] std::size_t edit_distance(std::string_view, std::string_view);
 // The most similar candidate: at most a third of the word (and at least one letter) may differ. Empty: none.
 [[nodiscard]] std::string closest(std::string_view word, std::span<const std::string> candidates);
 
+// Removes `prefix` from the front of `text`. False: the text begins with something else.
+inline bool take_prefix(std::string_view& text, std::string_view prefix) noexcept {
+  const bool found = text.starts_with(prefix);
+  if (found) text.remove_prefix(prefix.size());
+  return found;
+}
+
+// Removes the first part and its separator, if any, from the front of `text`. Returns the part.
+inline std::string_view take_until(std::string_view& text, char separator) noexcept {
+  const auto part = text.substr(0, text.find(separator));
+  text.remove_prefix(part.size() < text.size() ? part.size() + 1 : part.size());
+  return part;
+}
+
 [[nodiscard]] std::vector<std::string> split(std::string_view text, char separator);  // "" gives no parts
-// Whole words, no line over `width`; a single longer word gets its own line.
+// Breaks the text between words into lines of at most `width`; a single longer word gets its own line.
 [[nodiscard]] std::vector<std::string> wrap(std::string_view text, std::size_t width);
 
-// Base64 (RFC 4648 section 4), with or without padding. nullopt: an invalid character or length.
+// Decodes base64 (RFC 4648 section 4), with or without padding. nullopt: an invalid character or length.
 [[nodiscard]] std::optional<std::string> decode_base64(std::string_view);
 [[nodiscard]] std::string encode_base64(std::string_view);         // without padding, as gRPC writes it
 [[nodiscard]] std::string encode_padded_base64(std::string_view);  // as JSON encodes bytes
 
-// 'text', for messages.
+// Puts the text in single quotes, for messages.
 [[nodiscard]] inline std::string quote(std::string_view text) {
   return "'" + std::string(text) + "'";
 }

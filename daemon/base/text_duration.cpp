@@ -33,8 +33,8 @@ constexpr std::array<TimeUnit, 12> time_units{{
     {"ns", 1},
     {"us", 1000},
     {"\xc2\xb5s", 1000},  // the micro sign in UTF-8
-    {"\xb5s", 1000},      // and in Latin-1, in which many servers write headers
-    {"\xce\xbcs", 1000},  // the Greek letter
+    {"\xb5s", 1000},      // the micro sign in Latin-1, in which many servers write headers
+    {"\xce\xbcs", 1000},  // the Greek letter mu
 }};
 
 // digits * 10^exponent
@@ -42,12 +42,6 @@ struct Decimal {
   std::int64_t digits = 0;
   std::int64_t exponent = 0;
 };
-
-bool take_prefix(std::string_view& text, std::string_view prefix) {
-  const bool found = text.starts_with(prefix);
-  if (found) text.remove_prefix(prefix.size());
-  return found;
-}
 
 std::string_view take_digits(std::string_view& text) {
   const auto found = text.substr(0, text.find_first_not_of("0123456789"));
@@ -81,7 +75,7 @@ std::optional<std::int64_t> take_exponent(std::string_view& text) {
   return *parse_integer(written) * (negative ? -1 : 1);
 }
 
-// Rounded up to a nanosecond; at most too_many_nanos.
+// Returns `number` times `unit`, rounded up to a nanosecond and at most too_many_nanos.
 Nanos nanos_of(Decimal number, Nanos unit) {
   Nanos product = number.digits * unit;
   for (; number.exponent < 0 && product > 1; ++number.exponent) product = (product + 9) / 10;
@@ -89,7 +83,7 @@ Nanos nanos_of(Decimal number, Nanos unit) {
   return std::min(product, too_many_nanos);
 }
 
-// "1h30m", "1e-05s": numbers with units, without a sign.
+// Parses numbers with units and without a sign: "1h30m", "1e-05s".
 std::optional<Nanos> read_terms(std::string_view text) {
   if (text == "0") return 0;
   Nanos sum = 0;
@@ -105,7 +99,7 @@ std::optional<Nanos> read_terms(std::string_view text) {
   return sum;
 }
 
-// "2:03:04.500000": hours, minutes and seconds.
+// Parses hours, minutes and seconds: "2:03:04.500000".
 std::optional<Nanos> read_clock(std::string_view text) {
   Nanos sum = 0;
   for (const Nanos unit : {nanos_h, nanos_m, nanos_s}) {
@@ -119,8 +113,8 @@ std::optional<Nanos> read_clock(std::string_view text) {
   return text.empty() ? std::optional(sum) : std::nullopt;
 }
 
-// "1 day, 2:03:04", after its sign. The sign belongs to the days alone: "-1 day, 23:00:00" is one hour ago.
-// The result is the distance from zero.
+// Parses "1 day, 2:03:04", whose sign was removed, and returns the absolute value. The sign belongs to the
+// days alone: "-1 day, 23:00:00" is one hour ago.
 std::optional<Nanos> read_days_and_clock(std::string_view text, bool negative) {
   const auto days = take_decimal(text);
   if (!days || !(take_prefix(text, " day, ") || take_prefix(text, " days, "))) return std::nullopt;
@@ -129,7 +123,7 @@ std::optional<Nanos> read_days_and_clock(std::string_view text, bool negative) {
   return nanos_of(*days, nanos_d) + (negative ? -*clock : *clock);
 }
 
-// Beyond duration_max the result is not exact.
+// Parses a duration with an optional sign. Beyond duration_max the result is not exact.
 Result<Millis, std::string> read_duration(std::string_view text) {
   std::string_view rest = text;
   const bool negative = !take_prefix(rest, "+") && take_prefix(rest, "-");

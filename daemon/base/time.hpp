@@ -6,7 +6,7 @@
 
 namespace ringside {
 
-using Clock = std::chrono::steady_clock;  // only its types are used below net/
+using Clock = std::chrono::steady_clock;  // the layers below net/ use its types, but never read it
 using Instant = Clock::time_point;
 using Duration = Clock::duration;
 using Millis = std::chrono::milliseconds;

@@ -9,8 +9,10 @@
 #include <thread>
 
 #include "daemon/base/text.hpp"
-#include "daemon/cli/api_client.hpp"
-#include "daemon/config/show.hpp"
+#include "daemon/cli/http_client.hpp"
+#if RINGSIDE_DAPR
+#include "daemon/dapr/commands/commands.hpp"
+#endif
 
 namespace ringside::cli {
 
@@ -378,12 +380,6 @@ std::string overview(std::span<const Command> all) {
          "Exit codes: 0 ok, 1 failed, 2 wrong usage, 3 not reachable, 4 not found, 5 timed out.\n";
 }
 
-std::string help(const Command& command) {
-  std::string out = "ringside " + std::string(command.text);
-  if (command.run == nullptr) return out + "\n" + config::flags_help();
-  return out + (command.own_flags().empty() ? "\n" : "") + std::string(common_help(command.common));
-}
-
 std::string unknown_command(std::string_view word, std::span<const Command> all) {
   for (const auto& [former, now] : former_commands)
     if (word == former) return "the command " + quote(word) + " is now `ringside " + std::string(now) + "`";
@@ -394,27 +390,26 @@ std::string unknown_command(std::string_view word, std::span<const Command> all)
          " (`ringside help` lists all)";
 }
 
-// Prints one line on standard error and returns the code.
+// Prints `message` as one line on standard error and returns `exit`.
 int fail(Terminal& terminal, Exit exit, std::string_view message) {
   terminal.err << "ringside: " << message << "\n" << std::flush;
   return exit;
 }
 
 int run_command(const Command& command, std::span<const char* const> args, Terminal& terminal) try {
-  const Arguments arguments = parse_arguments(command, args);
-  if (arguments.has("--help")) {
-    terminal.out << help(command);
+  Context cli{terminal, parse_arguments(command, args)};
+  if (cli.has("--help")) {
+    cli.out << command.help();
     return ok;
   }
-  load_token(terminal, arguments);
-  return command.run(terminal, arguments);
+  cli.token = load_token(cli);
+  command.run(cli);
+  return ok;
 } catch (const Stop& stop) {
   return *stop.what() == '\0' ? stop.code() : fail(terminal, stop.code(), stop.what());
-} catch (const std::exception& error) {  // JSON that lacks what this version expects
-  return fail(
-      terminal, failed,
-      std::string("unexpected response; does the daemon have another version than " RINGSIDE_VERSION "? (") +
-          error.what() + ")");
+} catch (const std::exception& error) {  // the JSON lacks a field that this version expects
+  const std::string text = "unexpected response; does the daemon have another version than " RINGSIDE_VERSION;
+  return fail(terminal, failed, text + "? (" + error.what() + ")");
 }
 
 }  // namespace
@@ -431,7 +426,10 @@ int run(std::span<const char* const> args, const Handlers& handlers, Terminal& t
     return usage;
   }
   std::string_view name = args[0];
-  if (name == "--version") return version(terminal, {});
+  if (name == "--version") {
+    version({terminal, {}});
+    return ok;
+  }
   const bool wants_help = name == "help" || name == "--help" || name == "-h";
   if (wants_help && args.size() == 1) {
     terminal.out << overview(all);
@@ -443,7 +441,7 @@ int run(std::span<const char* const> args, const Handlers& handlers, Terminal& t
   if (!wants_help && command->run != nullptr) return run_command(*command, args.subspan(1), terminal);
   const auto is_help = [](std::string_view word) { return word == "--help" || word == "-h"; };
   if (!wants_help && std::ranges::none_of(args, is_help)) return handlers.agent(args.subspan(1));
-  terminal.out << help(*command);
+  terminal.out << command->help();
   return ok;
 }
 
@@ -458,10 +456,32 @@ int run(std::span<const char* const> args, const Handlers& handlers) {
   return run(args, handlers, terminal);
 }
 
-int version(Terminal& terminal, const Arguments& arguments) {
-  print(terminal, arguments, R"({"version":")" RINGSIDE_VERSION R"("})", "",
+void version(const Context& cli) {
+  print(cli, R"({"version":")" RINGSIDE_VERSION R"("})", "",
         [] { return "ringside " RINGSIDE_VERSION "\n"; });
-  return ok;
+}
+
+void import_state([[maybe_unused]] const Context& cli) {
+#if RINGSIDE_DAPR
+  dapr_commands::import_actors(cli);
+#else
+  throw Stop(
+      usage,
+      "this binary was built without Dapr, so it has no `state import`; use a build with RINGSIDE_DAPR");
+#endif
+}
+
+run::Plan plan_instance(const run::PlanInput& input, const run::Ports& ports) {
+  run::Plan planned = value_of(run::make_plan(input, ports));
+#if RINGSIDE_DAPR
+  dapr_commands::amend_plan(input, ports, planned);
+#else
+  if (!input.loaded.config.listen.dapr.empty())
+    throw Stop(usage,
+               "this binary was built without Dapr; leave out --dapr and listen.dapr, or use a build with "
+               "RINGSIDE_DAPR");
+#endif
+  return planned;
 }
 
 }  // namespace ringside::cli

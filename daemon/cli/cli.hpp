@@ -17,6 +17,7 @@
 #include "daemon/base/time.hpp"
 #include "daemon/config/command_line.hpp"
 #include "daemon/config/load.hpp"
+#include "daemon/run/plan.hpp"
 
 namespace ringside::cli {
 
@@ -26,7 +27,8 @@ enum Exit : int { ok = 0, failed = 1, usage = 2, not_reachable = 3, not_found = 
 // empty message prints nothing.
 class Stop : public std::runtime_error {
  public:
-  Stop(Exit code, const std::string& message) : std::runtime_error(message), code_(code) {}
+  explicit Stop(Exit code = failed, const std::string& message = "")
+      : std::runtime_error(message), code_(code) {}
   [[nodiscard]] Exit code() const { return code_; }
 
  private:
@@ -40,6 +42,14 @@ template <class T>
   return std::move(*result);
 }
 
+// Returns the result of `action`, or the Stop that it throws.
+template <class Action>
+auto attempt(const Action& action) -> Result<decltype(action()), Stop> try {
+  return action();
+} catch (const Stop& stop) {
+  return stop;
+}
+
 // The I/O, environment and clock that commands use. Tests supply their own.
 struct Terminal {
   std::ostream& out;
@@ -48,20 +58,21 @@ struct Terminal {
   config::Environment environment;
   std::function<Instant()> now;
   std::function<void(Duration)> sleep;
-  bool live = false;    // standard error is a terminal: progress is one line that is overwritten
-  std::string token{};  // API token from --token-file or RINGSIDE_API_TOKEN_FILE; may be empty
+  bool live = false;  // standard error is a terminal: progress is one line that is overwritten
+
+  [[nodiscard]] std::optional<std::string> variable(std::string_view name) const;  // reads `environment`
 };
 
 using config::Flag;
 
 struct Arguments {
-  std::vector<std::string> words;                          // without flags
+  std::vector<std::string> words;                          // the positional arguments
   std::vector<std::pair<std::string, std::string>> flags;  // by long name, in the given order
   std::vector<std::string> rest;     // with Command::settings: all arguments but the command's own flags
   std::vector<std::string> command;  // with Command::starts: the arguments after --
 
-  [[nodiscard]] bool has(std::string_view flag) const;
-  [[nodiscard]] std::optional<std::string> get(std::string_view flag) const;  // the last one wins
+  [[nodiscard]] bool has(std::string_view flag) const { return get(flag).has_value(); }
+  [[nodiscard]] std::optional<std::string> get(std::string_view flag) const;  // the flag's last value
   [[nodiscard]] std::vector<std::string> all(std::string_view flag) const;
   void allow_one_of(std::initializer_list<std::string_view> flags) const;  // throws Stop if two are given
   // Returns the flag's value, or `otherwise` if it is absent. Throws Stop if it is malformed or out of range.
@@ -71,7 +82,12 @@ struct Arguments {
                                 Millis most = Millis::max()) const;
 };
 
-using Run = int(Terminal&, const Arguments&);  // returns the exit code
+// The terminal, the arguments and the API token of one execution of a command.
+struct Context : Terminal, Arguments {
+  std::string token{};  // API token from --token-file or RINGSIDE_API_TOKEN_FILE; may be empty
+};
+
+using Run = void(const Context&);  // throws Stop for any exit code but `ok`
 
 struct Command {
   // Selects the common flags that the command's help shows. Every command accepts all of them.
@@ -86,31 +102,35 @@ struct Command {
   bool starts = false;       // takes a command after --
   std::string_view topic{};  // heading in the list of commands; empty: that of the previous command
 
-  [[nodiscard]] std::string_view name() const;     // "lookup"
-  [[nodiscard]] std::string_view words() const;    // "KEY"
+  [[nodiscard]] std::string_view name() const {
+    return text.substr(0, text.find_first_of(" \n"));
+  }  // returns the command's name, such as "lookup"
+  [[nodiscard]] std::string_view words() const;    // the arguments in the usage line, such as "KEY"
   [[nodiscard]] std::string_view summary() const;  // one line without a full stop
   [[nodiscard]] std::vector<Flag> own_flags() const;
   [[nodiscard]] std::vector<Flag> flags() const;  // includes the common flags
+  [[nodiscard]] std::string help() const;
 };
 
 // Throws Stop if an argument is missing, unknown or malformed.
 [[nodiscard]] Arguments parse_arguments(const Command&, std::span<const char* const> args);
-// The lines of --help for the flags that every command accepts.
-[[nodiscard]] std::string_view common_help(Command::Common);
 
 [[nodiscard]] std::span<const Command> commands();  // all but the developer tools
 
 struct Handlers {
   // Runs `ringside agent ARGUMENTS...`. Receives the arguments after the command name.
   std::function<int(std::span<const char* const>)> agent{};
-  std::span<const Command> tools{};  // further commands
+  std::span<const Command> tools{};  // the developer tools, offered in addition to commands()
 };
 
 // Loads the configuration from the file, the environment and the flags of `agent`. If there are problems, it
 // prints all of them and throws Stop.
-[[nodiscard]] config::Loaded load_settings(Terminal&, std::span<const std::string> arguments);
+[[nodiscard]] config::Loaded load_settings(const Terminal&, std::span<const std::string> arguments);
 
-// `args`: what follows the program's name. Returns the exit code.
+// Returns the result of run::make_plan() after this binary's adapters have amended it. Throws Stop.
+[[nodiscard]] run::Plan plan_instance(const run::PlanInput&, const run::Ports&);
+
+// Runs a command line and returns the exit code. `args` excludes the program's name.
 int run(std::span<const char* const> args, const Handlers&);
 int run(std::span<const char* const> args, const Handlers&, Terminal&);
 

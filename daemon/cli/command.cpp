@@ -3,6 +3,7 @@
 
 #include "daemon/base/text.hpp"
 #include "daemon/cli/output.hpp"
+#include "daemon/config/show.hpp"
 
 namespace ringside::cli {
 namespace {
@@ -15,23 +16,20 @@ constexpr std::string_view common_flags =
   -h, --help                  print this text
 )";
 
-// "  -n, --owners N    show N owners"
-std::optional<Flag> read_flag(std::string_view line) {
-  if (!line.starts_with("  -") && !line.starts_with("      --")) return std::nullopt;
-  const auto end = line.find("  ", 6);
-  const std::string_view form = line.substr(6, end - 6);
-  const auto blank = std::min(form.find(' '), form.size());
-  return Flag{std::string(form.substr(0, blank)), line[2] == '-' ? line[3] : '\0',
-              std::string(form.substr(std::min(blank + 1, form.size()))),
-              line.substr(line.find_first_not_of(' ', end))};
-}
-
-void add_flags(std::string_view text, std::vector<Flag>& out) {
+// Appends the flags of lines such as "  -n, --owners N    show N owners".
+std::vector<Flag> with_flags(std::string_view text, std::vector<Flag> out = {}) {
   while (!text.empty()) {
-    const auto end = std::min(text.find('\n'), text.size());
-    if (const auto flag = read_flag(text.substr(0, end))) out.push_back(*flag);
-    text.remove_prefix(std::min(end + 1, text.size()));
+    const std::string_view line = text.substr(0, text.find('\n'));
+    text.remove_prefix(std::min(line.size() + 1, text.size()));
+    if (!line.starts_with("  -") && !line.starts_with("      --")) continue;
+    const auto end = line.find("  ", 6);
+    const std::string form(line.substr(6, end - 6));
+    const auto blank = std::min(form.find(' '), form.size());
+    out.push_back({form.substr(0, blank), line[2] == '-' ? line[3] : '\0',
+                   form.substr(std::min(blank + 1, form.size())),
+                   line.substr(line.find_first_not_of(' ', end))});
   }
+  return out;
 }
 
 std::string unknown_flag(const Command& command, const std::vector<Flag>& flags, const std::string& name) {
@@ -56,13 +54,12 @@ void check_count(const Command& command, const std::vector<std::string>& words) 
 
 }  // namespace
 
-std::string_view common_help(Command::Common common) {
-  if (common == Command::Common::node) return common_flags;
-  return common_flags.substr(common_flags.find(common == Command::Common::help ? "  -h, " : "  -o, "));
-}
-
-std::string_view Command::name() const {
-  return text.substr(0, text.find_first_of(" \n"));
+std::string Command::help() const {
+  const std::string out = "ringside " + std::string(text);
+  if (run == nullptr) return out + "\n" + config::flags_help();
+  const auto from =
+      common == Common::node ? 0 : common_flags.find(common == Common::help ? "  -h, " : "  -o, ");
+  return out + (own_flags().empty() ? "\n" : "") + std::string(common_flags.substr(from));
 }
 
 std::string_view Command::words() const {
@@ -76,19 +73,16 @@ std::string_view Command::summary() const {
 }
 
 std::vector<Flag> Command::own_flags() const {
-  std::vector<Flag> all;
-  add_flags(text, all);
-  return all;
+  return with_flags(text);
 }
 
 std::vector<Flag> Command::flags() const {
-  std::vector<Flag> all = own_flags();
-  add_flags(common_flags, all);
-  return all;
+  return with_flags(common_flags, own_flags());
 }
 
-bool Arguments::has(std::string_view flag) const {
-  return get(flag).has_value();
+std::optional<std::string> Terminal::variable(std::string_view name) const {
+  const auto found = std::ranges::find(environment, name, &config::Environment::value_type::first);
+  return found == environment.end() ? std::nullopt : std::optional(found->second);
 }
 
 std::optional<std::string> Arguments::get(std::string_view flag) const {

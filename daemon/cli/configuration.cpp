@@ -1,19 +1,19 @@
 // validate, config: check or print the configuration of `ringside agent`, without a daemon.
-#include <string>
-#include <vector>
+// route: which route of the ingress listener matches a request, its key and the owner. Reads the settings as
+// `ringside agent` does and decides as the workers do (routes::decide); a daemon is asked only for the owner.
+#include <algorithm>
 
-#include "daemon/cli/output.hpp"
+#include "daemon/api/json_body.hpp"
+#include "daemon/base/joined.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/cli/http_client.hpp"
+#include "daemon/config/about.hpp"
 #include "daemon/config/show.hpp"
+#include "daemon/routes/decide.hpp"
+#include "proto/http/message.hpp"
+#include "proto/http/syntax.hpp"
 
 namespace ringside::cli {
-
-config::Loaded load_settings(Terminal& terminal, std::span<const std::string> arguments) {
-  auto loaded = config::load(arguments, terminal.environment, config::read_file);
-  if (loaded) return std::move(*loaded);
-  terminal.err << config::render_problems(loaded.error());
-  throw Stop(usage, "");
-}
-
 namespace {
 
 // Returns warnings about settings that are valid but probably unintended.
@@ -28,31 +28,186 @@ std::vector<std::string> notes(const config::Config& config) {
   return all;
 }
 
-}  // namespace
+using Kind = routes::Decision::Kind;
 
-int validate(Terminal& terminal, const Arguments& arguments) {
-  if (arguments.rest.empty()) throw Stop(usage, "missing argument; usage: ringside validate -c FILE");
-  const auto found = notes(load_settings(terminal, arguments.rest).config);
-  print(terminal, arguments, Json{{"valid", true}, {"notes", found}}.dump(), "", [&] {
-    std::string text = "the configuration is valid\n";
-    for (const auto& note : found) text += "note: " + note + "\n";
-    return text;
-  });
-  return ok;
+// Builds the request that listen.ingress would receive. Sets `authority` if the URL or Host names one.
+HttpRequest read_request(const Context& cli, std::string& authority) {
+  std::string url = cli.rest[1];
+  if (const auto scheme = url.find("://"); scheme != url.npos && !url.starts_with('/')) {
+    const auto end = std::min(url.find_first_of("/?", scheme + 3), url.size());
+    authority = url.substr(scheme + 3, end - scheme - 3);
+    url.erase(0, end);
+    if (!url.starts_with('/')) url.insert(0, "/");
+  }
+  if (!url.starts_with('/') && url != "*")
+    throw Stop(usage, "'" + url + "' is not a URL: http://host/path?query, or /path?query");
+  HttpRequest request{url.substr(0, url.find('#'))};
+  request.method = cli.rest[0];
+  if (!http::all_of(request.target, http::target_byte))
+    throw Stop(usage, "'" + url + "' contains a blank or a byte that is not ASCII; percent-encode it");
+  for (auto& field : header_flags(cli))
+    if (http::equals_ignore_case(field.first, "host"))
+      authority = field.second;
+    else
+      request.fields.push_back(std::move(field));
+  return request;
 }
 
-int config(Terminal& terminal, const Arguments& arguments) {
-  const std::string what = arguments.rest.empty() ? "" : arguments.rest[0];
+// Returns the routes that the request is compared with, up to the first one that matches.
+Json compared_routes(const http::RequestHead& head, const routes::Table& table) {
+  Json all = Json::array();
+  routes::Values values;
+  for (const auto& entry : table.entries()) {
+    const auto miss = entry.match(head.method, routes::path_of(head.target), values);
+    const std::string methods = entry.rule.methods.empty() ? "" : joined(entry.rule.methods, ",") + " ";
+    Json one{{"route", entry.number}, {"match", methods + entry.rule.match}};
+    one["taken"] = miss == routes::Entry::Miss::none;
+    if (miss == routes::Entry::Miss::path) one["why_not"] = "the path does not match";
+    if (miss == routes::Entry::Miss::method) one["why_not"] = "the method is not among its methods";
+    all.push_back(one);
+    if (miss == routes::Entry::Miss::none) break;
+  }
+  return all;
+}
+
+Json limits_of(const routes::Decision& decision, const config::Config& config) {
+  const routes::Rule general{};
+  const auto& rule = decision.entry == nullptr ? general : decision.entry->rule;
+  Json limits;
+  limits["timeout"] = print_duration(rule.timeout.value_or(config.forward.timeout));
+  limits["retry"] = rule.retry.value_or(config.forward.retry.max);
+  if (rule.takes_upgrades()) limits["upgrade"] = true;
+  if (rule.held) limits["held"] = true;
+  if (rule.stay) limits["stay"] = true;
+  if (rule.concurrency) limits["concurrency"] = *rule.concurrency;
+  return limits;
+}
+
+Json explain_request(const http::RequestHead& head, const config::Config& config, const routes::Table& table,
+                     std::string& key) {
+  routes::Decision decision;
+  // X-Forwarded-For or the loopback address stands in for the client address, which only the daemon sees.
+  const auto forwarded = http::find(head.fields, "x-forwarded-for");
+  routes::decide(head, config.ingress.hosts, table, forwarded.value_or("127.0.0.1"), decision);
+  Json out{{"method", head.method}, {"target", head.target}};
+  out["routes"] = decision.kind == Kind::wrong_host ? Json::array() : compared_routes(head, table);
+  const auto refuse = [&out](const std::string& error, const std::string& why) {
+    out["goes_to"] = "nobody: " + error;
+    out["refused"] = why;
+    return out;
+  };
+  const auto callbacks = config::callbacks_of(config);
+  const auto* callback = routes::find_callback(callbacks, head);
+  if (callback != nullptr && decision.is_for_an_app())
+    return refuse("403 reserved_path", callback->refusal());
+  switch (decision.kind) {
+    case Kind::wrong_host: return refuse("421 wrong_host", decision.text);
+    case Kind::no_route: return refuse("404 no_route", decision.text);
+    case Kind::missing_key: return refuse("400 missing_key", decision.text);
+    case Kind::bad_key: return refuse("400 bad_key", decision.text);
+    case Kind::server: out["goes_to"] = "no app: ringside answers 204"; return out;
+    case Kind::local: out["goes_to"] = "this node's app"; break;
+    case Kind::random: out["goes_to"] = "any node's app"; break;
+    case Kind::node: out.update({{"goes_to", "the named member"}, {"node", decision.text}}); break;
+    case Kind::session:
+      out["goes_to"] = "the host of its session, or any host for a new one";
+      out["session"] = routes::print_session(*decision.entry->rule.session);
+      break;
+    case Kind::key:
+      out["goes_to"] = "the owner of the key";
+      api::put_key(out, decision.text);
+      out["key_from"] = decision.entry == nullptr ? "the header Ringside-Key" : decision.entry->rule.key;
+      key = decision.text;
+  }
+  out["limits"] = limits_of(decision, config);
+  return out;
+}
+
+// Adds the owner of the key to `out`, or the reason why it is unknown.
+void add_owner(const Endpoint& api, const std::string& key, Json& out) {
+  const auto response = attempt([&] { return fetch(api, {"/v1/lookup?key=" + http::percent_encode(key)}); });
+  const Json body = response ? Json::parse(response->body, nullptr, false) : Json();
+  out["owner"] = nullptr;
+  if (response && response->status == 200 && body.is_object())
+    out["owner"] = body["owner"]["name"];
+  else
+    out["owner_unknown"] = failure_of(response).what();
+}
+
+std::string render_route(const Json& out, bool explain) {
+  std::string text;
+  const auto row = [&text](const std::string& name, const std::string& value) {
+    text += padded(name, 9) + " " + value + "\n";
+  };
+  if (explain) {
+    row("request", text_at(out, "method") + " " + text_at(out, "target"));
+    std::size_t width = 0;
+    for (const auto& route : out["routes"]) width = std::max(width, text_at(route, "match").size());
+    for (const auto& route : out["routes"])
+      row("route " + text_at(route, "route"),
+          padded(text_at(route, "match"), width + 2) +
+              (route["taken"].get<bool>() ? "takes it" : "no: " + text_at(route, "why_not")));
+    if (out["routes"].empty() || !out["routes"].back()["taken"].get<bool>()) row("route", "none takes it");
+  }
+  row("goes to", text_at(out, "goes_to"));
+  if (out.contains("refused")) row("because", text_at(out, "refused"));
+  if (out.contains("key"))
+    row("key", text_at(out, "key") + (explain ? "  from " + text_at(out, "key_from") : ""));
+  if (out.contains("node")) row("node", text_at(out, "node"));
+  if (out.contains("owner"))
+    row("owner",
+        out["owner"].is_null() ? "not known: " + text_at(out, "owner_unknown") : text_at(out, "owner"));
+  const auto limit = [&](const auto& item) {
+    return item.key() + " " + text_at(out["limits"], item.key().c_str());
+  };
+  if (explain && out.contains("limits")) row("limits", joined(out["limits"].items(), ", ", limit));
+  return text;
+}
+
+}  // namespace
+
+config::Loaded load_settings(const Terminal& terminal, std::span<const std::string> arguments) {
+  auto loaded = config::load(arguments, terminal.environment, config::read_file);
+  if (loaded) return std::move(*loaded);
+  terminal.err << config::render_problems(loaded.error());
+  throw Stop(usage);
+}
+
+void validate(const Context& cli) {
+  if (cli.rest.empty()) throw Stop(usage, "missing argument; usage: ringside validate -c FILE");
+  const auto found = notes(load_settings(cli, cli.rest).config);
+  print(cli, Json{{"valid", true}, {"notes", found}}.dump(), "", [&] {
+    return "the configuration is valid\n" +
+           joined(found, "", [](auto& note) { return "note: " + note + "\n"; });
+  });
+}
+
+void config(const Context& cli) {
+  const std::string what = cli.rest.empty() ? "" : cli.rest[0];
   if (what == "default") {
-    terminal.out << config::generate_yaml();
-    return ok;
+    cli.out << config::generate_yaml();
+    return;
   }
   if (what != "show") throw Stop(usage, "use `ringside config show [--origin]` or `ringside config default`");
-  const auto loaded = load_settings(terminal, std::span(arguments.rest).subspan(1));
-  const bool origin = arguments.has("--origin");
-  print(terminal, arguments, config::show_json(loaded, origin), "",
-        [&] { return config::show(loaded, origin); });
-  return ok;
+  const auto loaded = load_settings(cli, std::span(cli.rest).subspan(1));
+  const bool origin = cli.has("--origin");
+  print(cli, config::show_json(loaded, origin), "", [&] { return config::show(loaded, origin); });
+}
+
+void route(const Context& cli) {
+  const auto& words = cli.rest;
+  if (words.size() < 2 || words[0].starts_with('-') || words[1].starts_with('-'))
+    throw Stop(usage, "missing argument; usage: ringside route [--explain] METHOD URL -c FILE");
+  const Endpoint api = api_address(cli);
+  std::string authority, key;
+  const HttpRequest request = read_request(cli, authority);
+  const auto loaded = load_settings(cli, std::span(words).subspan(2));
+  Json out = explain_request(request.head(authority), loaded.config,
+                             *routes::Table::compile(loaded.config.routes), key);
+  if (!key.empty()) add_owner(api, key, out);
+  print(cli, out.dump(2, ' ', false, Json::error_handler_t::replace), "",
+        [&] { return render_route(out, cli.has("--explain")); });
+  if (out.contains("refused")) throw Stop(failed);
 }
 
 }  // namespace ringside::cli

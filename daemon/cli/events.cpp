@@ -4,14 +4,14 @@
 
 #include "daemon/api/json_body.hpp"
 #include "daemon/base/limits.hpp"
-#include "daemon/cli/api_client.hpp"
+#include "daemon/cli/http_client.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::cli {
 namespace {
 
 constexpr Millis reconnect_pause{1000};
-constexpr Millis silence_max = 3 * Millis(limits::event_comment_time);  // idle streams send comments
+constexpr Millis silence_max = 3 * Millis(limits::event_comment_time);  // a live stream is never this quiet
 constexpr Millis log_silence_max = std::chrono::hours(24);
 
 // Returns the share of the hash space that a list of ranges covers.
@@ -53,129 +53,100 @@ std::string describe_event(std::string_view type, const Json& data) {
   return "";
 }
 
-// Server-sent events (WHATWG HTML 9.2.6, as far as ringside uses it), printed as they arrive.
-class EventPrinter {
- public:
-  EventPrinter(Terminal& terminal, bool json, std::int64_t most)
-      : terminal_(terminal), json_(json), most_(most) {}
+// Parses server-sent events (the part of WHATWG HTML 9.2.6 that ringside uses) and prints them on arrival.
+struct EventPrinter {
+  struct Event {
+    std::string id{}, type{}, data{};
+  };
+  const Context& cli;
+  std::int64_t left;  // events still to print (--count)
+  Event next{};       // the event that is being received
+  std::string last_id{};
 
-  void take(std::string_view piece) {
-    take_lines(buffer_, piece, [this](std::string_view line) {
-      if (line.empty()) return finish();
-      if (line.starts_with("id: ")) id_ = line.substr(4);
-      if (line.starts_with("event: ")) type_ = line.substr(7);
-      if (line.starts_with("data: ")) data_ = line.substr(6);
-    });
-  }
-  void reconnected() {
-    buffer_.clear();
-    id_ = last_id_;
-    type_.clear();
-    data_.clear();
-  }
-  [[nodiscard]] const std::string& last_id() const { return last_id_; }
-  [[nodiscard]] bool done() const { return printed_ >= most_; }
-
- private:
-  // The `reset` event, which carries the initial state, does not count towards --count.
-  void finish() {
-    last_id_ = id_;
-    if (!type_.empty() && (!done() || type_ == "reset")) print_event(Json::parse(data_));
-    if (!type_.empty() && type_ != "reset") ++printed_;
-    type_.clear();
-    data_.clear();
+  void take_line(std::string_view line) {
+    if (line.starts_with("id: ")) next.id = line.substr(4);
+    if (line.starts_with("event: ")) next.type = line.substr(7);
+    if (line.starts_with("data: ")) next.data = line.substr(6);
+    if (!line.empty()) return;
+    last_id = next.id;
+    // The `reset` event, which carries the initial state, does not count towards --count.
+    if (next.type == "reset" || (!next.type.empty() && left-- > 0))
+      cli.out << format(Json::parse(next.data)) << "\n" << std::flush;
+    next = {.id = last_id};
   }
 
-  void print_event(const Json& data) {
-    std::string line;
-    if (json_) {
-      line = Json{{"id", last_id_}, {"type", type_}, {"data", data}}.dump();
-    } else {
-      const std::string more = describe_event(type_, data);
-      line = printable(text_at(data, "at") + "  " + (more.empty() ? type_ : padded(type_, 14) + " " + more));
-    }
-    terminal_.out << line << "\n" << std::flush;
+  [[nodiscard]] std::string format(const Json& data) const {
+    if (!wants_text(cli)) return Json{{"id", next.id}, {"type", next.type}, {"data", data}}.dump();
+    const std::string more = describe_event(next.type, data);
+    return printable(text_at(data, "at") + "  " +
+                     (more.empty() ? next.type : padded(next.type, 14) + " " + more));
   }
-
-  Terminal& terminal_;
-  bool json_;
-  std::int64_t most_, printed_ = 0;
-  std::string buffer_, id_, type_, data_, last_id_;
 };
 
 bool is_ok(const HttpResponse& head) {
   return head.status == 200;
 }
 
-std::string follow_parameter(const Arguments& arguments) {
-  return std::string("?follow=") + (arguments.has("--follow") ? "true" : "false");
-}
-
 }  // namespace
 
-int events(Terminal& terminal, const Arguments& arguments) {
-  const Endpoint api = api_address(terminal, arguments);
-  const bool follow = arguments.has("--follow");
+void events(const Context& cli) {
+  const Endpoint api = api_address(cli);
+  const bool follow = cli.has("--follow");
   constexpr Millis no_limit = std::chrono::hours(10 * 365 * 24);
-  const Instant end = terminal.now() + arguments.duration("--for", no_limit, Millis{1});
-  EventPrinter printer(terminal, !wants_text(arguments),
-                       arguments.number("--count", std::numeric_limits<std::int64_t>::max(), 1));
-  const auto over = [&] { return printer.done() || terminal.now() >= end; };
-  const auto types = arguments.get("--types");
-  const std::string path = "/v1/events" + follow_parameter(arguments) +
+  const Instant end = cli.now() + cli.duration("--for", no_limit, Millis{1});
+  EventPrinter printer{cli, cli.number("--count", std::numeric_limits<std::int64_t>::max(), 1)};
+  const auto over = [&] { return printer.left <= 0 || cli.now() >= end; };
+  const auto types = cli.get("--types");
+  const std::string path = std::string("/v1/events?follow=") + (follow ? "true" : "false") +
                            (types ? "&types=" + http::percent_encode(*types) : std::string());
   bool connected_before = false, warned = false;
-  for (;;) {
-    HttpRequest request = request_for(terminal, {path});
-    if (!printer.last_id().empty()) request.fields.emplace_back("Last-Event-ID", printer.last_id());
-    printer.reconnected();
-    const auto response = fetch(api, request, follow ? silence_max : ask_timeout,
-                                {.head =
-                                     [&](const HttpResponse& head) {
-                                       if (!is_ok(head)) return false;
-                                       connected_before = true;
-                                       warned = false;
-                                       return true;
-                                     },
-                                 .body = [&](std::string_view piece) { printer.take(piece); },
-                                 .over = over,
-                                 .end = end});
-    if (over()) return ok;
-    if (response && !is_ok(*response) && response->status != 503) throw Stop(failed, problem_text(*response));
-    if (response && is_ok(*response) && !follow) return ok;
-    if (!follow || !connected_before) {
-      if (!response) throw response.error().stop();
-      throw Stop(failed, "the node accepts no more subscriptions; try again later");
-    }
+  const auto begin = [&](const HttpResponse& head) {
+    if (!is_ok(head)) return false;
+    connected_before = true;
+    warned = false;
+    return true;
+  };
+  while (!connected_before || !over()) {
+    HttpRequest request{path};
+    if (!printer.last_id.empty()) request.fields.emplace_back("Last-Event-ID", printer.last_id);
+    printer.next = {.id = printer.last_id};
+    std::string buffer;
+    const auto take = [&](std::string_view piece) {
+      take_lines(buffer, piece, [&](std::string_view line) { printer.take_line(line); });
+    };
+    const auto response = attempt(
+        [&] { return fetch(api, request, follow ? silence_max : ask_timeout, {begin, take, over, end}); });
+    if (over() || (response && is_ok(*response) && !follow)) return;
+    if (response && !is_ok(*response) && response->status != 503) throw failure_of(response);
+    if (!follow || !connected_before)
+      throw response ? Stop(failed, "the node accepts no more subscriptions; try again later")
+                     : response.error();
     if (!std::exchange(warned, true))
-      terminal.err << "ringside: the connection to " << api.address.to_string()
-                   << " has ended; reconnecting\n"
-                   << std::flush;
-    terminal.sleep(std::min<Duration>(reconnect_pause, end - terminal.now()));
-    if (over()) return ok;
+      cli.err << "ringside: the connection to " << api.address.to_string() << " has ended; reconnecting\n"
+              << std::flush;
+    cli.sleep(std::min<Duration>(reconnect_pause, end - cli.now()));
   }
 }
 
-int logs(Terminal& terminal, const Arguments& arguments) {
-  const std::string path = "/v1/logs" + follow_parameter(arguments) +
-                           "&level=" + http::percent_encode(arguments.get("--level").value_or("info"));
+void logs(const Context& cli) {
+  const bool follow = cli.has("--follow");
+  const std::string path = std::string("/v1/logs?follow=") + (follow ? "true" : "false") +
+                           "&level=" + http::percent_encode(cli.get("--level").value_or("info"));
   std::string buffer;
   const auto print_piece = [&](std::string_view piece) {
-    if (!wants_text(arguments))  // a plain-text log line is wrapped in a JSON object
+    if (!wants_text(cli))  // a plain-text log line is wrapped in a JSON object
       take_lines(buffer, piece, [&](std::string_view line) {
         if (line.empty()) return;
         const bool is_json = Json::parse(line, nullptr, false).is_object();
-        terminal.out << (is_json ? std::string(line) : api::dump(Json{{"line", line}})) << "\n";
+        cli.out << (is_json ? std::string(line) : api::dump(Json{{"line", line}})) << "\n";
       });
-    else if (piece != "\n")  // an empty log
-      terminal.out << piece;
-    terminal.out << std::flush;
+    else if (piece != "\n")  // a lone newline stands for an empty log
+      cli.out << piece;
+    cli.out << std::flush;
   };
-  const auto response = fetch_or_stop(api_address(terminal, arguments), request_for(terminal, {path}),
-                                      arguments.has("--follow") ? log_silence_max : ask_timeout,
-                                      {.head = is_ok, .body = print_piece});
-  if (!is_ok(response)) throw Stop(failed, problem_text(response));
-  return ok;
+  const auto response = fetch(api_address(cli), {path}, follow ? log_silence_max : ask_timeout,
+                              {.head = is_ok, .body = print_piece});
+  if (!is_ok(response)) throw failure_of(response);
 }
 
 }  // namespace ringside::cli

@@ -1,8 +1,6 @@
 #include "daemon/cli/http_client.hpp"
 
-#include <poll.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -13,37 +11,50 @@
 #include "daemon/base/text.hpp"
 #include "daemon/net/connect.hpp"
 #include "daemon/net/resolve.hpp"
+#include "daemon/run/process.hpp"
+#include "daemon/security/secret.hpp"
+#include "daemon/security/tokens.hpp"
 #include "proto/http1/parser.hpp"
 #include "proto/http1/writer.hpp"
 
 namespace ringside::cli {
 namespace {
 
-namespace sys = boost::system;
+constexpr std::uint16_t default_port = 7600;
+constexpr std::string_view default_address = "127.0.0.1:7600";
 
-sys::error_code last_error() {
-  return {errno, sys::system_category()};
-}
-
-// Waits until the socket is ready for `events`.
-sys::error_code wait_for(int fd, short events, Instant deadline) {
-  for (;;) {
-    const auto left = std::chrono::ceil<Millis>(deadline - Clock::now()).count();
-    if (left <= 0) return Errc::timed_out;
-    pollfd source{fd, events, 0};
-    const int count = ::poll(&source, 1, static_cast<int>(std::min<std::int64_t>(left, 60'000)));
-    if (count > 0) return {};
-    if (count < 0 && errno != EINTR) return last_error();
-  }
-}
-
-HttpResponse copy(const http::ResponseHead& head) {
-  HttpResponse response{.status = head.status, .reason = std::string(head.reason)};
-  for (const auto& field : head.fields) response.fields.emplace_back(field.name, field.value);
-  return response;
+// A setting from a flag or, without the flag, from a non-empty environment variable.
+struct Source {
+  std::string text;
+  std::string name;  // the flag or variable that supplied `text`; empty: neither is set
+};
+Source flag_or_variable(const Context& cli, const std::string& flag, const std::string& variable) {
+  if (auto text = cli.get(flag)) return {std::move(*text), flag};
+  const std::string value = cli.variable(variable).value_or("");
+  return {value, value.empty() ? "" : variable};
 }
 
 }  // namespace
+
+namespace sys = boost::system;
+using TlsState = security::TlsSession::State;
+
+HttpRequest::HttpRequest(std::string path, std::string verb, const Json& json)
+    : target(std::move(path)), method(std::move(verb)) {
+  if (method != "GET") body = json.is_null() ? "" : json.dump();
+  if (!json.is_null()) fields.emplace_back("Content-Type", "application/json");
+}
+
+http::RequestHead HttpRequest::head(std::string_view authority) const {
+  http::RequestHead head;
+  head.method = method;
+  head.target = target;
+  head.authority = authority;
+  for (const auto& [name, value] : fields) head.fields.push_back({name, value});
+  if (body) head.framing = {http::BodyKind::length, body->size()};
+  head.keep_alive = keep_alive;
+  return head;
+}
 
 std::string HttpResponse::field(std::string_view name) const {
   for (const auto& [key, value] : fields)
@@ -51,243 +62,273 @@ std::string HttpResponse::field(std::string_view name) const {
   return {};
 }
 
-Result<HttpResponse, Failure> fetch(const Endpoint& at, const HttpRequest& request, Millis timeout,
-                                    const Sink& sink) {
-  return Connection(at).ask(request, timeout, sink);
+HttpResponse fetch(const Endpoint& at, const HttpRequest& request, Millis timeout, const Sink& sink) {
+  return Connection(at, timeout).ask(request, sink);
 }
 
-Result<void, Failure> Connection::connect(Millis timeout) {
-  if (fd_ >= 0) return {};
-  const auto done = dial(Clock::now() + timeout);
-  if (done) return {};
-  close();
-  return not_connected(done.error(), timeout);
+Connection::Connection(Endpoint at, Millis timeout) : at_(std::move(at)) {
+  set_timeout(timeout);
+  if (const Error error = dial())
+    throw error == Errc::timed_out ? incomplete(error) : Stop(not_reachable, why_unreachable(error));
 }
 
-Result<HttpResponse, Failure> Connection::ask(const HttpRequest& request, Millis timeout, const Sink& sink) {
-  const Instant deadline = Clock::now() + timeout;
-  if (const auto connected = connect(timeout); !connected) return connected.error();
+void Connection::set_timeout(Millis timeout) {
+  timeout_ = timeout;
+  deadline_ = Clock::now() + timeout;
+}
+
+HttpResponse Connection::ask(const HttpRequest& request, const Sink& sink) {
+  const Address& at = at_.address;
+  const std::string authority = at.is_unix() ? "localhost" : Address{at.host, at.port, ""}.to_string();
+  http::RequestHead head = request.head(authority);
+  if (!at_.token.empty()) head.fields.insert(head.fields.begin(), {"Ringside-Token", at_.token});
+  std::string bytes;
+  http1::write(bytes, head);
   // A server may respond and close before it has read a body that it refuses. That response is still valid.
-  const auto written = write(serialize(request), deadline);
-  if (written && !tls_) (void)wait_for(fd_, POLLIN, deadline);  // saves a read that would find nothing
-  auto response = !written && written.error() == Errc::timed_out
-                      ? Result<HttpResponse, Failure>(no_answer(timeout))
-                      : read_head(request.method == "HEAD", deadline, timeout);
+  const Error error = send(bytes + request.body.value_or(""));
+  if (error == Errc::timed_out) throw incomplete(error);
+  if (!error && !tls_) (void)wait_for(POLLIN);  // saves a read that would find nothing
+  HttpResponse response = read_head(request.method == "HEAD");
   keep_alive_ = keep_alive_ && request.keep_alive;
-  if (response) {
-    const bool to_sink = (!sink.head || sink.head(*response)) && sink.body;
-    const auto take = [&](std::string_view piece) {
-      if (to_sink)
-        sink.body(piece);
-      else
-        response->body += piece;
-    };
-    if (const auto done = read_body(take, sink, timeout); !done) response = done.error();
-  }
-  if (!response || !keep_alive_) close();
+  const auto gather = [&](std::string_view piece) { response.body += piece; };
+  const bool to_sink = (!sink.head || sink.head(response)) && sink.body;
+  read_body(to_sink ? sink : Sink{.body = gather, .over = sink.over, .end = sink.end});
   return response;
 }
 
 // Connects like the daemon: it tries all addresses of the host, and a slow one does not delay the others.
-Result<void> Connection::dial(Instant deadline) {
-  const auto addresses = net::find_addresses(at_.address, deadline - Clock::now());
+sys::error_code Connection::dial() {
+  const auto addresses = net::find_addresses(at_.address, deadline_ - Clock::now());
+  Error error = Errc::timed_out;
   if (addresses.empty())
-    return Clock::now() < deadline ? sys::error_code(EHOSTUNREACH, sys::system_category())
-                                   : make_error_code(Errc::timed_out);
+    return Clock::now() < deadline_ ? Error(EHOSTUNREACH, sys::system_category()) : error;
   boost::asio::io_context io{1};
   net::Timers timers(io);
-  sys::error_code error = Errc::timed_out;
-  const net::Connector connector(io, timers, addresses, deadline - Clock::now(),
-                                 [&](Result<net::Socket> socket) {
-                                   error = socket ? sys::error_code() : socket.error();
-                                   if (socket) fd_ = socket->release();
-                                   io.stop();
-                                 });
+  const auto done = [&](Result<net::Socket> socket) {
+    error = socket ? Error() : socket.error();
+    if (socket) socket_ = run::Descriptor(socket->release());
+    io.stop();
+  };
+  const net::Connector connector(io, timers, addresses, deadline_ - Clock::now(), done);
   io.run();
-  if (error) return error;
-  return at_.tls ? handshake(deadline) : Result<void>();
+  return !error && at_.tls ? handshake() : error;
 }
 
-Result<void> Connection::handshake(Instant deadline) {
-  using State = security::TlsSession::State;
+sys::error_code Connection::handshake() {
   tls_ = at_.tls->dial_server(at_.address.host);
   for (;;) {
-    std::string output, input;
-    tls_->take_output(output);  // includes the alert for an untrusted server
-    if (const auto sent = send(output, deadline); !sent) return sent;
-    if (tls_->state() == State::open) return {};
-    if (tls_->state() == State::failed) break;
-    const auto count = receive(input, deadline);
-    if (!count) return count.error();
-    if (*count == 0) return make_error_code(security::TlsErrc::closed);
-    tls_->receive(input);
+    if (const Error error = send({})) return error;  // also sends the TLS alert to an untrusted server
+    if (tls_->state() == TlsState::open) return {};
+    if (tls_->state() == TlsState::failed) return tls_->error();
+    if (const Error error = receive())
+      return error == boost::asio::error::eof ? make_error_code(security::TlsErrc::closed) : error;
   }
-  tls_fault_ = tls_->why();
-  return tls_->error();
 }
 
-Result<HttpResponse, Failure> Connection::read_head(bool to_head, Instant deadline, Millis timeout) {
+HttpResponse Connection::read_head(bool to_head) {
   http1::ResponseParser parser;
   for (int interim = 0; interim <= limits::interim_replies;) {
     const auto step = parser.next(input_, to_head);
     if (const auto* refusal = std::get_if<http1::Refusal>(&step))
-      return broken("does not speak HTTP (" + std::string(refusal->reason) + ")");
+      throw broken("does not speak HTTP (" + std::string(refusal->reason) + ")");
     if (const auto* complete = std::get_if<http1::Complete<http::ResponseHead>>(&step)) {
-      HttpResponse response = copy(*complete->head);
-      framing_ = complete->head->framing;
-      keep_alive_ = complete->head->keep_alive;
+      const http::ResponseHead& head = *complete->head;
+      HttpResponse response{.status = head.status, .reason = std::string(head.reason)};
+      for (const auto& field : head.fields) response.fields.emplace_back(field.name, field.value);
+      framing_ = head.framing;
+      keep_alive_ = head.keep_alive;
       input_.erase(0, complete->length);
       if (response.status >= 200) return response;
       ++interim;
-    } else if (const auto more = read_more(deadline, timeout); !more) {
-      return more.error();
+    } else if (const Error error = read()) {
+      throw incomplete(error);
     }
   }
-  return broken("sends one interim response after the other");
+  throw broken("sends one interim response after the other");
 }
 
-Result<void, Failure> Connection::read_body(const std::function<void(std::string_view)>& take,
-                                            const Sink& sink, Millis timeout) {
+void Connection::read_body(const Sink& sink) {
   const auto over = [&] { return sink.over && sink.over(); };
   http1::BodyReader reader(framing_);
   while (!reader.finished()) {
     const auto step = reader.next(input_);
     if (const auto* refusal = std::get_if<http1::Refusal>(&step))
-      return broken("sends a malformed body (" + std::string(refusal->reason) + ")");
+      throw broken("sends a malformed body (" + std::string(refusal->reason) + ")");
     const auto& piece = std::get<http1::BodyReader::Piece>(step);
-    if (!piece.data.empty()) take(piece.data);
+    if (!piece.data.empty()) sink.body(piece.data);
     input_.erase(0, piece.consumed);
     if (piece.finished) break;
     if (!over()) {
       if (piece.consumed > 0) continue;
-      const auto more = read_more(std::min(sink.end, Clock::now() + timeout), timeout);
-      if (more) continue;
-      if (!(ended_ && reader.at_eof()) && !over()) return more.error();
+      deadline_ = std::min(sink.end, Clock::now() + timeout_);
+      const Error error = read();
+      if (!error) continue;
+      if (!(error == boost::asio::error::eof && reader.at_eof()) && !over()) throw incomplete(error);
     }
     keep_alive_ = false;
     break;
   }
-  return {};
 }
 
-Result<void, Failure> Connection::read_more(Instant deadline, Millis timeout) {
-  const auto count = read(deadline);
-  if (count && *count > 0) return {};
-  ended_ = count.has_value();
-  if (!count && count.error() == Errc::timed_out) return no_answer(timeout);
-  return broken("closed the connection before the response was complete");
-}
-
-Result<void> Connection::write(std::string_view bytes, Instant deadline) {
-  if (!tls_) return send(bytes, deadline);
-  tls_->write(bytes);
-  std::string output;
-  tls_->take_output(output);
-  return send(output, deadline);
-}
-
-Result<std::size_t> Connection::read(Instant deadline) {
-  if (!tls_) return receive(input_, deadline);
+sys::error_code Connection::read() {
+  if (!tls_) return receive();
   std::array<char, 16 * 1024> piece;
   for (;;) {
     if (const auto count = tls_->read(piece.data(), piece.size())) {
       input_.append(piece.data(), count);
-      return count;
+      return {};
     }
-    if (tls_->state() == security::TlsSession::State::ended) return std::size_t{0};
-    if (tls_->state() == security::TlsSession::State::failed) return tls_->error();
-    std::string ciphertext;
-    const auto count = receive(ciphertext, deadline);
-    if (!count || *count == 0) return count;
-    tls_->receive(ciphertext);
+    if (tls_->state() == TlsState::ended) return boost::asio::error::eof;
+    if (tls_->state() == TlsState::failed) return tls_->error();
+    if (const Error error = receive()) return error;
   }
 }
 
-Result<void> Connection::send(std::string_view bytes, Instant deadline) {
-  while (!bytes.empty()) {
-    const ssize_t count = ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
-    if (count >= 0) {
-      bytes.remove_prefix(static_cast<std::size_t>(count));
-    } else if (errno == EAGAIN) {
-      if (const auto error = wait_for(fd_, POLLOUT, deadline)) return error;
-    } else if (errno != EINTR) {
-      return last_error();
-    }
+// Waits until the socket is ready for `events`.
+sys::error_code Connection::wait_for(short events) const {
+  std::array sources{pollfd{socket_.get(), events, 0}};
+  while (sources[0].revents == 0) {
+    if (Clock::now() >= deadline_) return Errc::timed_out;
+    run::poll_until(sources, deadline_);
   }
   return {};
 }
 
-Result<std::size_t> Connection::receive(std::string& out, Instant deadline) {
-  std::array<char, 16 * 1024> piece;
-  for (;;) {
-    const ssize_t count = ::recv(fd_, piece.data(), piece.size(), 0);
-    if (count >= 0) {
-      out.append(piece.data(), static_cast<std::size_t>(count));
-      return static_cast<std::size_t>(count);
-    }
-    if (errno == EAGAIN) {
-      if (const auto error = wait_for(fd_, POLLIN, deadline)) return error;
-    } else if (errno != EINTR) {
-      return last_error();
-    }
+sys::error_code Connection::send(std::string_view bytes) {
+  std::string ciphertext;
+  if (tls_) {
+    if (!bytes.empty()) tls_->write(bytes);
+    tls_->take_output(ciphertext);
+    bytes = ciphertext;
   }
+  while (!bytes.empty()) {
+    const ssize_t count = ::send(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    if (count >= 0)
+      bytes.remove_prefix(static_cast<std::size_t>(count));
+    else if (errno != EAGAIN && errno != EINTR)
+      return {errno, sys::system_category()};
+    else if (const Error error = wait_for(POLLOUT))
+      return error;
+  }
+  return {};
 }
 
-void Connection::close() {
-  if (fd_ >= 0) ::close(std::exchange(fd_, -1));
-  tls_.reset();
-  input_.clear();
+sys::error_code Connection::receive() {
+  std::array<char, 16 * 1024> piece;
+  ssize_t count = 0;
+  while ((count = ::recv(socket_.get(), piece.data(), piece.size(), 0)) < 0) {
+    if (errno != EAGAIN && errno != EINTR) return {errno, sys::system_category()};
+    if (const Error error = wait_for(POLLIN)) return error;
+  }
+  if (count == 0) return boost::asio::error::eof;
+  const std::string_view bytes(piece.data(), static_cast<std::size_t>(count));
+  if (tls_)
+    tls_->receive(bytes);
+  else
+    input_ += bytes;
+  return {};
 }
 
-std::string Connection::serialize(const HttpRequest& request) const {
-  http::RequestHead head;
-  head.method = request.method;
-  head.target = request.target;
+Stop Connection::incomplete(const Error& error) const {
+  if (error != Errc::timed_out) return broken("closed the connection before the response was complete");
+  return Stop(timed_out, at_.address.to_string() + " did not answer within " + print_duration(timeout_) +
+                             "; check its log");
+}
+
+Stop Connection::broken(std::string_view how) const {
+  return Stop(failed, "the server at " + at_.address.to_string() + " " + std::string(how) +
+                          "; check that this is the API address of a ringside (--addr or RINGSIDE_ADDR)");
+}
+
+std::string Connection::why_unreachable(const Error& error) const {
   const Address& at = at_.address;
-  const std::string authority = at.is_unix() ? "localhost" : Address{at.host, at.port, ""}.to_string();
-  head.authority = authority;
-  for (const auto& [name, value] : request.fields) head.fields.push_back({name, value});
-  if (request.has_body) head.framing = {http::BodyKind::length, request.body.size()};
-  head.keep_alive = request.keep_alive;
-  std::string out;
-  http1::write(out, head);
-  return out + request.body;
-}
-
-Failure Connection::no_answer(Millis timeout) const {
-  return {timed_out,
-          at_.address.to_string() + " did not answer within " + print_duration(timeout) + "; check its log"};
-}
-
-Failure Connection::broken(std::string_view how) const {
-  return {failed, "the server at " + at_.address.to_string() + " " + std::string(how) +
-                      "; check that this is the API address of a ringside (--addr or "
-                      "RINGSIDE_ADDR)"};
-}
-
-Failure Connection::not_connected(const sys::error_code& error, Millis timeout) const {
-  const Address& at = at_.address;
-  if (error == Errc::timed_out) return no_answer(timeout);
-  std::string text;
-  if (error == security::TlsErrc::untrusted) {
-    text = at.to_string() + ": " + tls_fault_ +
+  if (error == security::TlsErrc::untrusted)
+    return at.to_string() + ": " + tls_->why() +
            "; name the authority that signed the certificate with --ca-file or RINGSIDE_CA_FILE, and the "
            "server by a name in it";
-  } else if (error.category() == security::tls_category()) {
-    text = "the server at " + at.host + ":" + std::to_string(at.port) +
+  if (error.category() == security::tls_category())
+    return "the server at " + at.host + ":" + std::to_string(at.port) +
            " does not speak TLS; use http://, or the port of another listener";
-  } else if (error.value() == EACCES) {
-    text = "permission denied for the socket " + at.unix_path + "; join its group or use another address";
-  } else if (error.value() == EHOSTUNREACH) {
-    text = "the host " + at.host + " is unknown or not reachable; check --addr or RINGSIDE_ADDR";
-  } else {
-    text = error.value() == ECONNREFUSED
-               ? "nothing listens at " + at.to_string() + "; is the daemon running? "
-           : error.value() == ENOENT ? "there is no socket " + at.unix_path + "; is the daemon running? "
-                                     : "cannot connect to " + at.to_string() + " (" + error.message() + "); ";
-    text += "start one with `ringside agent`, or name another with --addr or RINGSIDE_ADDR";
+  const std::string remedy = "start one with `ringside agent`, or name another with --addr or RINGSIDE_ADDR";
+  switch (error.value()) {
+    case EACCES:
+      return "permission denied for the socket " + at.unix_path + "; join its group or use another address";
+    case EHOSTUNREACH:
+      return "the host " + at.host + " is unknown or not reachable; check --addr or RINGSIDE_ADDR";
+    case ECONNREFUSED: return "nothing listens at " + at.to_string() + "; is the daemon running? " + remedy;
+    case ENOENT: return "there is no socket " + at.unix_path + "; is the daemon running? " + remedy;
+    default: return "cannot connect to " + at.to_string() + " (" + error.message() + "); " + remedy;
   }
-  return {not_reachable, text};
+}
+
+Result<Address, std::string> parse_api_address(std::string_view text) {
+  if (text.starts_with("unix:///")) return parse_address("unix:" + std::string(text.substr(7)));
+  return parse_http_address(text, default_port);
+}
+
+Endpoint api_endpoint(const Context& cli, std::string_view text, const std::string& error_prefix) {
+  const auto checked = [&](auto result, const std::string& source) {
+    if (!result) throw Stop(usage, error_prefix + source + result.error());
+    return std::move(*result);
+  };
+  const Address address = checked(parse_api_address(text), "");
+  if (!address.tls) return {address, nullptr, cli.token};
+  const auto [file, source] = flag_or_variable(cli, "--ca-file", "RINGSIDE_CA_FILE");
+  const std::string ca = file.empty() ? "" : checked(security::read_public_file(file), source + ": ").text;
+  return {address, checked(security::Tls::of_client(ca, file), ""), cli.token};
+}
+
+Endpoint api_address(const Context& cli) {
+  const auto [text, source] = flag_or_variable(cli, "--addr", "RINGSIDE_ADDR");
+  return api_endpoint(cli, source.empty() ? default_address : text, source + " is '" + text + "': ");
+}
+
+std::string load_token(const Context& cli) {
+  const Source file = flag_or_variable(cli, "--token-file", "RINGSIDE_API_TOKEN_FILE");
+  if (file.text.empty()) return {};
+  const auto read = security::read_secret_file(file.text);
+  const auto token = read ? security::strongest_token(read->text) : std::nullopt;
+  if (token) return std::string(*token);
+  const std::string why =
+      file.name + ": " +
+      (read ? file.text + " contains no token; `ringside token new` creates one" : read.error());
+  if (file.name == "--token-file") throw Stop(usage, why);
+  cli.err << "ringside: continuing without a token: " << why << "\n";
+  return {};
+}
+
+std::string body_of(HttpResponse response) {
+  if (response.status / 100 == 2) return std::move(response.body);
+  throw Stop(response.status == 404 ? not_found : failed, problem_text(response));
+}
+
+Json ask(const Context& cli, const HttpRequest& call) {
+  return Json::parse(body_of(fetch(api_address(cli), call)));
+}
+
+Json show(const Context& cli, const HttpRequest& request, std::string_view rows,
+          const std::function<std::string(const Json&)>& text) {
+  const std::string body = body_of(fetch(api_address(cli), request));
+  Json json = Json::parse(body);
+  print(cli, body, rows, [&] { return text(json); });
+  return json;
+}
+
+std::string problem_text(const HttpResponse& response) {
+  const Json body = Json::parse(response.body, nullptr, false);
+  const std::string code = text_or(body, "code", "");
+  if (code.empty()) return "the node answered " + std::to_string(response.status) + " " + response.reason;
+  std::string detail = text_or(body, "detail", "");
+  if (!detail.empty() && detail.back() != '.') detail += '.';
+  std::string text = code + ": " + detail + " " + text_or(body, "remedy", "");
+  if (const auto errors = body.find("errors"); errors != body.end() && errors->is_array())
+    for (const auto& error : *errors)
+      if (error.is_string()) text += "\n  " + error.get<std::string>();
+  return text;
+}
+
+Stop failure_of(const Result<HttpResponse, Stop>& response) {
+  return response ? Stop(failed, problem_text(*response)) : response.error();
 }
 
 }  // namespace ringside::cli

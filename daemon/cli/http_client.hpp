@@ -1,5 +1,5 @@
 // The HTTP client of the command line: one connection, blocking, with a deadline for each step. The bytes are
-// read and written by proto/http1.
+// read and written by proto/http1. The requests to a node's API are built on it.
 #pragma once
 
 #include <functional>
@@ -9,27 +9,31 @@
 #include <vector>
 
 #include "daemon/base/address.hpp"
-#include "daemon/base/result.hpp"
-#include "daemon/base/time.hpp"
-#include "daemon/cli/cli.hpp"
+#include "daemon/cli/output.hpp"
+#include "daemon/run/descriptor.hpp"
 #include "daemon/security/tls.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::cli {
 
+inline constexpr Millis ask_timeout{10'000};
+
 struct Endpoint {
   Address address;
   security::TlsPtr tls = nullptr;  // verifies the server's certificate; null: no TLS
+  std::string token{};             // API token; not sent in Authorization, which the app may need
 };
 
 using Fields = std::vector<std::pair<std::string, std::string>>;
 
 struct HttpRequest {
-  std::string method = "GET";
-  std::string target = "/";
-  Fields fields{};
-  std::string body{};
-  bool has_body = false;
+  // Any method but GET has a body: `json`, or an empty one if that is null.
+  HttpRequest(std::string path, std::string verb = "GET", const Json& json = {});
+  [[nodiscard]] http::RequestHead head(std::string_view authority) const;  // views into *this and `authority`
+
+  std::string target, method;
+  Fields fields;
+  std::optional<std::string> body;
   bool keep_alive = false;
 };
 
@@ -37,16 +41,8 @@ struct HttpResponse {
   int status = 0;
   std::string reason{};
   Fields fields{};
-  std::string body{};                                            // empty if a sink took it
+  std::string body{};                                            // empty if a Sink received the body
   [[nodiscard]] std::string field(std::string_view name) const;  // case-insensitive; "" if absent
-};
-
-struct Failure {
-  // not_reachable: no such host or socket, nobody listens, or TLS failed. failed: the connection ended early,
-  // or the server does not speak HTTP. Otherwise timed_out.
-  Exit code;
-  std::string text;  // one sentence: what, at which address, and what to do
-  [[nodiscard]] Stop stop() const { return {code, text}; }
 };
 
 // Receives the body piece by piece, as it arrives.
@@ -57,48 +53,75 @@ struct Sink {
   Instant end = never;
 };
 
+// Errors are thrown as Stop, whose message names the cause, the address and the remedy. The exit codes are:
+// not_reachable: no such host or socket, nobody listens, or TLS failed. failed: the connection ended early,
+// or the server does not speak HTTP. Otherwise timed_out.
 class Connection {
  public:
-  explicit Connection(Endpoint at) : at_(std::move(at)) {}
-  ~Connection() { close(); }
-  Connection(const Connection&) = delete;
-  Connection& operator=(const Connection&) = delete;
-
-  [[nodiscard]] bool is_open() const { return fd_ >= 0; }  // the last response left it open
-  // Does nothing if it is open.
-  [[nodiscard]] Result<void, Failure> connect(Millis timeout);
-  // Connects if necessary. `timeout` runs from the start to the response head, and again for each piece of
-  // the body.
-  [[nodiscard]] Result<HttpResponse, Failure> ask(const HttpRequest&, Millis timeout, const Sink& = {});
+  Connection(Endpoint at, Millis timeout);  // connects at once; throws Stop on failure
+  // The timeout runs from now to the response head, and again for each piece of the body.
+  void set_timeout(Millis timeout);
+  [[nodiscard]] HttpResponse ask(const HttpRequest&, const Sink& = {});
+  [[nodiscard]] bool is_open() const { return keep_alive_; }  // the connection can take another request
 
  private:
-  Result<void> dial(Instant deadline);
-  Result<void> handshake(Instant deadline);
-  Result<void> write(std::string_view, Instant deadline);
-  Result<std::size_t> read(Instant deadline);  // appends to input_; 0 at the end of the stream
-  Result<void> send(std::string_view, Instant deadline);
-  Result<std::size_t> receive(std::string& out, Instant deadline);
-  Result<void, Failure> read_more(Instant deadline, Millis timeout);
-  Result<HttpResponse, Failure> read_head(bool to_head, Instant deadline, Millis timeout);
-  Result<void, Failure> read_body(const std::function<void(std::string_view)>& take, const Sink&,
-                                  Millis timeout);
-  void close();
-  [[nodiscard]] std::string serialize(const HttpRequest&) const;
-  [[nodiscard]] Failure not_connected(const boost::system::error_code&, Millis timeout) const;
-  [[nodiscard]] Failure no_answer(Millis timeout) const;
-  [[nodiscard]] Failure broken(std::string_view how) const;
+  using Error = boost::system::error_code;
+  Error dial();
+  Error handshake();
+  [[nodiscard]] Error wait_for(short events) const;
+  Error send(std::string_view);
+  Error receive();  // reads from the socket into tls_ or input_
+  Error read();     // appends to input_; eof at the end of the stream
+  HttpResponse read_head(bool to_head);
+  void read_body(const Sink&);
+  [[nodiscard]] std::string why_unreachable(const Error&) const;
+  [[nodiscard]] Stop incomplete(const Error&) const;
+  [[nodiscard]] Stop broken(std::string_view how) const;
 
   Endpoint at_;
-  int fd_ = -1;
+  Millis timeout_{};
+  Instant deadline_;
+  run::Descriptor socket_;
   security::TlsSessionPtr tls_;  // null: without TLS
-  std::string tls_fault_;        // why the handshake failed
   std::string input_;
-  http::Framing framing_;  // of the response's body
-  bool keep_alive_ = false, ended_ = false;
+  http::Framing framing_;  // how the end of the response's body is marked
+  bool keep_alive_ = false;
 };
 
 // Sends one request over a new connection.
-[[nodiscard]] Result<HttpResponse, Failure> fetch(const Endpoint&, const HttpRequest&, Millis timeout,
-                                                  const Sink& = {});
+HttpResponse fetch(const Endpoint&, const HttpRequest&, Millis timeout = ask_timeout, const Sink& = {});
+
+// --- Requests to a node's API, and the error messages for their failures.
+
+// Also accepts http://host:port/, https://host:port/ and unix:///path.
+[[nodiscard]] Result<Address, std::string> parse_api_address(std::string_view text);
+// At https:// the server needs a certificate signed by --ca-file, else RINGSIDE_CA_FILE, else by an authority
+// that this machine trusts. Throws Stop.
+[[nodiscard]] Endpoint api_endpoint(const Context&, std::string_view text, const std::string& error_prefix);
+// Returns the API endpoint: --addr, else RINGSIDE_ADDR, else 127.0.0.1:7600. Throws Stop if it is malformed.
+[[nodiscard]] Endpoint api_address(const Context&);
+// Loads the token from --token-file, else from RINGSIDE_API_TOKEN_FILE. If the file has no token, it throws
+// Stop for the flag and only warns for the variable.
+[[nodiscard]] std::string load_token(const Context&);
+
+// Returns the body of a response with a 2xx status. Throws Stop for any other.
+std::string body_of(HttpResponse);
+// Sends the request to the node of api_address(). Throws Stop as fetch() and body_of() do.
+[[nodiscard]] Json ask(const Context&, const HttpRequest&);
+// Like ask(), and prints the response with print(). `text` renders the human-readable form.
+Json show(const Context&, const HttpRequest&, std::string_view rows,
+          const std::function<std::string(const Json&)>& text);
+
+// Returns `data` itself, the file's content for @FILE, or standard input for @-. Throws Stop on a read error.
+[[nodiscard]] std::string read_data(const Terminal&, const std::string& data);
+
+// The values of -H, "Name: value", as names and values. Throws Stop if one is malformed.
+[[nodiscard]] Fields header_flags(const Arguments&);
+
+// Formats an API problem as one line: "no_owner: the ring is empty. Start ...". Other responses are described
+// by their status.
+[[nodiscard]] std::string problem_text(const HttpResponse&);
+// Returns the error of a failed fetch(): the Stop that it threw, or one with the response's problem_text().
+[[nodiscard]] Stop failure_of(const Result<HttpResponse, Stop>&);
 
 }  // namespace ringside::cli

@@ -1,26 +1,28 @@
 // status, wait: show the state of a node. labels, weight, reload, log-level: change it.
+// drain, leave: a node leaves the ring without losing a request, and its progress is shown.
 #include <algorithm>
 #include <utility>
 
 #include "daemon/api/json_body.hpp"
 #include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
-#include "daemon/cli/api_client.hpp"
+#include "daemon/cli/http_client.hpp"
 #include "daemon/cli/render.hpp"
+#include "proto/http/message.hpp"
 
 namespace ringside::cli {
 namespace {
 
 constexpr Millis poll_interval{100};
+constexpr Millis drain_poll_interval{200};
 constexpr Millis stable_time{3'000};  // 15 gossip periods by default: enough to reach every member
 
 // Returns why a condition does not hold; empty: it holds. Throws Stop if the node gives no usable response.
 using Condition = std::function<std::string(const Endpoint&, Millis timeout)>;
 
 // Checks a condition that the node evaluates itself. It responds with 204, or with 503 and reasons.
-std::string check_health(const Terminal& terminal, const Endpoint& at, const std::string& path,
-                         Millis timeout) {
-  const auto response = fetch_or_stop(at, request_for(terminal, {path}), timeout);
+std::string check_health(const std::string& path, const Endpoint& at, Millis timeout) {
+  const auto response = fetch(at, {path}, timeout);
   if (response.status == 204) return "";
   if (response.status != 503) throw Stop(failed, problem_text(response));
   const Json body = Json::parse(response.body, nullptr, false);
@@ -29,12 +31,12 @@ std::string check_health(const Terminal& terminal, const Endpoint& at, const std
   return "not ready: " + (reasons.empty() ? "the node gave no reason" : reasons);
 }
 
-Json read_members(const Terminal& terminal, const Endpoint& at, Millis timeout) {
-  return Json::parse(body_of(fetch_or_stop(at, request_for(terminal, {"/v1/members"}), timeout)));
+Json read_members(const Endpoint& at, Millis timeout) {
+  return Json::parse(body_of(fetch(at, {"/v1/members"}, timeout)));
 }
 
-// Whether `wanted` members are alive with their apps up. A member without an app, which only forwards, counts
-// too.
+// Returns "" if `wanted` members are alive with their apps up, else the reason why not. A member without an
+// app, which only forwards, counts too.
 std::string check_members(const Json& page, std::int64_t wanted) {
   std::int64_t ready = 0;
   std::string down;
@@ -45,22 +47,21 @@ std::string check_members(const Json& page, std::int64_t wanted) {
     else
       ++ready;
   }
-  return ready >= wanted
-             ? ""
-             : std::to_string(ready) + " of " + std::to_string(wanted) + " members are ready" + down;
+  if (ready >= wanted) return "";
+  return std::to_string(ready) + " of " + std::to_string(wanted) + " members are ready" + down;
 }
 
-// Whether the node is ready, suspects no member, and has seen no change of members or ring for stable_time.
+// A Condition: the node is ready, suspects no member, and has seen no member or ring change for stable_time.
 struct Stability {
-  const Terminal& terminal;
-  std::string seen{};  // at the previous poll; empty: that poll failed
+  const Context& cli;
+  std::string seen{};  // members and ring at the previous poll; empty: that poll failed
   Instant since{};
 
   std::string operator()(const Endpoint& at, Millis timeout) {
-    const Instant now = terminal.now();
+    const Instant now = cli.now();
     const std::string before = std::exchange(seen, "");
-    if (auto why_not = check_health(terminal, at, "/v1/readyz", timeout); !why_not.empty()) return why_not;
-    const Json page = read_members(terminal, at, timeout);
+    if (auto why_not = check_health("/v1/readyz", at, timeout); !why_not.empty()) return why_not;
+    const Json page = read_members(at, timeout);
     std::string view = text_at(page, "checksum");
     for (const Json& member : page.at("members")) {
       if (member.at("status") == "suspect") return text_at(member, "name") + " is suspect";
@@ -68,44 +69,34 @@ struct Stability {
     }
     seen = view;
     if (seen != before) since = now;
-    return now - since >= stable_time
-               ? ""
-               : "members or ring changed less than " + print_duration(stable_time) + " ago";
+    if (now - since >= stable_time) return "";
+    return "members or ring changed less than " + print_duration(stable_time) + " ago";
   }
 };
 
-Condition parse_condition(const Terminal& terminal, const std::string& text) {
-  if (text == "stable") return Stability{terminal};
-  if (text == "ready" || text == "outbound")
-    return [&terminal, text](const Endpoint& at, Millis timeout) {
-      return check_health(terminal, at, "/v1/" + text + "z", timeout);
-    };
+Condition parse_condition(const Context& cli, const std::string& text) {
+  if (text == "stable") return Stability{cli};
+  if (text == "ready" || text == "outbound") return std::bind_front(check_health, "/v1/" + text + "z");
   const auto count = parse_integer(text.starts_with("members=") ? text.substr(8) : "");
   if (!count || *count < 1)
     throw Stop(usage, "--for takes ready, outbound, stable or members=N, not " + quote(text));
-  return [&terminal, wanted = *count](const Endpoint& at, Millis timeout) {
-    return check_members(read_members(terminal, at, timeout), wanted);
+  return [wanted = *count](const Endpoint& at, Millis timeout) {
+    return check_members(read_members(at, timeout), wanted);
   };
 }
 
 std::string label_lines(const Json& self) {
-  std::string out;
-  for (const auto& [key, value] : self.at("labels").items())
-    out += key + "=" + value.get<std::string>() + "\n";
-  return out;
+  return joined(self.at("labels").items(), "",
+                [](const auto& label) { return label.key() + "=" + std::string(label.value()) + "\n"; });
 }
 
-int get_labels(Terminal& terminal, const Arguments& arguments) {
-  const Json self = ask(terminal, arguments, {"/v1/self"});
+void get_labels(const Context& cli) {
+  const Json self = ask(cli, {"/v1/self"});
   const Json& labels = self.at("labels");
-  if (arguments.words.size() == 1) {
-    print(terminal, arguments, labels.dump(), "", [&] { return label_lines(self); });
-    return ok;
-  }
-  const std::string& key = arguments.words[1];
+  if (cli.words.size() == 1) return print(cli, labels.dump(), "", [&] { return label_lines(self); });
+  const std::string& key = cli.words[1];
   if (!labels.contains(key)) throw Stop(not_found, "the node has no label " + quote(key));
-  terminal.out << labels.at(key).get<std::string>() << "\n";
-  return ok;
+  cli.out << labels.at(key).get<std::string>() << "\n";
 }
 
 // Reports whether the members that responded agree. Empty for a cluster of one member.
@@ -123,58 +114,101 @@ std::string change_line(const Json& change) {
          text_at(change, "origin") + ")\n";
 }
 
-int check_ready(Terminal& terminal, const Arguments& arguments) {
-  if (!arguments.words.empty()) throw Stop(usage, "--ready checks one node; name it with --addr");
-  const auto why_not = check_health(terminal, api_address(terminal, arguments), "/v1/readyz", ask_timeout);
+void check_ready(const Context& cli) {
+  if (!cli.words.empty()) throw Stop(usage, "--ready checks one node; name it with --addr");
+  const auto why_not = check_health("/v1/readyz", api_address(cli), ask_timeout);
   if (!why_not.empty()) throw Stop(failed, why_not);
-  print(terminal, arguments, R"({"ready":true})", "", [] { return "ready\n"; });
-  return ok;
+  print(cli, R"({"ready":true})", "", [] { return "ready\n"; });
+}
+
+std::string progress_text(const Json& drain) {
+  const auto streams = drain.at("streams").get<std::uint64_t>();
+  return text_at(drain, "state") + ": " + plural(drain.at("in_flight").get<std::uint64_t>(), "request") +
+         (streams == 0 ? "" : " and " + plural(streams, "stream")) + " at the app";
+}
+
+std::string drained_text(const Json& drain) {
+  const auto aborted = drain.value("cut", std::uint64_t{0});
+  return (aborted == 0 ? "drained: the app has no requests left"
+                       : "drained: " + plural(aborted, "request") + " had not finished in time and " +
+                             (aborted == 1 ? "was" : "were") + " aborted, but the app may still work on " +
+                             (aborted == 1 ? "it" : "them")) +
+         "; `ringside drain --cancel` returns the node to the ring";
+}
+
+// Sends `start`, and shows the progress until the node is drained or, with `leaves`, until it no longer
+// responds.
+void follow_drain(const Context& cli, const HttpRequest& start, bool leaves) {
+  const Endpoint api = api_address(cli);
+  std::string body = body_of(fetch(api, start));
+  Progress progress(cli);
+  for (;;) {
+    const Json drain = Json::parse(body);
+    const std::string state = drain.at("state");
+    if (state == "none") {
+      progress.done("");
+      throw Stop(failed, "the drain was cancelled");
+    }
+    if (state == "drained" && !leaves) {
+      progress.done(drained_text(drain));
+      break;
+    }
+    progress.show(progress_text(drain), text_at(drain, "left") + " left");
+    cli.sleep(drain_poll_interval);
+    auto response = attempt([&] { return fetch(api, {"/v1/drain"}); });
+    if (!response && leaves) {
+      progress.done("left: the node accepts no more requests, and its daemon stops");
+      break;
+    }
+    if (!response || response->status != 200) {
+      progress.done("");
+      throw failure_of(response);
+    }
+    body = std::move(response->body);
+  }
+  if (!wants_text(cli)) cli.out << body;
 }
 
 }  // namespace
 
-int status(Terminal& terminal, const Arguments& arguments) {
-  if (arguments.has("--ready")) return check_ready(terminal, arguments);
-  Json all = Json::array({ask(terminal, arguments, {"/v1/self"})});
-  for (const std::string& word : arguments.words) {
-    const auto address = api_endpoint(terminal, arguments, word);
-    if (!address) throw Stop(usage, quote(word) + " is not an API address: " + address.error());
-    all.push_back(Json::parse(body_of(fetch_or_stop(*address, request_for(terminal, {"/v1/self"})))));
+void status(const Context& cli) {
+  if (cli.has("--ready")) return check_ready(cli);
+  Json all = Json::array({ask(cli, {"/v1/self"})});
+  for (const std::string& word : cli.words) {
+    const Endpoint other = api_endpoint(cli, word, quote(word) + " is not an API address: ");
+    all.push_back(Json::parse(body_of(fetch(other, {"/v1/self"}))));
   }
   const Agreement agreement = compare(all);
-  if (!wants_text(arguments))
-    for (const Json& self : all) print(terminal, arguments, api::dump(self), "", {});
+  if (!wants_text(cli))
+    for (const Json& self : all) print(cli, api::dump(self), "", {});
   else if (all.size() > 1)
-    terminal.out << render_self(all.front()) << "\n" << agreement.text;
+    cli.out << render_self(all.front()) << "\n" << agreement.text;
   else
-    terminal.out << render_self(all.front()) << agreement_of(ask(terminal, arguments, {"/v1/cluster"}));
-  return agreement.agrees ? ok : failed;
+    cli.out << render_self(all.front()) << agreement_of(ask(cli, {"/v1/cluster"}));
+  if (!agreement.agrees) throw Stop(failed);
 }
 
-int wait(Terminal& terminal, const Arguments& arguments) {
-  const Endpoint at = api_address(terminal, arguments);
-  const Condition condition = parse_condition(terminal, arguments.get("--for").value_or("ready"));
-  const Millis timeout = arguments.duration("--timeout", Millis{30'000});
-  const Instant deadline = terminal.now() + timeout;
-  for (std::string why_not, printed;; terminal.sleep(poll_interval)) {
-    try {
-      const auto left = std::chrono::ceil<Millis>(deadline - terminal.now());
-      why_not = condition(at, std::clamp(left, Millis{1}, ask_timeout));
-    } catch (const Stop& stop) {  // the node may not have started yet
-      why_not = stop.what();
-    }
-    if (why_not.empty()) return ok;
-    if (std::exchange(printed, why_not) != why_not)
-      terminal.err << "waiting: " << why_not << "\n" << std::flush;
-    if (terminal.now() + poll_interval >= deadline)
+void wait(const Context& cli) {
+  const Endpoint at = api_address(cli);
+  const Condition condition = parse_condition(cli, cli.get("--for").value_or("ready"));
+  const Millis timeout = cli.duration("--timeout", Millis{30'000});
+  const Instant deadline = cli.now() + timeout;
+  for (std::string printed;; cli.sleep(poll_interval)) {
+    const auto left = std::chrono::ceil<Millis>(deadline - cli.now());
+    const auto checked = attempt([&] { return condition(at, std::clamp(left, Millis{1}, ask_timeout)); });
+    // A failed request does not end the wait, because the node may not have started yet.
+    const std::string why_not = checked ? *checked : checked.error().what();
+    if (why_not.empty()) return;
+    if (std::exchange(printed, why_not) != why_not) cli.err << "waiting: " << why_not << "\n" << std::flush;
+    if (cli.now() + poll_interval >= deadline)
       throw Stop(timed_out, "gave up after " + print_duration(timeout) + ": " + why_not);
   }
 }
 
-int labels(Terminal& terminal, const Arguments& arguments) {
-  const std::string& what = arguments.words[0];
-  const std::span<const std::string> words = std::span(arguments.words).subspan(1);
-  if (what == "get" && words.size() <= 1) return get_labels(terminal, arguments);
+void labels(const Context& cli) {
+  const std::string& what = cli.words[0];
+  const std::span<const std::string> words = std::span(cli.words).subspan(1);
+  if (what == "get" && words.size() <= 1) return get_labels(cli);
   if ((what != "set" && what != "rm") || words.empty())
     throw Stop(
         usage,
@@ -189,34 +223,44 @@ int labels(Terminal& terminal, const Arguments& arguments) {
     else
       wanted[word.substr(0, equals)] = word.substr(equals + 1);
   }
-  show(terminal, arguments, {"/v1/self", "PATCH", {{"labels", wanted}}}, "", label_lines);
-  return ok;
+  show(cli, {"/v1/self", "PATCH", {{"labels", wanted}}}, "", label_lines);
 }
 
-int weight(Terminal& terminal, const Arguments& arguments) {
-  const auto wanted = parse_integer(arguments.words[0]);
-  if (!wanted) throw Stop(usage, "the weight must be a whole number, not " + quote(arguments.words[0]));
-  show(terminal, arguments, {"/v1/self", "PATCH", {{"weight", *wanted}}}, "",
+void weight(const Context& cli) {
+  const auto wanted = parse_integer(cli.words[0]);
+  if (!wanted) throw Stop(usage, "the weight must be a whole number, not " + quote(cli.words[0]));
+  show(cli, {"/v1/self", "PATCH", {{"weight", *wanted}}}, "",
        [](const Json& self) { return "the weight is " + text_at(self, "weight") + "; keys are moving\n"; });
-  return ok;
 }
 
-int reload(Terminal& terminal, const Arguments& arguments) {
-  show(terminal, arguments, {"/v1/reload", "POST"}, "", [](const Json& done) {
+void reload(const Context& cli) {
+  show(cli, {"/v1/reload", "POST"}, "", [](const Json& done) {
     std::string out;
     for (const Json& change : done.at("applied")) out += "applied        " + change_line(change);
     for (const Json& change : done.at("needs_restart")) out += "needs restart  " + change_line(change);
     return out.empty() ? "no setting has changed; keys and tokens were read again\n" : out;
   });
-  return ok;
 }
 
-int log_level(Terminal& terminal, const Arguments& arguments) {
-  show(terminal, arguments, {"/v1/log-level", "PUT", {{"level", arguments.words[0]}}}, "",
-       [](const Json& done) {
-         return "the log level is " + text_at(done, "level") + ", it was " + text_at(done, "before") + "\n";
-       });
-  return ok;
+void log_level(const Context& cli) {
+  show(cli, {"/v1/log-level", "PUT", {{"level", cli.words[0]}}}, "", [](const Json& done) {
+    return "the log level is " + text_at(done, "level") + ", it was " + text_at(done, "before") + "\n";
+  });
+}
+
+void drain(const Context& cli) {
+  cli.allow_one_of({"--cancel", "--timeout"});
+  const std::string timeout = print_duration(cli.duration("--timeout", Millis{}));
+  const Json body = cli.has("--timeout") ? Json{{"timeout", timeout}} : Json();
+  if (!cli.has("--cancel")) return follow_drain(cli, {"/v1/drain", "POST", body}, false);
+  body_of(fetch(api_address(cli), {"/v1/drain", "DELETE"}));
+  print(cli, R"({"state":"none"})", "", [] { return "the node is back in the ring\n"; });
+}
+
+void leave(const Context& cli) {
+  const std::string timeout = print_duration(cli.duration("--timeout", Millis{}));
+  const std::string query = cli.has("--timeout") ? "?wait=" + http::percent_encode(timeout) : "";
+  follow_drain(cli, {"/v1/leave" + query, "POST"}, true);
 }
 
 }  // namespace ringside::cli

@@ -13,7 +13,7 @@
 namespace ringside::cli {
 namespace {
 
-// Characters, not bytes: continuation bytes of UTF-8 take no column.
+// Returns the number of characters, not bytes: continuation bytes of UTF-8 take no column.
 std::size_t width(const std::string& text) {
   return static_cast<std::size_t>(std::ranges::count_if(text, [](char c) { return (c & 0xC0) != 0x80; }));
 }
@@ -24,19 +24,16 @@ bool wants_text(const Arguments& arguments) {
   return arguments.get("--output").value_or("table") == "table";
 }
 
-void print(Terminal& terminal, const Arguments& arguments, const std::string& document, std::string_view rows,
+void print(const Context& cli, const std::string& document, std::string_view rows,
            const std::function<std::string()>& text) {
-  if (wants_text(arguments)) {
-    terminal.out << text();
-  } else if (arguments.get("--output") == "json") {
-    terminal.out << document << (document.ends_with('\n') ? "" : "\n");
-  } else {
-    const auto json = Json::parse(document);
-    if (rows.empty())
-      terminal.out << api::dump(json) << "\n";
-    else
-      for (const auto& row : json.at(std::string(rows))) terminal.out << api::dump(row) << "\n";
-  }
+  if (wants_text(cli))
+    cli.out << text();
+  else if (cli.get("--output") == "json")
+    cli.out << document << (document.ends_with('\n') ? "" : "\n");
+  else if (const auto json = Json::parse(document); rows.empty())
+    cli.out << api::dump(json) << "\n";
+  else
+    for (const auto& row : json.at(std::string(rows))) cli.out << api::dump(row) << "\n";
 }
 
 std::string text_at(const Json& object, const char* field) {
@@ -47,9 +44,6 @@ std::string text_at(const Json& object, const char* field) {
 std::string text_or(const Json& object, const char* field, const char* otherwise) {
   return object.contains(field) && !object.at(field).is_null() ? text_at(object, field) : otherwise;
 }
-
-Column::Column(const char* heading, const char* field, const char* otherwise)
-    : Column(heading, [=](const Json& row) { return text_or(row, field, otherwise); }) {}
 
 Column::Cell percent_at(const char* field, int decimals) {
   return [=](const Json& row) { return percent(row.at(field).get<double>(), decimals); };
@@ -84,10 +78,8 @@ std::string table(const std::vector<std::vector<std::string>>& rows) {
   std::string out;
   for (const auto& row : rows) {
     std::string line;
-    for (std::size_t i = 0; i < row.size(); ++i) {
-      line += printable(row[i]);
-      line.append(widths[i] - width(row[i]) + 2, ' ');
-    }
+    for (std::size_t i = 0; i < row.size(); ++i)
+      line += printable(row[i]) + std::string(widths[i] - width(row[i]) + 2, ' ');
     line.erase(line.find_last_not_of(' ') + 1);
     out += line + "\n";
   }
@@ -106,7 +98,7 @@ std::string plural(std::uint64_t count, const std::string& what) {
 
 void take_lines(std::string& buffer, std::string_view piece,
                 const std::function<void(std::string_view)>& line) {
-  const std::size_t known = buffer.size();  // a long line comes in many pieces, and is searched once
+  const std::size_t known = buffer.size();  // these bytes have no newline and are not searched again
   buffer += piece;
   std::size_t begin = 0;
   for (auto end = buffer.find('\n', known); end != buffer.npos; end = buffer.find('\n', begin)) {

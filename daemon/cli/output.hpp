@@ -23,24 +23,25 @@ inline constexpr std::array<std::string_view, 3> output_formats{"table", "json",
 
 // Prints a JSON document in the format of -o: the result of `text`, or JSON. `rows` names the list that
 // jsonl prints line by line; empty: the whole document is one line. Throws if the list is missing.
-void print(Terminal&, const Arguments&, const std::string& document, std::string_view rows,
+void print(const Context&, const std::string& document, std::string_view rows,
            const std::function<std::string()>& text);
 
 // A field of a JSON object as text: a string without its quotes, anything else as JSON. Throws if the field is
 // missing.
 [[nodiscard]] std::string text_at(const Json& object, const char* field);
-// The same, but returns `otherwise` if the field is missing or null, or if `object` is no object.
+// Like text_at(), but returns `otherwise` if the field is missing or null, or if `object` is no object.
 [[nodiscard]] std::string text_or(const Json& object, const char* field, const char* otherwise);
 
 // A column of a table whose rows are JSON objects.
 struct Column {
   using Cell = std::function<std::string(const Json& row)>;
   Column(const char* heading, Cell of_row) : title(heading), cell(std::move(of_row)) {}
-  Column(const char* heading, const char* field, const char* otherwise = "-");  // see text_or()
+  Column(const char* heading, const char* field, const char* otherwise = "-")
+      : Column(heading, [=](const Json& row) { return text_or(row, field, otherwise); }) {}
   const char* title;
   Cell cell;
 };
-[[nodiscard]] Column::Cell percent_at(const char* field, int decimals = 1);  // for a share from 0 to 1
+[[nodiscard]] Column::Cell percent_at(const char* field, int decimals = 1);  // shows 0.5 as a percentage
 [[nodiscard]] std::string table_of(const Json& rows, const std::vector<Column>&);
 
 // Formats columns two spaces apart, without trailing spaces. Control characters, which labels may contain,
@@ -59,17 +60,17 @@ void take_lines(std::string& buffer, std::string_view piece,
 // it prints a line only for each change, so that logs stay short.
 class Progress {
  public:
-  explicit Progress(Terminal& terminal) : terminal_(terminal) {}
-  // Only a new `text` is a change; a new `aside` (the remaining time) is not.
+  explicit Progress(const Terminal& terminal) : terminal_(terminal) {}
+  // Shows `text` and `aside` (the remaining time). A new `aside` alone does not count as a change.
   void show(const std::string& text, std::string_view aside);
-  void done(const std::string& text);  // the last line; empty: ends the line on the terminal, if there is one
+  void done(const std::string& text);  // prints the final line; if empty, only ends the terminal's line
 
  private:
   void overwrite(const std::string& line);
 
-  Terminal& terminal_;
+  const Terminal& terminal_;
   std::string shown_;
-  std::size_t width_ = 0;  // of the line on the terminal
+  std::size_t width_ = 0;  // length of the progress line that the terminal shows
 };
 
 // Creates a file; throws Stop if it exists or cannot be written.

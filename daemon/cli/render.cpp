@@ -7,7 +7,7 @@
 namespace ringside::cli {
 namespace {
 
-// Joins an array of strings.
+// Joins an array of strings with commas. Returns `otherwise` if the array is empty.
 std::string list_or(const Json& list, const char* otherwise) {
   return list.empty() ? otherwise : joined(list.get<std::vector<std::string>>(), ", ");
 }
@@ -50,21 +50,18 @@ std::string render_explanation(const Json& why) {
 
 std::string app_line(const Json& app) {
   if (app.at("address").is_null()) return "none, this node owns no keys";
-  std::string line =
-      text_at(app, "address") + ", " + text_at(app, "state") + " since " + text_at(app, "since");
-  if (app.contains("reason")) line += ": " + text_at(app, "reason");
-  return line;
+  return text_at(app, "address") + ", " + text_at(app, "state") + " since " + text_at(app, "since") +
+         (app.contains("reason") ? ": " + text_at(app, "reason") : "");
 }
 
 std::string health_line(const Json& health) {
   if (health.at("max") == 0) return "not kept";
   const std::string score = text_at(health, "score") + " of " + text_at(health, "max");
-  return health.at("score") == 0
-             ? score + ", good"
-             : score + ": slow, or badly connected; it waits longer before it suspects others";
+  if (health.at("score") == 0) return score + ", good";
+  return score + ": slow, or badly connected; it waits longer before it suspects others";
 }
 
-// Features that are off are left out.
+// Lists the features that are not off.
 std::string features(const Json& all) {
   std::string out;
   for (const auto& [name, how] : all.items())
@@ -76,8 +73,7 @@ std::string features(const Json& all) {
 std::string by_status(const Json& counts) {
   std::string out;
   for (const auto& [status, count] : counts.items())
-    if (count != 0)
-      out += (out.empty() ? "" : ", ") + std::to_string(count.get<std::int64_t>()) + " " + status;
+    if (count != 0) out += (out.empty() ? "" : ", ") + count.dump() + " " + status;
   return out.empty() ? "none" : out;
 }
 
@@ -89,7 +85,7 @@ std::string render_members(const Json& members, bool wide) {
                               {"APP", member_app},
                               {"ADDRESS", "address"},
                               {"KEYS", member_share}};
-  // The kind is only of interest in clusters with Ringpop nodes.
+  // The KIND column is shown only in clusters with Ringpop nodes.
   if (std::ranges::any_of(members,
                           [](const Json& each) { return text_at(each, "kind").starts_with("ringpop"); }))
     columns.emplace_back("KIND", "kind");
@@ -126,16 +122,6 @@ std::string render_lookup(const Json& json, std::size_t wanted) {
     out += "the key stays at " + printable(text_at(json, "stays_at")) +
            " while it is in use, as far as this node knows\n";
   return json.contains("explain") ? out + render_explanation(json.at("explain")) : out;
-}
-
-std::string render_owners(const Json& json) {
-  const auto ring = [](const Json& node) {
-    return node.contains("error") ? "failed: " + text_at(node, "error") : text_or(node, "checksum", "-");
-  };
-  return table_of(json.at("nodes"),
-                  {{"NODE", "name"}, {"OWNER", "owner"}, {"VERSION", "version"}, {"RING", ring}}) +
-         (json.at("agree") == true ? "\nall nodes that answered name the same owner\n"
-                                   : "\nthe nodes disagree\n");
 }
 
 std::string render_ring(const Json& json) {

@@ -10,14 +10,13 @@ namespace ringside::cli {
 
 // `members` is an array. `wide`: with measurements, version and incarnation of each member.
 [[nodiscard]] std::string render_members(const Json& members, bool wide = false);
-// With `wanted` 1 the next owner is shown too, if the JSON has it.
+// Shows `wanted` owners of a key. If `wanted` is 1, also shows the next owner, if the JSON has it.
 [[nodiscard]] std::string render_lookup(const Json& lookup, std::size_t wanted);
-[[nodiscard]] std::string render_owners(const Json& owners);
 [[nodiscard]] std::string render_ring(const Json& ring);
 [[nodiscard]] std::string render_partitions(const Json& partitions);
 [[nodiscard]] std::string render_keys(const Json& keyring);
 [[nodiscard]] std::string render_self(const Json& self);
-// Whether nodes agree, from an array of their /v1/self.
+// The result of comparing the /v1/self responses of several nodes.
 struct Agreement {
   bool agrees = true;
   std::string text;

@@ -1,29 +1,148 @@
-// run: an app together with its daemon.
-#include "daemon/run/run.hpp"
+// run: starts an app together with its daemon, and supervises both.
+#include <sys/prctl.h>
 
-#include <unistd.h>
-
+#include <algorithm>
+#include <array>
 #include <csignal>
 #include <filesystem>
-#include <span>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/cli/cli.hpp"
-#include "daemon/run/plan.hpp"
-#include "daemon/run/ports.hpp"
+#include "daemon/run/process.hpp"
 #include "daemon/run/slots.hpp"
 #include "daemon/security/secret.hpp"
 
 namespace ringside::cli {
 namespace {
 
-// The instances on this machine that discover each other: those with the same app-id or, without one, those
-// started in the same folder. `group` distinguishes folders of the same name by their paths.
-struct InstanceGroup {
-  std::string app_id, group;
+using run::Child;
+
+// How long to wait for the processes of a killed app to end and be reaped by their parents.
+constexpr auto group_end_time = std::chrono::seconds(1);
+
+// SIGTERM and SIGINT stop the daemon and then the app. The others, except SIGCHLD, are passed on.
+constexpr std::array supervised_signals{SIGCHLD, SIGTERM, SIGINT,  SIGHUP,
+                                        SIGQUIT, SIGUSR1, SIGUSR2, SIGWINCH};
+
+// Runs a daemon and an app as Supervisor decides. Owns the processes, the signals and the clock. One thread.
+// Can be process 1 of a container. `slot`, if not null, keeps the daemon's seeds up to date.
+class Runner {
+ public:
+  Runner(const run::Command& daemon, const run::Command& app, const run::Supervisor::Settings& settings,
+         run::Slot* slot, std::ostream& err)
+      : daemon_command_(daemon), app_command_(app), supervisor_(settings), slot_(slot), err_(err) {}
+
+  // Returns when both have ended: the app's exit code, 128 + n if signal n ended it, 126 or 127 if it could
+  // not be started, 125 if the daemon failed.
+  int supervise() {
+    const run::Descriptor signals = run::take_signals(supervised_signals);
+    // Orphans of the app become children of this process, so that they end with the app and are collected.
+    ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+    step(&run::Supervisor::start);
+    while (!code_) wait(signals);
+    if (app_ != 0) run::signal_group(app_, SIGKILL);
+    return *code_;
+  }
+
+ private:
+  void wait(const run::Descriptor& signals) {
+    std::array<pollfd, 2> sources{pollfd{signals.get(), POLLIN, 0},
+                                  {slot_ == nullptr ? -1 : slot_->watch(), POLLIN, 0}};
+    run::poll_until(sources, std::min(supervisor_.next_deadline(), group_deadline_));
+    if (sources[0].revents != 0)
+      run::read_signals(signals, std::bind_front(&Runner::on_end, this),
+                        [this](int number) { step(&run::Supervisor::on_signal, number); });
+    if (sources[1].revents != 0) {
+      slot_->drain_watch();
+      slot_->write_seeds();
+    }
+    if (group_deadline_ <= Clock::now()) app_is_gone();
+    if (supervisor_.next_deadline() <= Clock::now()) step(&run::Supervisor::on_deadline);
+  }
+
+  void on_end(pid_t pid, run::End end) {
+    if (pid == daemon_) {
+      daemon_ = 0;
+      step(&run::Supervisor::on_ended, Child::daemon, end);
+    } else if (pid == app_) {
+      app_end_ = end;
+    }
+    if (app_end_) end_of_app();
+  }
+
+  // The app has ended when all processes of its group have: a shell that gets SIGTERM does not wait for the
+  // program that it runs. Processes that have not been told to end are killed.
+  void end_of_app() {
+    if (!run::group_lives(app_)) return app_is_gone();
+    if (!app_stopping_) kill_app();
+    if (app_killed_ && group_deadline_ == never) group_deadline_ = Clock::now() + group_end_time;
+  }
+
+  void kill_app() {
+    app_stopping_ = app_killed_ = true;
+    run::signal_group(app_, SIGKILL);
+  }
+
+  void app_is_gone() {
+    app_ = 0;
+    group_deadline_ = never;
+    step(&run::Supervisor::on_ended, Child::app, *std::exchange(app_end_, std::nullopt));
+  }
+
+  // Passes one input to the supervisor, and performs the actions that it returns.
+  void step(auto input, auto... values) {
+    run::Outbox out;
+    (supervisor_.*input)(Clock::now(), values..., out);
+    for (const run::Action& action : out)
+      std::visit([this](const auto& each) { this->perform(each); }, action);
+  }
+
+  void perform(const run::Start& start) {
+    const bool is_daemon = start.child == Child::daemon;
+    const run::Command& command = is_daemon ? daemon_command_ : app_command_;
+    const auto started = run::start_process(command);
+    if (!started) {
+      perform(run::Say{command.words.front() + " cannot be started: " + started.error().message()});
+      return step(&run::Supervisor::on_ended, start.child, run::End{run::code_of(started.error()), false});
+    }
+    (is_daemon ? daemon_ : app_) = *started;
+    if (!is_daemon) app_stopping_ = app_killed_ = false;
+  }
+
+  void perform(const run::Signal& signal) {
+    if (signal.child == Child::daemon && daemon_ != 0) ::kill(daemon_, signal.number);
+    if (signal.child == Child::daemon || app_ == 0) return;
+    if (signal.number == SIGKILL) {
+      kill_app();
+      if (app_end_) end_of_app();
+      return;
+    }
+    app_stopping_ = app_stopping_ || signal.number == SIGTERM;
+    ::kill(signal.number == SIGTERM ? -app_ : app_, signal.number);  // SIGTERM goes to the whole group
+  }
+
+  void perform(const run::Say& say) { err_ << "ringside: " << say.text << "\n" << std::flush; }
+
+  void perform(const run::Exit& exit) { code_ = exit.code; }
+
+  const run::Command& daemon_command_;
+  const run::Command& app_command_;
+  run::Supervisor supervisor_;
+  run::Slot* slot_;
+  std::ostream& err_;
+  pid_t daemon_ = 0, app_ = 0;
+  bool app_stopping_ = false;  // the app was told to exit
+  bool app_killed_ = false;
+  std::optional<run::End> app_end_;  // how the app's first process ended, while others of its group still run
+  // A dead process belongs to the group until its parent collects it. The parent may be another process, so
+  // the wait is limited.
+  Instant group_deadline_ = never;
+  std::optional<int> code_;
 };
 
-InstanceGroup group_of(const std::string& app_id) {
+// Returns the app id, and the group in which this machine's instances find each other: the app id or, without
+// one, the current folder. The group distinguishes folders of the same name by their paths.
+std::pair<std::string, std::string> app_id_and_group(const std::string& app_id) {
   if (!app_id.empty()) return {app_id, app_id};
   std::error_code ignored;
   const auto folder = std::filesystem::current_path(ignored);
@@ -32,32 +151,30 @@ InstanceGroup group_of(const std::string& app_id) {
   return {id, id + "-" + security::hex(std::span(digest).first<4>())};
 }
 
-void print_start(Terminal& terminal, const std::string& app_id, const run::Plan& plan,
+void print_start(const Context& cli, const std::string& app_id, const run::Plan& plan,
                  const run::Slot* slot) {
-  terminal.err << "ringside: " << plan.name << ", an instance of " << app_id << "; API " << plan.api
-               << ", peers " << plan.peer << ", app " << plan.app
-               << (plan.dapr.empty() ? "" : ", for Dapr's SDKs " + plan.dapr) << "\n";
+  cli.err << "ringside: " << plan.name << ", an instance of " << app_id << "; API " << plan.api << ", peers "
+          << plan.peer << ", app " << plan.app << plan.note << "\n";
   if (slot != nullptr) {
     std::string others;
     for (const auto& instance : slot->instances())
       if (instance.slot != slot->number())
         others += (others.empty() ? "" : ", ") + instance.name + " (" + instance.peer + ")";
-    terminal.err << "ringside: other instances of " << app_id
-                 << " on this machine: " << (others.empty() ? "none yet" : others) << "\n";
+    cli.err << "ringside: other instances of " << app_id
+            << " on this machine: " << (others.empty() ? "none yet" : others) << "\n";
   }
-  terminal.err << "ringside: to see who owns a key: ringside lookup KEY --addr " << plan.api << "\n"
-               << std::flush;
+  cli.err << "ringside: to see who owns a key: ringside lookup KEY --addr " << plan.api << "\n" << std::flush;
 }
 
 }  // namespace
 
-int run_with_app(Terminal& terminal, const Arguments& arguments) {
-  if (arguments.command.empty())
+void run_with_app(const Context& cli) {
+  if (cli.command.empty())
     throw Stop(
         usage,
         "missing argument; usage: ringside run [FLAGS] -- CMD..., e.g. ringside run -- python3 app.py");
-  const config::Loaded loaded = load_settings(terminal, arguments.rest);
-  const auto [id, group] = group_of(arguments.get("--app-id").value_or(loaded.config.app.id));
+  const config::Loaded loaded = load_settings(cli, cli.rest);
+  const auto [id, group] = app_id_and_group(cli.get("--app-id").value_or(loaded.config.app.id));
   if (id.empty() || id.front() == '.' || run::as_name(id, limits::name_bytes) != id)
     throw Stop(usage,
                "--app-id takes 1 to 63 letters, digits, '.', '_' or '-', not beginning with a dot, not '" +
@@ -65,35 +182,36 @@ int run_with_app(Terminal& terminal, const Arguments& arguments) {
 
   // Where no file can be written, as in some containers, instances on this machine do not find each other and
   // nothing is stored. Everything else works.
-  auto slot = run::Slot::take(terminal.environment, group);
+  auto slot = run::Slot::take(cli.environment, group);
   std::string data_dir;
   if (!slot) {
-    terminal.err << "ringside: other instances on this machine are not found: " << slot.error() << "\n";
-  } else if (run::uses_slot_folder(loaded)) {
-    const auto folder = run::state_folder(terminal.environment, group, slot->number());
+    cli.err << "ringside: other instances on this machine are not found: " << slot.error() << "\n";
+  } else if (!run::is_set(loaded, "node.data_dir")) {
+    const auto folder = run::state_folder(cli.environment, group, slot->number());
     if (folder)
       data_dir = *folder;
     else
-      terminal.err << "ringside: nothing is stored for the next start: " << folder.error() << "\n";
+      cli.err << "ringside: nothing is stored for the next start: " << folder.error() << "\n";
   }
-  run::Slot* const found_by = slot && run::uses_local_seeds(loaded) ? &*slot : nullptr;
+  // The other instances on this machine are the seeds, unless the user has set some.
+  run::Slot* const found_by = slot && !run::is_set(loaded, "join.seeds") ? &*slot : nullptr;
   const auto is_free = [&](std::uint16_t port) {
     return run::port_is_free(port) && (!slot || slot->reserve(port));
   };
-  const auto plan = value_of(
-      run::make_plan({arguments.rest, loaded, terminal.environment, id, group, run::host_name(),
-                      slot ? slot->number() : 1, found_by != nullptr ? found_by->seeds_file() : "", data_dir},
-                     {is_free, run::free_port}));
-  if (slot) slot->announce({0, plan.name, found_by != nullptr ? plan.peer : "", plan.api, ::getpid()});
-  if (found_by != nullptr) found_by->write_seeds(found_by->instances());
-  print_start(terminal, id, plan, found_by);
+  const auto plan =
+      plan_instance({cli.rest, loaded, cli.environment, id, group, run::host_name(),
+                     slot ? slot->number() : 1, found_by != nullptr ? found_by->seeds_file() : "", data_dir},
+                    {is_free, run::free_port});
+  if (slot) slot->announce(plan.name, found_by != nullptr ? plan.peer : "", plan.api);
+  if (found_by != nullptr) found_by->write_seeds();
+  print_start(cli, id, plan, found_by);
 
-  run::Command daemon{{run::own_program(), "agent"}, terminal.environment, SIGTERM};
+  run::Command daemon{{run::own_program(), "agent"}, cli.environment, SIGTERM};
   daemon.words.insert(daemon.words.end(), plan.daemon_arguments.begin(), plan.daemon_arguments.end());
-  const run::Command app{arguments.command, plan.app_environment, SIGTERM};
-  const config::Config& config = loaded.config;
-  return run::run_both(daemon, app, {arguments.has("--restart"), config.drain.timeout, config.app.grace},
-                       found_by, terminal.err);
+  const run::Command app{cli.command, plan.app_environment, SIGTERM};
+  const run::Supervisor::Settings settings{cli.has("--restart"), loaded.config.drain.timeout,
+                                           loaded.config.app.grace};
+  throw Stop(Exit{Runner(daemon, app, settings, found_by, cli.err).supervise()});
 }
 
 }  // namespace ringside::cli

@@ -2,10 +2,7 @@
 // members through one member.
 #include <sys/stat.h>
 
-#include <algorithm>
-#include <tuple>
-
-#include "daemon/cli/api_client.hpp"
+#include "daemon/cli/http_client.hpp"
 #include "daemon/cli/render.hpp"
 #include "daemon/config/syntax.hpp"
 #include "daemon/security/certificate.hpp"
@@ -16,18 +13,14 @@
 namespace ringside::cli {
 namespace {
 
-// The name becomes a file name, so it must not begin with a dot.
-bool is_node_name(const std::string& text) {
-  return !text.empty() && text.front() != '.' && config::check_name(text).empty();
+void write_file(const Context& cli, const std::string& path, const std::string& text, mode_t mode) {
+  write_new(path, text, mode);
+  cli.out << path << "\n";
 }
 
-int write_identity(Terminal& terminal, const std::string& stem, const security::Identity& made) {
-  for (const auto& [path, text, mode] : {std::tuple{stem + "-key.pem", made.key, mode_t{0600}},
-                                         {stem + ".pem", made.certificate, mode_t{0644}}}) {
-    write_new(path, text, mode);
-    terminal.out << path << "\n";
-  }
-  return ok;
+void write_identity(const Context& cli, const std::string& stem, const security::Identity& made) {
+  write_file(cli, stem + "-key.pem", made.key, 0600);
+  write_file(cli, stem + ".pem", made.certificate, 0644);
 }
 
 security::ClusterKey read_single_key(const std::string& file) {
@@ -38,13 +31,15 @@ security::ClusterKey read_single_key(const std::string& file) {
   return keys->front();
 }
 
-bool is_key_id(std::string_view text) {
-  return text.size() == 8 && text.find_first_not_of("0123456789abcdef") == text.npos;
+// Returns the id of a cluster key. `text` is the id itself or the path of the key's file.
+std::string key_id(const std::string& text) {
+  const bool is_id = text.size() == 8 && text.find_first_not_of("0123456789abcdef") == text.npos;
+  return is_id ? text : read_single_key(text).id;
 }
 
-ApiCall install_call(Terminal& terminal, const Arguments& arguments) {
-  const auto key = read_single_key(arguments.words[1]);
-  const Endpoint api = api_address(terminal, arguments);
+HttpRequest install_call(const Context& cli) {
+  const auto key = read_single_key(cli.words[1]);
+  const Endpoint api = api_address(cli);
   if (!api.tls && !api.address.is_loopback())
     throw Stop(usage, "the key would be readable on its way to " + api.address.to_string() +
                           "; use https://, or run this on the node's own host");
@@ -53,67 +48,64 @@ ApiCall install_call(Terminal& terminal, const Arguments& arguments) {
 
 // Writes the secret to standard output or to a new file. A file that already has a secret is left unchanged,
 // so that a service can run the command at each start.
-int write_secret(Terminal& terminal, const Arguments& arguments, const std::string& text) {
-  const auto file = arguments.get("--to");
+void write_secret(const Context& cli, const std::string& text) {
+  const auto file = cli.get("--to");
   struct stat there{};
-  if (!file) {
-    terminal.out << text;
-  } else if (::stat(file->c_str(), &there) != 0) {
-    write_new(*file, text, 0600);
-    terminal.out << *file << "\n";
-  } else if (there.st_size == 0) {
+  if (!file)
+    cli.out << text;
+  else if (::stat(file->c_str(), &there) != 0)
+    write_file(cli, *file, text, 0600);
+  else if (there.st_size == 0)
     throw Stop(failed, *file + " exists and is empty; remove it");
-  }
-  return ok;
 }
 
 }  // namespace
 
-int keygen(Terminal& terminal, const Arguments& arguments) {
-  return write_secret(terminal, arguments, security::new_key_text());
+void keygen(const Context& cli) {
+  write_secret(cli, security::new_key_text());
 }
 
-int token(Terminal& terminal, const Arguments& arguments) {
-  if (arguments.words[0] != "new") throw Stop(usage, "use `ringside token new [--role app|read|ops]`");
-  const std::string role = arguments.get("--role").value_or("app");
+void token(const Context& cli) {
+  if (cli.words[0] != "new") throw Stop(usage, "use `ringside token new [--role app|read|ops]`");
+  const std::string role = cli.get("--role").value_or("app");
   if (role != "app" && role != "read" && role != "ops")
     throw Stop(usage, "--role is app, read or ops, not '" + role + "'");
-  return write_secret(terminal, arguments, (role == "app" ? "" : role + " ") + security::new_token() + "\n");
+  write_secret(cli, (role == "app" ? "" : role + " ") + security::new_token() + "\n");
 }
 
-int cert(Terminal& terminal, const Arguments& arguments) {
-  const bool is_ca = arguments.words[0] == "ca";
-  if ((!is_ca && arguments.words[0] != "node") || arguments.words.size() != (is_ca ? 1U : 2U))
+void cert(const Context& cli) {
+  const bool is_ca = cli.words[0] == "ca";
+  if ((!is_ca && cli.words[0] != "node") || cli.words.size() != (is_ca ? 1U : 2U))
     throw Stop(usage, "use `ringside cert ca` or `ringside cert node NAME`");
-  const auto days = static_cast<int>(arguments.number("--days", is_ca ? 3650 : 365, 1, 36'500));
-  const std::string folder = arguments.get("--folder").value_or(".") + "/";
-  if (is_ca) return write_identity(terminal, folder + "ca", security::make_authority("ringside", days));
-  const std::string& name = arguments.words[1];
-  if (!is_node_name(name))
+  const auto days = static_cast<int>(cli.number("--days", is_ca ? 3650 : 365, 1, 36'500));
+  const std::string folder = cli.get("--folder").value_or(".") + "/";
+  if (is_ca) return write_identity(cli, folder + "ca", security::make_authority("ringside", days));
+  const std::string& name = cli.words[1];
+  // The name becomes a file name, so it must not begin with a dot.
+  if (name.empty() || name.front() == '.' || !config::check_name(name).empty())
     throw Stop(usage, "'" + name + "' is not a valid node.name: 1 to 63 letters, digits, '.', '_' or '-'");
   const auto certificate = security::read_public_file(folder + "ca.pem");
   if (!certificate) throw Stop(failed, certificate.error() + "; `ringside cert ca` creates it");
   const auto key = value_of(security::read_secret_file(folder + "ca-key.pem"), failed);
   const auto made = value_of(security::make_member({certificate->text, key.text}, name, days), failed);
-  return write_identity(terminal, folder + name, made);
+  write_identity(cli, folder + name, made);
 }
 
-int keys(Terminal& terminal, const Arguments& arguments) {
-  const std::string& what = arguments.words[0];
+void keys(const Context& cli) {
+  const std::string& what = cli.words[0];
   const bool known = what == "list" || what == "install" || what == "use" || what == "remove";
-  if (!known || arguments.words.size() != (what == "list" ? 1U : 2U))
+  if (!known || cli.words.size() != (what == "list" ? 1U : 2U))
     throw Stop(
         usage,
         "use `ringside keys list`, or `ringside keys install|use|remove` with the file or id of a key");
-  const auto id = [&] {
-    return is_key_id(arguments.words[1]) ? arguments.words[1] : read_single_key(arguments.words[1]).id;
-  };
-  const ApiCall call = what == "list"      ? ApiCall{"/v1/keyring"}
-                       : what == "install" ? install_call(terminal, arguments)
-                       : what == "use"     ? ApiCall{"/v1/keyring/primary", "PUT", {{"id", id()}}}
-                                           : ApiCall{"/v1/keyring/" + id(), "DELETE"};
-  const Json nodes = show(terminal, arguments, call, "nodes", render_keys).at("nodes");
-  return std::ranges::all_of(nodes, [](const Json& node) { return node.at("ok") == true; }) ? ok : failed;
+  const HttpRequest call = what == "list"      ? HttpRequest{"/v1/keyring"}
+                           : what == "install" ? install_call(cli)
+                           : what == "use"
+                               ? HttpRequest{"/v1/keyring/primary", "PUT", {{"id", key_id(cli.words[1])}}}
+                               : HttpRequest{"/v1/keyring/" + key_id(cli.words[1]), "DELETE"};
+  const Json done = show(cli, call, "nodes", render_keys);
+  for (const Json& node : done.at("nodes"))
+    if (node.at("ok") != true) throw Stop(failed);
 }
 
 }  // namespace ringside::cli

@@ -3,8 +3,8 @@
 #include <cstdint>
 
 #include "daemon/base/hex.hpp"
-#include "daemon/config/options.hpp"
 #include "daemon/config/show.hpp"
+#include "daemon/config/webhooks.hpp"
 
 namespace ringside::config {
 namespace {
@@ -32,7 +32,7 @@ const char* tls(const Config& config) {
 std::string digest(const Config& config) {
   std::string shared;
   for (const Option& option : options())
-    if (!option.per_member) shared += std::string(option.path) + ": " + show_value(option, config) + "\n";
+    if (option.is_shared()) shared += std::string(option.path) + ": " + show_value(option, config) + "\n";
   return hex(fnv(shared), 16);
 }
 
@@ -52,13 +52,29 @@ std::vector<std::pair<std::string, std::string>> features(const Config& config) 
           {"proxy_protocol", on(config.ingress.proxy_protocol)},
           {"tchannel", on(!config.listen.tchannel.empty())},
           {"telemetry", on(!config.listen.telemetry.empty())},
-          {"dapr", on(!config.listen.dapr.empty())},
+          {std::string(adapter_name), on(!adapter_addresses(config).empty())},
           {"https", on(!config.listen.tls.cert.empty())},
           {"metrics", on(observability.metrics)},
           {"webhooks", on(!config.events.webhooks.empty())},
           {"statsd", on(!observability.statsd.address.empty() || !observability.statsd.file.empty())},
           {"access_log", on(!observability.access_log.file.empty())},
           {"dev", on(config.dev)}};
+}
+
+routes::Callbacks callbacks_of(const Config& config) {
+  using routes::Callback;
+  routes::Callbacks all;
+  if (!config.state.store.empty() && !config.app.alarm_path.empty())
+    all.push_back(Callback::at("app.alarm_path", config.app.alarm_path));
+  if (!config.drain.app_path.empty()) all.push_back(Callback::at("drain.app_path", config.drain.app_path));
+  for (const Webhook& hook : config.events.webhooks)
+    if (const auto url = parse_webhook_url(hook.url); url && url->at_app())
+      all.push_back(Callback::at("events.webhooks", url->path));
+  if (!adapter_addresses(config).empty()) {
+    all.push_back(Callback::below(adapter_option, adapter_folder));
+    all.push_back(Callback::below(adapter_option, routes::actors_folder));
+  }
+  return all;
 }
 
 }  // namespace ringside::config

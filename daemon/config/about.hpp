@@ -1,5 +1,5 @@
-// A summary of a configuration: a digest that tells whether two nodes have the same settings, and the enabled
-// features. Pure.
+// What follows from a configuration: a digest that tells whether two nodes have the same settings, the
+// enabled features, and the paths of the app that are callbacks (routes/callbacks.hpp). Pure.
 #pragma once
 
 #include <string>
@@ -7,14 +7,19 @@
 #include <vector>
 
 #include "daemon/config/config.hpp"
+#include "daemon/routes/callbacks.hpp"
 
 namespace ringside::config {
 
-// 16 hex digits, equal if all settings are equal except those of one member (Option::per_member), whatever their
-// source. Not resistant to deliberate collisions.
+// Returns a hash, in 16 hex digits, of the settings that members should agree on (see Option::is_shared),
+// whatever their source. Not resistant to deliberate collisions.
 [[nodiscard]] std::string digest(const Config&);
 
 // Names of features and their state: "on", "off", or a value of the option.
 [[nodiscard]] std::vector<std::pair<std::string, std::string>> features(const Config&);
+
+// Returns the app's callbacks; a reload does not change them. The callback of routes::actors_folder comes
+// last, so any other callback that matches a request takes precedence.
+[[nodiscard]] routes::Callbacks callbacks_of(const Config&);
 
 }  // namespace ringside::config

@@ -5,7 +5,7 @@
 #include "daemon/base/address.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
-#include "daemon/config/callbacks.hpp"
+#include "daemon/config/about.hpp"
 #include "daemon/config/sources.hpp"
 
 namespace ringside::config {
@@ -50,7 +50,7 @@ class ClashFinder {
   void listeners() {
     const Setting peer = setting("listen.peer"), app = setting("app.address");
     const auto all =
-        addresses_of({"listen.api", "listen.ingress", "listen.tchannel", "listen.telemetry", "listen.dapr"});
+        addresses_of({"listen.api", "listen.ingress", "listen.tchannel", "listen.telemetry", adapter_option});
     const auto check_port = [&](const Setting& one, const Setting& other) {
       if (!same_socket(one.value, other.value)) return;
       if (one.path == other.path)
@@ -120,7 +120,8 @@ class ClashFinder {
               "ringside token new > ring_token && chmod 600 ring_token, then --api-token-file ring_token");
     for (const auto& own : config_.listen.tchannel)
       check("listen.tchannel", own, "encryption or token", "listen on 127.0.0.1");
-    for (const auto& own : config_.listen.dapr) check("listen.dapr", own, "a token", "listen on 127.0.0.1");
+    for (const auto& own : adapter_addresses(config_))
+      check(adapter_option, own, "a token", "listen on 127.0.0.1");
     const bool protects = security.tls.mode == TlsMode::certs ||
                           (security.tls.mode == TlsMode::automatic && !security.cluster_key_file.empty());
     if (!protects)
@@ -130,8 +131,8 @@ class ClashFinder {
   }
 
   void app() {
-    if (!config_.listen.dapr.empty() && config_.state.store.empty())
-      problem("listen.dapr", "actors keep their state in state.store, which is not set",
+    if (!adapter_addresses(config_).empty() && config_.state.store.empty())
+      problem(adapter_option, "actors keep their state in state.store, which is not set",
               "set state.store to file, or to a database for several machines");
     if (config_.app.protocol == AppProtocol::http1) return;
     const Setting protocol = setting("app.protocol");
@@ -149,7 +150,7 @@ class ClashFinder {
               "name the load balancers in ingress.trusted");
   }
 
-  // A route whose own path is a callback could serve no request.
+  // Reports routes whose own path is a callback, because they could serve no request.
   void callbacks() {
     for (const routes::Callback& callback : callbacks_of(config_)) {
       for (std::size_t i = 0; i < config_.routes.size(); ++i) {
@@ -180,9 +181,10 @@ class ClashFinder {
     if (config_.node.weight != 1)
       refuse(setting("node.weight"), "a weight is sent as a label, and " + ringpop + "drops labels",
              "leave the weight at 1");
-    if (!config_.listen.dapr.empty())
-      refuse({"listen.dapr", config_.listen.dapr.front()},
-             "actor types are sent as a label, and " + ringpop + "drops labels", "leave listen.dapr out");
+    if (!adapter_addresses(config_).empty())
+      refuse({adapter_option, adapter_addresses(config_).front()},
+             "actor types are sent as a label, and " + ringpop + "drops labels",
+             "leave " + std::string(adapter_option) + " out");
     if (config_.ring.points != limits::ringpop_points)
       refuse(setting("ring.points"), ringpop + "has 100 points a member, and owners would differ",
              "leave ring.points at 100");
@@ -204,7 +206,7 @@ class ClashFinder {
       clash(file, address, "statistics go to one place only", "leave one of them out");
   }
 
-  // `longer` and `shorter` are paths of durations.
+  // Reports a conflict if the duration option `longer` is less than the option `shorter`.
   void require_at_least(const std::string& longer, const std::string& shorter, const std::string& reason) {
     if (*parse_duration(text_of(longer, config_)) < *parse_duration(text_of(shorter, config_)))
       clash(setting(longer), setting(shorter), reason, "raise " + longer + " or lower " + shorter);

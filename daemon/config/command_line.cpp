@@ -12,7 +12,7 @@ namespace {
 
 namespace po = boost::program_options;
 
-// `name` is "--owners" or "-n".
+// Returns the flag with this long or short name ("--owners", "-n"), or null.
 const Flag* find_flag(std::span<const Flag> flags, const std::string& name) {
   const auto found = std::ranges::find_if(flags, [&](const Flag& flag) {
     return name == flag.name || (flag.letter != 0 && name == std::string{'-', flag.letter});

@@ -24,8 +24,8 @@ struct Flag {
 // A word, or a flag with its value.
 struct Token {
   const Flag* flag = nullptr;        // null: a word or an unknown flag
-  std::string name;                  // of the flag as written, "-n"; empty: a word
-  std::optional<std::string> value;  // of the flag; may be missing although the flag needs one
+  std::string name;                  // the flag's name as written, "-n"; empty: a word
+  std::optional<std::string> value;  // the flag's value; may be missing although the flag needs one
   std::vector<std::string> written;  // the one or two arguments that it consists of
 };
 
@@ -34,8 +34,8 @@ struct CommandLine {
   std::vector<std::string> after_dashes;  // the arguments after --
 };
 
-// Tokens point into `flags`. The only error is a value for a flag that takes none. Unknown flags and missing
-// values are left to the caller, which can report all of them.
+// Splits the arguments into tokens, which point into `flags`. The only error is a value for a flag that takes
+// none. Unknown flags and missing values are left to the caller, which can report all of them.
 [[nodiscard]] Result<CommandLine, std::string> parse_command_line(std::span<const Flag> flags,
                                                                   std::span<const std::string> arguments);
 

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -44,7 +45,7 @@ struct Webhook {
 };
 
 struct GossipSettings : swim::Settings {
-  GossipProfile profile = GossipProfile::ringside;  // load() applies it to the settings that are no options
+  GossipProfile profile = GossipProfile::ringside;  // a preset for the settings that have no option
 };
 
 // The app beside this node. Everything but the limits can also be registered at run time (PUT /v1/app).
@@ -74,6 +75,11 @@ struct AppSettings {
 
 inline constexpr const char* dapr_address = "127.0.0.1:3500";  // the default address of Dapr's SDKs
 
+// The rest of the daemon knows Dapr only as "the adapter", by these names and by adapter_addresses().
+inline constexpr std::string_view adapter_name = "dapr";
+inline constexpr std::string_view adapter_option = "listen.dapr";
+inline constexpr std::string_view adapter_folder = "/dapr/";  // app paths only ringside may call
+
 struct Config {
   std::string cluster = "ringside";  // Ringpop's `app` in join and ping
   struct {
@@ -85,10 +91,10 @@ struct Config {
   struct {
     std::vector<std::string> api{"127.0.0.1:7600"};  // host:port, https://host:port or unix:/path
     std::string peer = "127.0.0.1:7601";             // host:port
-    std::vector<std::string> ingress;                // as api; requests to apps only, no API
+    std::vector<std::string> ingress;                // written like `api`; requests to apps only, no API
     std::vector<std::string> tchannel;               // host:port or unix:/path; empty: no TChannel calls
-    std::vector<std::string> telemetry;              // as api; health pages and metrics only
-    std::vector<std::string> dapr;                   // as api; the API of Dapr for actors, HTTP and gRPC
+    std::vector<std::string> telemetry;              // written like `api`; health pages and metrics only
+    std::vector<std::string> dapr;                   // written like `api`; Dapr's actor API, HTTP and gRPC
     struct {
       std::string cert;  // PEM files; for all https:// addresses
       std::string key;
@@ -99,7 +105,7 @@ struct Config {
     std::vector<std::string> seeds;  // host:port, dns://name:port, srv://name, file:path
     Millis refresh{30'000};          // how often seeds are looked up again
     bool alone = false;              // serve although no seed has answered
-    int min_members = 1;             // serve only when the ring has seen this many
+    int min_members = 1;             // serve only once the ring has had this many members
     Millis timeout{0};               // exit if no seed has answered by then; 0: never
   } join;
   GossipSettings gossip;
@@ -117,33 +123,33 @@ struct Config {
   } ingress;
   std::vector<routes::Rule> routes;  // for requests on listen.ingress; the first match wins
   struct {
-    Millis timeout{60'000};       // until the response head
-    Millis idle_timeout{60'000};  // between two pieces of a body
+    Millis timeout{60'000};       // longest wait for the response head
+    Millis idle_timeout{60'000};  // longest pause between two pieces of a body
     int max_hops = 2;
     ForwardCheck check = ForwardCheck::key;       // what the receiver checks
     WithoutKey without_key = WithoutKey::refuse;  // handling of a TChannel call without `sk`
     UpgradeOnMove upgrade_on_move = UpgradeOnMove::close;
     struct {
       int max = 2;
-      Percent budget{20};        // share of a worker's requests, over ten seconds
+      Percent budget{20};        // most retries, as a share of a worker's requests in ten seconds
       Millis backoff{25};        // delay before the first retry, jittered to 50-100%; 0: none
       Millis backoff_max{1000};  // the delay doubles up to this
       std::int64_t buffer = limits::replay_bytes;  // body bytes kept until the request is accepted
     } retry;
     struct {
       int failures = 5;   // consecutive failures that open the breaker; 0: never opens
-      Millis open{1000};  // between two probes
+      Millis open{1000};  // time between two probes while the breaker is open
     } breaker;
     int in_flight = 1024;                            // active requests, per worker
     int in_flight_per_owner = 256;                   // requests without a response head, per owner and worker
-    int queue_per_key = 64;                          // the same at the owner, per key and worker
+    int queue_per_key = 64;                          // unanswered requests at the owner, per key and worker
     Millis queue_wait{50};                           // maximum wait for app.max_concurrency
     int streams = 10'000;                            // replies that last longer than a second, per worker
     std::int64_t body_max = std::int64_t{64} << 30;  // bytes
   } forward;
   struct {
     std::string store;                   // file, file:/path or postgres://...; empty: no state is kept
-    Millis fsync{1000};                  // files only: a power failure may lose this period; 0: nothing
+    Millis fsync{1000};                  // interval of syncs of a file store; 0: before each response
     std::int64_t memory = 64 << 20;      // bytes of values that are kept in memory
     std::int64_t value_max = 1 << 20;    // bytes of one value
     Millis ttl{0};                       // lifetime of an unchanged value; 0: unlimited
@@ -164,10 +170,10 @@ struct Config {
   int workers = 0;   // 0: one per core
   bool dev = false;  // enables fault injection (/v1/faults)
   struct {
-    Millis timeout{30'000};    // for active requests to end
+    Millis timeout{30'000};    // time for active requests to end
     Millis notice{1'000};      // minimum time of full service after the announcement
     std::string app_path;      // path of a POST that tells the app which keys it loses; empty: none
-    Millis app_timeout{5000};  // for the app's response; the keys do not move until then
+    Millis app_timeout{5000};  // time for the app to answer that POST; keys move afterwards
     bool app_first = false;    // a leaving node waits until its app has ended
     GoodbyeStatus status = GoodbyeStatus::leave;
   } drain;
@@ -177,7 +183,7 @@ struct Config {
     std::string cluster_key_file;          // keys that all members share; empty: none
     struct {
       TlsMode mode = TlsMode::automatic;
-      PlainPeers plain = PlainPeers::refuse;  // use of plain connections
+      PlainPeers plain = PlainPeers::refuse;  // whether members may connect without TLS
       std::string ca;                         // PEM files, with mode certs
       std::string cert;
       std::string key;
@@ -196,19 +202,24 @@ struct Config {
       LogFormat format = LogFormat::text;
     } log;
     struct {
-      std::string file;  // appended to; "-": standard output; empty: none
+      std::string file;  // lines are appended to it; "-": standard output; empty: none
       AccessLogFormat format = AccessLogFormat::json;
-      Percent sample{100};  // of the requests, chosen at random
+      Percent sample{100};  // share of requests that are logged, chosen at random
     } access_log;
     bool metrics = true;         // GET /metrics
     bool server_timing = false;  // replies contain the time that each node took
     Traceparent traceparent = Traceparent::pass;
     struct {
       std::string address;  // host:port of a StatsD server; empty: none
-      std::string file;     // alternative to `address`
+      std::string file;     // file that gets the statistics instead of a server
       std::string prefix;   // empty: ringpop.<address, with _ for . and :>
     } statsd;
   } observability;
 };
+
+// Returns the addresses on which the Dapr adapter listens. Empty: the adapter is off.
+[[nodiscard]] inline const std::vector<std::string>& adapter_addresses(const Config& config) {
+  return config.listen.dapr;
+}
 
 }  // namespace ringside::config

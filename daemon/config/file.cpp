@@ -1,14 +1,30 @@
 // Parses the YAML file: walks the document along the option table, and records the line and column of each
 // value.
-#include <yaml-cpp/yaml.h>
 
+#include <algorithm>
 #include <map>
 
-#include "daemon/config/sources.hpp"
+#include "daemon/base/text.hpp"
 #include "daemon/config/yaml.hpp"
 
 namespace ringside::config {
 namespace {
+
+// Returns the option path that is most similar to an unknown one; empty: none.
+std::string closest_path(const std::string& path) {
+  std::vector<std::string> known;
+  for (const auto& option : options()) {
+    const std::string full(option.path);
+    known.push_back(full);
+    for (auto dot = full.find('.'); dot != full.npos; dot = full.find('.', dot + 1))
+      known.push_back(full.substr(0, dot));
+  }
+  if (auto near = closest(path, known); !near.empty()) return near;
+  // Finds an option in the wrong section, such as suspect_timeout alone, or forward.suspect_timeout.
+  const auto leaf = [](const std::string& full) { return full.substr(full.rfind('.') + 1); };
+  const auto found = std::ranges::find(known, leaf(path), leaf);
+  return found == known.end() ? "" : *found;
+}
 
 class FileParser {
  public:
@@ -16,10 +32,12 @@ class FileParser {
 
   Findings run(const std::string& text) {
     try {
-      YAML::Mark second;
-      const auto document = load_yaml(text, second);
-      if (!second.is_null()) refuse(second, "", "a second YAML document", "put all options into one");
-      root(document);
+      const auto [document, next] = load_yaml(text);
+      if (!next.is_null()) refuse(next, "", "a second YAML document", "put all options into one");
+      if (document.IsMap())
+        section("", document);
+      else if (!document.IsNull())  // null: an empty file, or comments only
+        refuse(document.Mark(), "", "expected options as key: value", "");
     } catch (const YAML::Exception& error) {
       refuse(error.mark, "", "not valid YAML: " + error.msg, "");
     }
@@ -27,12 +45,6 @@ class FileParser {
   }
 
  private:
-  void root(const YAML::Node& node) {
-    if (node.IsNull()) return;  // an empty file, or comments only
-    if (!node.IsMap()) return refuse(node.Mark(), "", "expected options as key: value", "");
-    section("", node);
-  }
-
   void section(const std::string& prefix, const YAML::Node& map) {
     std::map<std::string, int> lines;  // key -> line of its first occurrence
     for (const auto& pair : map) {
@@ -113,8 +125,8 @@ class FileParser {
 
   template <class T>
   void take_found(const Option& option, const YAML::Mark& key, Found<T> found) {
-    for (const Problem& problem : found.problems) report(problem);
-    if (found.problems.empty()) give(option, key, std::move(found.value));
+    if (found) return give(option, key, std::move(*found));
+    for (const Problem& problem : found.error()) report(problem);
   }
 
   // Checks one entry alone, so that the error has its position. load.cpp checks the whole value.

@@ -5,12 +5,11 @@
 #include <cerrno>
 #include <cstdio>
 #include <iterator>
-#include <limits>
-#include <map>
 #include <memory>
+#include <tuple>
 
-#include "daemon/base/text.hpp"
-#include "daemon/config/options.hpp"
+#include "daemon/base/stable_sort.hpp"
+#include "daemon/config/show.hpp"
 #include "daemon/config/sources.hpp"
 
 namespace ringside::config {
@@ -46,19 +45,11 @@ struct Loader {
 };
 
 // Sorts the problems of the file by line. The other problems follow in their original order.
-std::vector<Problem> sorted_by_line(const std::vector<Problem>& problems) {
-  // Keeps the order of equal keys. Clang warns about std::stable_sort of libstdc++ 12.
-  std::multimap<std::pair<int, int>, Problem> sorted;
-  for (const auto& problem : problems)
-    sorted.emplace(
-        std::pair(problem.line == 0 ? std::numeric_limits<int>::max() : problem.line, problem.column),
-        problem);
-  std::vector<Problem> result;
-  for (const auto& [place, problem] : sorted) result.push_back(problem);
-  return result;
+bool is_reported_before(const Problem& a, const Problem& b) {
+  return std::tuple(a.line == 0, a.line, a.column) < std::tuple(b.line == 0, b.line, b.column);
 }
 
-// It changes no setting that is an option, so it cannot override what the user has set.
+// Applies gossip.profile. It changes only settings without an option, so it overrides nothing the user set.
 void apply_profile(GossipSettings& gossip) {
   if (gossip.profile != GossipProfile::ringpop) return;
   swim::use_ringpop_messages(gossip);
@@ -86,21 +77,6 @@ const Origin& Loaded::origin_of(std::string_view path) const {
   return origins[static_cast<std::size_t>(find_option(path) - options().data())];
 }
 
-std::string closest_path(const std::string& path) {
-  std::vector<std::string> known;
-  for (const auto& option : options()) {
-    const std::string full(option.path);
-    known.push_back(full);
-    for (auto dot = full.find('.'); dot != full.npos; dot = full.find('.', dot + 1))
-      known.push_back(full.substr(0, dot));
-  }
-  if (auto near = closest(path, known); !near.empty()) return near;
-  // Right word, wrong section: suspect_timeout alone, or forward.suspect_timeout.
-  const auto leaf = [](const std::string& full) { return full.substr(full.rfind('.') + 1); };
-  const auto found = std::ranges::find(known, leaf(path), leaf);
-  return found == known.end() ? "" : *found;
-}
-
 Result<Loaded, std::vector<Problem>> load(std::span<const std::string> arguments,
                                           const Environment& environment, const FileReader& reader) {
   const auto flags = read_flags(arguments);
@@ -109,9 +85,37 @@ Result<Loaded, std::vector<Problem>> load(std::span<const std::string> arguments
   loader.apply(read_environment(environment));
   loader.apply(flags.findings);
   std::ranges::move(find_clashes(loader.loaded, loader.failed), std::back_inserter(loader.problems));
-  if (!loader.problems.empty()) return sorted_by_line(loader.problems);
+  stable_sort(loader.problems, is_reported_before);
+  if (!loader.problems.empty()) return loader.problems;
   apply_profile(loader.loaded.config.gossip);
   return std::move(loader.loaded);
+}
+
+std::vector<Change> changes(const Loaded& in_force, const Loaded& wanted) {
+  std::vector<Change> all;
+  for (const auto& option : options()) {
+    if (value_of(option, in_force.config) == value_of(option, wanted.config)) continue;
+    all.push_back({&option, show_value(option, in_force.config), show_value(option, wanted.config),
+                   wanted.origin_of(option.path).to_string()});
+  }
+  return all;
+}
+
+Result<Loaded, std::vector<Problem>> with_live(const Loaded& in_force, const Loaded& wanted) {
+  Loaded merged = in_force;
+  for (std::size_t i = 0; i < options().size(); ++i) {
+    const Option& option = options()[i];
+    if (!option.live) continue;
+    // The result is ignored: a value that was loaded is valid, so assign() cannot fail.
+    static_cast<void>(assign(option, merged.config, value_of(option, wanted.config)));
+    merged.origins[i] = wanted.origins[i];
+  }
+  auto problems = find_clashes(merged, {});
+  if (problems.empty()) return merged;
+  for (auto& problem : problems)
+    problem.suggestion += std::string(problem.suggestion.empty() ? "" : "; ") +
+                          "the other option keeps its old value until a restart";
+  return problems;
 }
 
 Result<std::string> read_file(const std::string& path) {

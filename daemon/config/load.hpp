@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "daemon/base/result.hpp"
-#include "daemon/config/config.hpp"
+#include "daemon/config/options.hpp"
 
 namespace ringside::config {
 
@@ -33,7 +33,7 @@ struct Loaded {
 struct Problem {
   std::string source;        // file, variable or flag
   int line = 0, column = 0;  // file only, from 1; 0: the file as a whole
-  std::string path;          // of the option; may be empty
+  std::string path;          // the option's path; may be empty
   std::string message;
   std::string suggestion;  // how to fix the problem; may be empty
   friend bool operator==(const Problem&, const Problem&) = default;
@@ -49,5 +49,17 @@ using Environment = std::vector<std::pair<std::string, std::string>>;
 
 [[nodiscard]] Result<std::string> read_file(const std::string& path);  // the FileReader used outside of tests
 [[nodiscard]] Environment environment(const char* const* environ);     // usage: environment(::environ)
+
+// One option whose value differs between a reloaded configuration and the active one.
+struct Change {
+  const Option* option = nullptr;
+  std::string from, to;  // as printed by show_value()
+  std::string origin;    // where the new value was set
+};
+std::vector<Change> changes(const Loaded& in_force, const Loaded& wanted);
+
+// Returns the active configuration with the live options of the new one. The result may be invalid although
+// both are valid: API tokens cannot be removed while an exposed listener stays open until a restart.
+[[nodiscard]] Result<Loaded, std::vector<Problem>> with_live(const Loaded& in_force, const Loaded& wanted);
 
 }  // namespace ringside::config

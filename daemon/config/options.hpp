@@ -34,25 +34,39 @@ using Field = std::variant<Access<std::string>, Access<int>, Access<std::int64_t
 struct Range {  // inclusive; milliseconds for durations, bytes for sizes
   std::int64_t least = 0;
   std::int64_t most = std::numeric_limits<std::int64_t>::max();
+  const char* unit = "";  // what a plain number counts: "requests"
+};
+
+// The syntax of a text, or of one entry of a list or map.
+struct Syntax {
+  const char* placeholder = "";                        // its name in the help: "ADDRESS"
+  std::string (*check)(const std::string&) = nullptr;  // returns the error, or an empty string
+  bool is_local = false;  // it names a file of this machine, which members need not agree on
+};
+inline constexpr Syntax local_file{.placeholder = "FILE", .is_local = true};
+
+// A second, short flag, and perhaps a second variable.
+struct Alias {
+  std::string_view name{};    // without dashes; empty: there is none
+  const char* value = "";     // the alias takes no value and stands for this one: --state means file
+  const char* prefix = "";    // added to the value of the alias: --app-port 5000 means localhost:5000
+  const char* variable = "";  // a second environment variable for the option; may be empty
 };
 
 struct Option {
   std::string_view path;  // "gossip.suspect_timeout"
   Field field;
   std::string_view help;    // one sentence
-  std::string_view reason;  // for the default; continues "Default 5s: "
-  Range range = {};         // of numbers, durations and sizes
-  // Validates a text, or one entry of a list or map. Returns the error, or an empty string.
-  std::string (*check)(const std::string&) = nullptr;
-  const char* unit = "";          // unit of a number; name of a text or an entry in the help
-  const char* alias = "";         // a second, short flag without dashes; may be empty
-  const char* variable = "";      // a second, common variable; may be empty
-  const char* alias_value = "";   // the alias takes no value and stands for this one: --state means file
-  const char* alias_prefix = "";  // added to the value of the alias: --app-port 5000 means localhost:5000
+  std::string_view reason;  // why the default was chosen; printed after "Default 5s: "
+  Range range = {};         // allowed values of a number, duration or size
+  Syntax syntax = {};
+  Alias alias = {};
   // A reload applies a live option at once; others need a restart. Workers read the startup configuration, so
   // an option that they use is live only if control passes it to them (app/running_config.cpp).
   bool live = false;
-  bool per_member = false;  // identity, addresses and paths, which differ; not in the digest
+  bool per_member = false;  // the value differs between members: an identity, address or path
+  // Whether members are expected to agree on it. Only these options are in the digest.
+  [[nodiscard]] bool is_shared() const { return !per_member && !syntax.is_local; }
 };
 
 std::span<const Option> options();
@@ -76,7 +90,7 @@ using Raw = std::variant<std::string, List, Map, routes::Rules, Webhooks>;
 std::optional<std::string> assign(const Option&, Config&, const Raw&);
 // The value in the form that assign() accepts.
 Raw value_of(const Option&, const Config&);
-// The same for the path of an option whose value is one text, number or word.
+// Like value_of(), for the option at `path`, whose value is one text, number or word.
 std::string text_of(std::string_view path, const Config&);
 
 }  // namespace ringside::config

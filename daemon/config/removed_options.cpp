@@ -17,43 +17,40 @@ constexpr std::string_view use_profile =
 constexpr std::string_view use_damping =
     "its default applies, or no damping with gossip.damping.enabled: false";
 
-constexpr std::array removed_options{
-    RemovedOption{"gossip.ping_timeout_min", use_profile},
-    RemovedOption{"gossip.ping_req_size", "three members are asked"},
-    RemovedOption{"gossip.heal.lonely_period", use_profile},
-    RemovedOption{"gossip.heal.doubt", use_profile},
-    RemovedOption{"gossip.catch_up", use_profile},
-    RemovedOption{"gossip.death_fanout", use_profile},
-    RemovedOption{"gossip.retransmit_mult", use_profile},
-    RemovedOption{"gossip.full_sync_pause", use_profile},
-    RemovedOption{"gossip.lifeguard.health_max", use_profile},
-    RemovedOption{"gossip.lifeguard.confirmations", use_profile},
-    RemovedOption{"gossip.lifeguard.suspect_factor", use_profile},
-    RemovedOption{"gossip.lifeguard.buddy", use_profile},
-    RemovedOption{"gossip.lifeguard.oversleep", use_profile},
-    RemovedOption{"gossip.damping.suppress", use_damping},
-    RemovedOption{"gossip.damping.reuse", use_damping},
-    RemovedOption{"gossip.damping.half_life", use_damping},
-    RemovedOption{"gossip.damping.max_share", use_damping},
-    RemovedOption{"gossip.newcomers", use_profile},
-    RemovedOption{"gossip.verify_newcomers", use_profile},
-    RemovedOption{"gossip.label_nonce", use_profile},
-    RemovedOption{"forward.retry.backoff", "the pause begins at 25ms and doubles"},
-    RemovedOption{"forward.retry.backoff_max", "the pause begins at 25ms and doubles"},
-    RemovedOption{"forward.breaker.open", "the member is tested once a second"},
-};
+constexpr auto removed_options = std::to_array<RemovedOption>({
+    {"gossip.ping_timeout_min", use_profile},
+    {"gossip.ping_req_size", "three members are asked"},
+    {"gossip.heal.lonely_period", use_profile},
+    {"gossip.heal.doubt", use_profile},
+    {"gossip.catch_up", use_profile},
+    {"gossip.death_fanout", use_profile},
+    {"gossip.retransmit_mult", use_profile},
+    {"gossip.full_sync_pause", use_profile},
+    {"gossip.lifeguard.health_max", use_profile},
+    {"gossip.lifeguard.confirmations", use_profile},
+    {"gossip.lifeguard.suspect_factor", use_profile},
+    {"gossip.lifeguard.buddy", use_profile},
+    {"gossip.lifeguard.oversleep", use_profile},
+    {"gossip.damping.suppress", use_damping},
+    {"gossip.damping.reuse", use_damping},
+    {"gossip.damping.half_life", use_damping},
+    {"gossip.damping.max_share", use_damping},
+    {"gossip.newcomers", use_profile},
+    {"gossip.verify_newcomers", use_profile},
+    {"gossip.label_nonce", use_profile},
+    {"forward.retry.backoff", "the pause begins at 25ms and doubles"},
+    {"forward.retry.backoff_max", "the pause begins at 25ms and doubles"},
+    {"forward.breaker.open", "the member is tested once a second"},
+});
 
 }  // namespace
 
 std::optional<Problem> removed_option(std::string_view name) {
-  for (const auto& [path, instead] : removed_options)
-    if (name == path || name == flag_of(path) || name == variable_of(path))
-      return Problem{std::string(name),
-                     0,
-                     0,
-                     std::string(path),
-                     "the option was removed",
-                     "leave it out: " + std::string(instead)};
+  for (const auto& [path, instead] : removed_options) {
+    if (name != path && name != flag_of(path) && name != variable_of(path)) continue;
+    const std::string remedy = "leave it out: " + std::string(instead);
+    return Problem{std::string(name), 0, 0, std::string(path), "the option was removed", remedy};
+  }
   return std::nullopt;
 }
 

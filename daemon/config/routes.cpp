@@ -57,7 +57,7 @@ std::string set_field(Rule& rule, const std::string& name, const std::string& te
   return "";
 }
 
-// "key is empty", or "timeout: '2' needs a unit".
+// Puts the field's name before an error: "key is empty", or "timeout: '2' needs a unit".
 std::string field_error(const std::string& name, const std::string& error) {
   return name.empty() ? error : name + (error.starts_with("is ") ? " " : ": ") + error;
 }
@@ -91,27 +91,23 @@ Found<routes::Rules> read_routes(const YAML::Node& node) {
                     .example = R"({match: "/users/{id}/**", key: "user:{id}"})",
                     .keys = {"match", "methods", "key", "missing", "timeout", "retry", "node", "upgrade",
                              "held", "stay", "session", "concurrency"}};
-  if (!reader.expect_list(node)) return {{}, reader.problems};
+  if (!reader.expect_list(node)) return reader.problems;
   routes::Rules rules;
-  std::vector<ListReader::Marks> marks;  // of each route
+  std::vector<ListReader::Marks> marks;  // the positions in the YAML, for each route
   for (const auto& entry : node)
     marks.push_back(reader.read_entry(
         entry, std::bind_front(read_route_field, std::ref(reader), std::ref(rules.emplace_back()))));
-  if (!reader.problems.empty()) return {{}, reader.problems};
+  if (!reader.problems.empty()) return reader.problems;
   // Checks the templates, and the routes together.
   const auto table = routes::Table::compile(rules);
-  if (table) return {std::move(rules), {}};
+  if (table) return rules;
   for (const auto& fault : table.error()) {
     reader.number = fault.number;
     const auto& of_route = marks[std::min(fault.number, marks.size()) - 1];
     const std::string field(fault.field);
     reader.refuse(of_route.at(of_route.contains(field) ? field : ""), field_error(field, fault.text));
   }
-  return {{}, reader.problems};
-}
-
-Found<routes::Rules> read_routes(const std::string& text) {
-  return read_list<routes::Rules>(text, "routes", read_routes);
+  return reader.problems;
 }
 
 }  // namespace ringside::config

@@ -8,7 +8,6 @@
 
 #include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
-#include "daemon/config/options.hpp"
 #include "daemon/config/webhooks.hpp"
 
 namespace ringside::config {
@@ -57,32 +56,28 @@ Json json_of(const Webhook& hook) {
   return json;
 }
 
-// Numbers and booleans have their JSON types. Durations, sizes and shares are texts.
-struct JsonValue {
-  const Option& option;
-  Json operator()(const std::string& text) const {
-    if (has_type<bool>(option)) return text == "true";
-    if (has_type<int>(option)) return *parse_integer(text);
-    return text;
-  }
-  Json operator()(const List& list) const { return list; }
-  Json operator()(const Map& map) const {
-    Json all = Json::object();
-    for (const auto& [key, value] : map) all[key] = value;
-    return all;
-  }
-  Json operator()(const auto& routes_or_webhooks) const {
-    Json all = Json::array();
-    for (const auto& entry : routes_or_webhooks) all.push_back(json_of(entry));
-    return all;
-  }
-};
-
-Json json_value(const Option& option, const Config& config) {
-  return std::visit(JsonValue{option}, value_of(option, config));
+template <class Entry>
+Json json_of(const std::vector<Entry>& entries) {
+  Json all = Json::array();
+  for (const Entry& entry : entries) all.push_back(json_of(entry));
+  return all;
 }
 
-// YAML in flow style, on one line.
+// Returns an option's value as JSON. Numbers and booleans keep their type; durations, sizes, shares are text.
+Json json_value(const Option& option, const Config& config) {
+  const Raw value = value_of(option, config);
+  if (const auto* text = std::get_if<std::string>(&value)) {
+    if (has_type<bool>(option)) return *text == "true";
+    if (has_type<int>(option)) return *parse_integer(*text);
+    return *text;
+  }
+  if (const auto* list = std::get_if<List>(&value)) return *list;
+  if (const auto* map = std::get_if<Map>(&value)) return Json::object_t(map->begin(), map->end());
+  return has_type<Webhooks>(option) ? json_of(std::get<Webhooks>(value))
+                                    : json_of(std::get<routes::Rules>(value));
+}
+
+// Formats a value as YAML in flow style, on one line.
 std::string flow_yaml(const Json& value) {
   if (value.is_string()) return yaml_text(value.get<std::string>());
   if (value.is_array()) return "[" + joined(value, ", ", flow_yaml) + "]";
@@ -91,7 +86,7 @@ std::string flow_yaml(const Json& value) {
   return "{" + joined(value.items(), ", ", entry) + "}";
 }
 
-// A route or a webhook. The session "header Mcp-Session-Id" is written {header: Mcp-Session-Id} in the file.
+// Formats a route or a webhook as YAML. The session "header Mcp-Session-Id" becomes {header: Mcp-Session-Id}.
 std::string entry_yaml(Json entry) {
   const std::string session = entry.value("session", "");
   if (const auto space = session.find(' '); space != session.npos)
@@ -109,7 +104,7 @@ std::string yaml_value(const Option& option, const Config& config, const std::st
 }
 
 std::string yaml_form(const Option& option) {
-  if (has_type<List>(option)) return "[" + std::string(option.unit) + ", ...]";
+  if (has_type<List>(option)) return "[" + std::string(option.syntax.placeholder) + ", ...]";
   return has_type<Map>(option) ? "{KEY: VALUE, ...}" : form_of(option);
 }
 
@@ -142,13 +137,10 @@ class Nesting {
 std::string leaf_of(const Option& option) {
   return std::string(option.path.substr(option.path.rfind('.') + 1));
 }
-std::string section_of(const Option& option) {
-  return std::string(option.path.substr(0, option.path.find('.')));
-}
 
-// "100ms to 10m", with the unit of plain numbers; empty if there are no bounds.
+// Formats a range, such as "100ms to 10m", with the unit of plain numbers; empty if there are no bounds.
 std::string range_and_unit(const Option& option) {
-  const std::string unit = option.unit;
+  const std::string unit = option.range.unit;
   const auto range = range_of(option);
   return range.empty() || unit.empty() ? range : range + " " + unit;
 }
@@ -195,15 +187,16 @@ std::string flags_help() {
   row("-c, --config FILE", "The YAML file to read (see `ringside config default`).");
   std::string section;
   for (const auto& option : options()) {
-    if (std::exchange(section, section_of(option)) != section_of(option)) out += "\n" + section + "\n";
+    const std::string_view first_part = option.path.substr(0, option.path.find('.'));
+    if (std::exchange(section, first_part) != first_part) out += "\n" + section + "\n";
     const auto form = has_type<bool>(option) ? "" : " " + form_of(option);
     const auto range = range_and_unit(option);
     row(flag_of(option.path) + form, std::string(option.help) + " (" + (range.empty() ? "" : range + "; ") +
                                          "default " + yaml_value(option, defaults) + ")");
-    if (option.alias[0] == '\0') continue;
-    const std::string prefix = option.alias_prefix, fixed = option.alias_value;
+    if (option.alias.name.empty()) continue;
+    const std::string prefix = option.alias.prefix, fixed = option.alias.value;
     const std::string value = prefix.empty() ? form : " N";
-    row(flag_of(option.alias) + (fixed.empty() ? value : ""),
+    row(flag_of(option.alias.name) + (fixed.empty() ? value : ""),
         "Short for " + flag_of(option.path) + (prefix.empty() ? "" : " " + prefix + "N") +
             (fixed.empty() ? "" : " " + fixed) + (has_type<List>(option) ? "; may be repeated." : "."));
   }

@@ -6,7 +6,6 @@
 #include <string>
 
 #include "daemon/config/load.hpp"
-#include "daemon/config/options.hpp"
 
 namespace ringside::config {
 
@@ -14,9 +13,9 @@ std::string generate_yaml();  // config/ringside.yaml: every option at its defau
 std::string flags_help();  // grouped by section, wrapped at 100 columns; what `ringside agent --help` prints
 // The active configuration as YAML. With `origin`, each line ends in a comment that names the value's source.
 std::string show(const Loaded&, bool origin);
-// The same as one JSON object; with `origin` each value is {"value": ..., "origin": "..."}.
+// The configuration as one JSON object; with `origin` each value is {"value": ..., "origin": "..."}.
 std::string show_json(const Loaded&, bool origin);
-// The same for clients of the API: JSON without values that may be secret.
+// The configuration for clients of the API: JSON without values that may be secret.
 std::string show_masked(const Config&);
 // One option's value on one line, as in the file, without values that may be secret.
 std::string show_value(const Option&, const Config&);

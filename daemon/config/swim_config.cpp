@@ -7,7 +7,7 @@ swim::Config swim_config(const Config& config) {
   swim::Config out;
   static_cast<swim::Settings&>(out) = config.gossip;
   const bool has_app = !config.app.address.empty();
-  if (has_app && config.app.health.required) out.app_state = swim::App::down;  // until the first probe
+  if (has_app && config.app.health.required) out.app_state = swim::App::down;  // no probe has passed yet
   if (!has_app && !config.ring.without_app) out.app_state = swim::App::none;
   out.app = config.cluster;
   if (config.ring.identity == Identity::name) out.name = config.node.name;

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "daemon/config/config.hpp"
-#include "daemon/swim/node.hpp"
+#include "daemon/swim/node_types.hpp"
 
 namespace ringside::config {
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "daemon/base/address.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/network.hpp"
 #include "daemon/base/text.hpp"
@@ -13,16 +14,15 @@ namespace {
 constexpr std::string_view name_characters =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-";
 
-bool plain_name(std::string_view text) {
-  return !text.empty() && text.size() <= limits::name_bytes &&
-         text.find_first_not_of(name_characters) == text.npos;
+bool is_plain_name(std::string_view text, std::size_t bytes_max) {
+  return text.size() <= bytes_max && text.find_first_not_of(name_characters) == text.npos;
 }
 
 bool is_visible_ascii(std::string_view text) {
   return std::ranges::all_of(text, [](char c) { return c > ' ' && c < '\x7f'; });
 }
 
-// An address that is dialled: TCP, with a port other than 0.
+// Checks an address that is dialled: it must be TCP, with a port other than 0.
 std::string check_dialled(std::string_view text, std::uint16_t default_port) {
   const auto address = parse_address(text, default_port);
   if (!address) return quote(text) + ": " + address.error();
@@ -52,7 +52,7 @@ std::string check_host_field(const std::string& text) {
 }
 
 std::string check_name(const std::string& text) {
-  if (text.empty() || plain_name(text)) return "";
+  if (is_plain_name(text, limits::name_bytes)) return "";
   if (text.find(':') != text.npos) return quote(text) + " looks like an address; a name must not contain ':'";
   if (text.find('#') != text.npos)
     return quote(text) + " holds '#', which separates name and point on the ring";
@@ -108,16 +108,15 @@ std::string check_other_app(const std::string& text) {
 }
 
 std::string check_seed(const std::string& text) {
-  const auto behind = [&](std::string_view prefix) { return std::string_view(text).substr(prefix.size()); };
-  if (text.starts_with("dns://"))
-    return check_dialled(behind("dns://"), peer_port).empty()
-               ? ""
-               : quote(text) + " is not dns://name or dns://name:port";
-  if (text.starts_with("srv://"))
-    return behind("srv://").empty() || behind("srv://").find_first_of(":/ ") != text.npos
-               ? quote(text) + " is not srv://name; the records hold the ports"
-               : "";
-  if (text.starts_with("file:")) return behind("file:").empty() ? quote(text) + " is not file:path" : "";
+  std::string_view rest = text;
+  if (take_prefix(rest, "dns://"))
+    return check_dialled(rest, peer_port).empty() ? ""
+                                                  : quote(text) + " is not dns://name or dns://name:port";
+  if (take_prefix(rest, "srv://")) {
+    const bool is_name = !rest.empty() && rest.find_first_of(":/ ") == rest.npos;
+    return is_name ? "" : quote(text) + " is not srv://name; the records hold the ports";
+  }
+  if (take_prefix(rest, "file:")) return rest.empty() ? quote(text) + " is not file:path" : "";
   if (text.find("://") != text.npos)
     return quote(text) + " is not a seed: host:port, dns://name:port, srv://name or file:path";
   return check_dialled(text, peer_port);
@@ -129,9 +128,7 @@ std::string check_host_name(const std::string& text) {
       name.starts_with('[') && name.ends_with(']') && Network::parse(name.substr(1, name.size() - 2));
   if (v6) return "";
   if (name.find(':') != name.npos) return quote(text) + ": expected a name without a port";
-  if (!name.empty() && name.size() <= limits::host_name_bytes && !name.starts_with('.') &&
-      name.find_first_not_of(name_characters) == name.npos)
-    return "";
+  if (!name.empty() && !name.starts_with('.') && is_plain_name(name, limits::host_name_bytes)) return "";
   return quote(text) + " is not a host name: letters, digits, '.', '_' or '-'; *. may stand before it";
 }
 
@@ -175,24 +172,18 @@ std::string check_statsd_address(const std::string& text) {
 }
 
 std::string check_statsd_prefix(const std::string& text) {
-  const bool plain =
-      text.size() <= limits::statsd_prefix_bytes && text.find_first_not_of(name_characters) == text.npos;
-  if (plain && !text.ends_with('.')) return "";
+  if (is_plain_name(text, limits::statsd_prefix_bytes) && !text.ends_with('.')) return "";
   return quote(text) +
          " is not a prefix: up to 200 letters, digits, '.', '_' or '-', the last of them no dot";
 }
 
-// A password in a URL would be shown with the configuration, and in lists of processes.
+// Checks state.store. A password in the URL is refused: the configuration and process lists would show it.
 std::string check_store(const std::string& text) {
-  if (text.empty()) return "";
-  const bool file = text == "file" || (text.starts_with("file:/") && !text.ends_with('/'));
-  const auto slashes = text.find("://");
-  const bool database = text.starts_with("postgres://") || text.starts_with("postgresql://");
-  if (!file && !database)
+  if (text.empty() || text == "file" || (text.starts_with("file:/") && !text.ends_with('/'))) return "";
+  std::string_view rest = text;
+  if (!take_prefix(rest, "postgres://") && !take_prefix(rest, "postgresql://"))
     return quote(text) + " is not a store: file, file:/path/state.db or postgres://USER@HOST/DATABASE";
-  if (file) return "";
-  const std::string rest = text.substr(slashes + 3);
-  const std::string authority = rest.substr(0, rest.find_first_of("/?"));
+  const auto authority = rest.substr(0, rest.find_first_of("/?"));
   const auto at = authority.rfind('@');
   const bool secret =
       (at != authority.npos && authority.find(':') < at) || rest.find("password=") != rest.npos;

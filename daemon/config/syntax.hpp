@@ -4,9 +4,6 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
-
-#include "daemon/base/address.hpp"
 
 namespace ringside::config {
 

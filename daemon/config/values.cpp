@@ -1,11 +1,12 @@
-// Parses and prints the fields of the option table. There is one `read` for each type of field.
+// Names, parses and prints the fields of the option table. There is one `read` for each type of field.
 #include <algorithm>
+#include <cctype>
 #include <type_traits>
 
 #include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/config/options.hpp"
-#include "daemon/config/sources.hpp"
+#include "daemon/config/yaml.hpp"
 
 namespace ringside::config {
 namespace {
@@ -44,8 +45,8 @@ Error set_in_range(const Option& option, const std::string& text, std::int64_t v
 
 // Each `read` parses the text and sets the field, or returns the error.
 Error read(const Option& option, const std::string& text, std::string& field) {
-  if (option.check != nullptr)
-    if (auto wrong = option.check(text); !wrong.empty()) return wrong;
+  if (option.syntax.check != nullptr)
+    if (auto wrong = option.syntax.check(text); !wrong.empty()) return wrong;
   field = text;
   return std::nullopt;
 }
@@ -89,7 +90,7 @@ Error read(const Option&, const std::string& text, E& field) {
 
 Error read(const Option& option, const List& entries, List& field) {
   for (const auto& entry : entries)
-    if (auto wrong = option.check(entry); !wrong.empty()) return wrong;
+    if (auto wrong = option.syntax.check(entry); !wrong.empty()) return wrong;
   field = entries;
   return std::nullopt;
 }
@@ -101,7 +102,7 @@ Error read(const Option& option, const std::string& text, List& field) {
 Error read(const Option& option, Map entries, Map& field) {
   std::ranges::sort(entries);
   for (const auto& [key, value] : entries)
-    if (auto wrong = option.check(key + "=" + value); !wrong.empty()) return wrong;
+    if (auto wrong = option.syntax.check(key + "=" + value); !wrong.empty()) return wrong;
   const auto twice = std::ranges::adjacent_find(entries, {}, [](const auto& entry) { return entry.first; });
   if (twice != entries.end()) return quote(twice->first) + " is given twice";
   field = std::move(entries);
@@ -118,25 +119,31 @@ Error read(const Option& option, const std::string& text, Map& field) {
   return read(option, std::move(entries), field);
 }
 
+// Parses routes or webhooks from one text, with the same YAML as in the file. An empty text is an empty list.
 template <class T>
-Error take_or_first_problem(Found<T> found, T& field) {
-  if (!found.problems.empty()) {
-    const Problem& first = found.problems.front();
+Error read_list(const std::string& text, Found<T> (*read_node)(const YAML::Node&), T& field) try {
+  const auto [document, next] = load_yaml(text);
+  if (!next.is_null()) return "a second YAML document";
+  Found<T> found = document.IsNull() ? Found<T>(T{}) : read_node(document);
+  if (!found) {
+    const Problem first = found.error().front();  // error() returns a copy
     return first.message + (first.suggestion.empty() ? "" : "; " + first.suggestion);
   }
-  field = std::move(found.value);
+  field = std::move(*found);
   return std::nullopt;
+} catch (const YAML::Exception& error) {
+  return "not valid YAML: " + error.msg;
 }
 
 Error read(const Option&, const std::string& text, routes::Rules& field) {
-  return take_or_first_problem(read_routes(text), field);
+  return read_list(text, read_routes, field);
 }
 
 Error read(const Option&, const std::string& text, Webhooks& field) {
-  return take_or_first_problem(read_webhooks(text), field);
+  return read_list(text, read_webhooks, field);
 }
 
-// Routes and webhooks that were parsed already, or a value whose shape does not match the field.
+// Assigns routes or webhooks that were parsed already. Refuses a value whose shape does not match the field.
 template <class Value, class T>
 Error read(const Option& option, const Value& value, T& field) {
   if constexpr (std::is_same_v<Value, T>) {
@@ -163,13 +170,13 @@ struct Print {
 
 struct Form {
   const Option& option;
-  std::string operator()(Access<std::string>) const { return option.unit; }
+  std::string operator()(Access<std::string>) const { return option.syntax.placeholder; }
   std::string operator()(Access<int>) const { return "NUMBER"; }
   std::string operator()(Access<std::int64_t>) const { return "SIZE"; }
   std::string operator()(Access<bool>) const { return "true|false"; }
   std::string operator()(Access<Millis>) const { return "DURATION"; }
   std::string operator()(Access<Percent>) const { return "SHARE"; }
-  std::string operator()(Access<List>) const { return std::string(option.unit) + ",..."; }
+  std::string operator()(Access<List>) const { return std::string(option.syntax.placeholder) + ",..."; }
   std::string operator()(Access<Map>) const { return "KEY=VALUE,..."; }
   std::string operator()(Access<routes::Rules>) const { return "[{match: PATH, key: KEY, ...}, ...]"; }
   std::string operator()(Access<Webhooks>) const { return "[{url: URL, types: [...], ...}, ...]"; }
@@ -187,6 +194,23 @@ std::string bound(const Option& option, std::int64_t value) {
 }
 
 }  // namespace
+
+const Option* find_option(std::string_view path) {
+  const auto found = std::ranges::find(options(), path, &Option::path);
+  return found == options().end() ? nullptr : &*found;
+}
+
+std::string flag_of(std::string_view path) {
+  std::string flag = "--" + std::string(path);
+  std::ranges::replace_if(flag, [](char c) { return c == '.' || c == '_'; }, '-');
+  return flag;
+}
+
+std::string variable_of(std::string_view path) {
+  std::string name = "RINGSIDE_" + std::string(path);
+  for (char& c : name) c = c == '.' ? '_' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  return name;
+}
 
 std::string form_of(const Option& option) {
   return std::visit(Form{option}, option.field);

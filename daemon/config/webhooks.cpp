@@ -49,16 +49,13 @@ Found<Webhooks> read_webhooks(const YAML::Node& node) {
                     .noun = "webhook",
                     .example = R"({url: "http://127.0.0.1:5000/events", types: [ring-*]})",
                     .keys = {"url", "types", "secret_file", "ca_file"}};
-  if (!reader.expect_list(node)) return {{}, reader.problems};
+  if (!reader.expect_list(node)) return reader.problems;
   if (node.size() > limits::webhooks)
     reader.refuse(node.Mark(), "at most " + std::to_string(limits::webhooks) + " webhooks are allowed");
   Webhooks webhooks;
   for (const auto& entry : node) webhooks.push_back(read_webhook(reader, entry));
-  return {std::move(webhooks), reader.problems};
-}
-
-Found<Webhooks> read_webhooks(const std::string& text) {
-  return read_list<Webhooks>(text, "events.webhooks", read_webhooks);
+  if (!reader.problems.empty()) return reader.problems;
+  return webhooks;
 }
 
 Result<WebhookUrl, std::string> parse_webhook_url(std::string_view text) {

@@ -1,4 +1,4 @@
-// The URLs of `events.webhooks`. sources.hpp declares the parser of the option.
+// The URLs of `events.webhooks`. yaml.hpp declares the parser of the option.
 #pragma once
 
 #include <string>
@@ -17,7 +17,7 @@ struct WebhookUrl {
   std::string path;
   [[nodiscard]] bool at_app() const { return authority.empty(); }
 };
-// The error is one sentence with the remedy.
+// Parses a webhook's URL. The error is one sentence with the remedy.
 [[nodiscard]] Result<WebhookUrl, std::string> parse_webhook_url(std::string_view);
 // Masks the query for output, because it is specific to the receiver and often contains a token.
 [[nodiscard]] std::string without_query(std::string url);

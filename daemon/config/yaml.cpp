@@ -52,14 +52,13 @@ class Beginning : public YAML::EventHandler {
 
 }  // namespace
 
-YAML::Node load_yaml(const std::string& text, YAML::Mark& second) {
+std::pair<YAML::Node, YAML::Mark> load_yaml(const std::string& text) {
   check_text(text);
   std::istringstream stream(text);
   YAML::Parser parser(stream);
   Beginning first, other;
   if (parser.HandleNextDocument(first)) parser.HandleNextDocument(other);
-  second = other.at;
-  return YAML::Load(text);
+  return {YAML::Load(text), other.at};
 }
 
 Problem problem_at(const YAML::Mark& mark, std::string_view path, const std::string& message,

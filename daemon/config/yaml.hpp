@@ -13,11 +13,11 @@
 
 namespace ringside::config {
 
-// Parses the first document, and sets `second` to the start of a second one (a null mark if there is none).
+// Returns the first document, and the start of a second one (a null mark if there is none).
 // Throws YAML::Exception, with the position, if the text is not YAML.
-YAML::Node load_yaml(const std::string& text, YAML::Mark& second);
+std::pair<YAML::Node, YAML::Mark> load_yaml(const std::string& text);
 
-// `mark`: the position in the file, or a null mark.
+// Creates a Problem at `mark`, which is a position in the file or a null mark.
 Problem problem_at(const YAML::Mark& mark, std::string_view path, const std::string& message,
                    const std::string& suggestion);
 
@@ -27,11 +27,11 @@ struct ListReader {
   using TakeField =
       std::function<void(const std::string& name, const YAML::Mark& key, const YAML::Node& value)>;
 
-  std::string path;               // of the option
-  std::string noun;               // for one entry: "route"
-  std::string example;            // of one entry
-  std::vector<std::string> keys;  // that an entry may have
-  std::size_t number = 0;         // of the entry that problems belong to, from 1; 0: the list itself
+  std::string path;               // the option's path
+  std::string noun;               // what messages call one entry: "route"
+  std::string example;            // an example entry, for messages
+  std::vector<std::string> keys;  // the keys that an entry may have
+  std::size_t number = 0;         // the entry that new problems belong to, from 1; 0: the list itself
   std::vector<Problem> problems{};
 
   // Reports a problem unless `node` is a list.
@@ -41,20 +41,10 @@ struct ListReader {
   void refuse(const YAML::Mark& mark, const std::string& message, const std::string& suggestion = "");
 };
 
-// Parses the value of the option `path` from a text. An empty text is an empty list.
+// The value of an option that is a list of maps. Its problems have no source yet.
 template <class T>
-Found<T> read_list(const std::string& text, std::string_view path, Found<T> (*read)(const YAML::Node&)) {
-  const auto wrong = [&](const std::string& what) {
-    return Found<T>{{}, {problem_at(YAML::Mark::null_mark(), path, what, "")}};
-  };
-  try {
-    YAML::Mark second;
-    const auto document = load_yaml(text, second);
-    if (!second.is_null()) return wrong("a second YAML document");
-    return document.IsNull() ? Found<T>{} : read(document);
-  } catch (const YAML::Exception& error) {
-    return wrong("not valid YAML: " + error.msg);
-  }
-}
+using Found = Result<T, std::vector<Problem>>;
+Found<routes::Rules> read_routes(const YAML::Node&);
+Found<Webhooks> read_webhooks(const YAML::Node&);
 
 }  // namespace ringside::config

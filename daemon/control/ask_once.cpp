@@ -1,6 +1,5 @@
 #include "daemon/control/ask_once.hpp"
 
-#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -11,7 +10,7 @@
 namespace ringside::control {
 namespace {
 
-// Returns false if more of the body is needed.
+// Appends up to `wanted` bytes of the body to `start`. Returns false if more input is needed.
 bool read_start(const http::Framing& framing, std::string_view bytes, std::size_t wanted,
                 std::string& start) {
   http1::BodyReader reader(framing);
@@ -44,8 +43,6 @@ AskOnce::AskOnce(boost::asio::io_context& io, net::Timers& timers, Question ques
                      [this](Result<net::Socket> socket) { on_connected(std::move(socket)); });
 }
 
-AskOnce::~AskOnce() = default;
-
 void AskOnce::on_connected(Result<net::Socket> socket) {
   if (!socket)
     return finish({.error = socket.error().message(), .nobody_listens = net::nobody_listens(socket.error())});
@@ -70,7 +67,7 @@ void AskOnce::on_broken(boost::system::error_code error) {
   end(refused && stream_->tls() != nullptr ? stream_->tls()->why() : error.message(), !refused);
 }
 
-// The bytes received so far may be a sufficient response.
+// Fails with `why`, unless the reader accepts the bytes received so far as a response.
 void AskOnce::end(std::string why, bool hung_up) {
   if (stream_)
     if (auto answer = question_.read(stream_->buffered(), true)) return finish(std::move(*answer));
@@ -84,6 +81,14 @@ void AskOnce::finish(Answer answer) {
   if (connected_) answer.at = question_.at[connector_->accepted_by()];
   stream_.reset();
   if (const auto done = std::exchange(on_done_, nullptr)) done(std::move(answer));
+}
+
+std::string json_post(const std::string& host, const std::string& path, const std::string& fields,
+                      const std::string& body) {
+  return "POST " + path + " HTTP/1.1\r\nHost: " + host +
+         "\r\nUser-Agent: ringside/" RINGSIDE_VERSION
+         "\r\nContent-Type: application/json\r\nConnection: close\r\nContent-Length: " +
+         std::to_string(body.size()) + "\r\n" + fields + "\r\n" + body;
 }
 
 AskOnce::Reader http_answer(std::size_t body_bytes, bool always) {

@@ -28,21 +28,18 @@ class AskOnce final : public net::StreamEvents {
   // Receives all bytes read so far. Returns nullopt if it needs more. `over`: the input has ended.
   using Reader = std::function<std::optional<Answer>(std::string_view bytes, bool over)>;
   struct Question {
-    std::vector<Address> at{};  // literals and unix sockets, tried in this order
-    std::string bytes{};        // empty: only connect
+    std::vector<Address> at{};  // IP addresses and unix sockets, tried in this order
+    std::string bytes{};        // the request to send; empty: only connect
     Reader read = nullptr;
     Duration connect_timeout{};
     Duration timeout{};           // for the whole exchange
-    Duration half_close_after{};  // from the start, if there is no response yet; zero: never
+    Duration half_close_after{};  // shuts down sending if there is no response after this time; zero: never
     security::TlsSessionPtr tls = nullptr;
   };
   // Calls back once, never from the constructor. The object must outlive the callback. Destroying it earlier
   // cancels the request without a callback.
   using OnDone = std::function<void(Answer)>;
   AskOnce(boost::asio::io_context&, net::Timers&, Question, OnDone);
-  ~AskOnce();
-  AskOnce(const AskOnce&) = delete;
-  AskOnce& operator=(const AskOnce&) = delete;
 
   void on_bytes() override;
   void on_eof() override;
@@ -61,6 +58,10 @@ class AskOnce final : public net::StreamEvents {
   bool connected_ = false;
   std::optional<net::Stream> stream_;
 };
+
+// A POST of JSON as HTTP/1.1. `fields`: more header lines, each with its CRLF.
+[[nodiscard]] std::string json_post(const std::string& host, const std::string& path,
+                                    const std::string& fields, const std::string& body);
 
 // Reads an HTTP/1 response: its status and the first `body_bytes` of its body. Unless `always` is set, the
 // body is read only if the status is outside 200 to 399.

@@ -1,14 +1,10 @@
-// The shell around swim::Node: see control_plane.hpp for what it does, step() for how.
+// The I/O around the pure state machine swim::Node (the core). See control_plane.hpp, and step() there.
 #include "daemon/control/control_plane.hpp"
 
-#include <boost/asio/post.hpp>
-#include <utility>
+#include <unistd.h>
 
-#include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/config/swim_config.hpp"
-#include "daemon/control/control_plane_state.hpp"
-#include "daemon/control/membership/advertise.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/obs/notice_log.hpp"
 #include "daemon/routes/rule.hpp"
@@ -16,9 +12,14 @@
 
 namespace ringside::control {
 
-using obs::Level;
+ControlPlane::ControlPlane(boost::asio::io_context& context, const config::Config& at_start,
+                           obs::Metrics& all, Workers& workers, api::Configuration& settings, OnEnd on_end)
+    : ControlState(context, at_start, all),
+      workers_(workers),
+      settings_(settings),
+      on_end_(std::move(on_end)) {}
 
-Result<Address, std::string> ControlPlane::State::listen() {
+Result<Address, std::string> ControlPlane::listen() {
   const auto address = parse_address(config.listen.peer);
   if (!address) return "cannot listen on '" + config.listen.peer + "' (listen.peer): " + address.error();
   auto opened = net::ListeningSocket::open(*address, "listen.peer");
@@ -34,11 +35,11 @@ Result<Address, std::string> ControlPlane::State::listen() {
                                                 .connected_at = [this] { return peers->reached_at(); },
                                                 .move = [this](const std::string& to) { move_to(to); },
                                                 .own_hosts = own_hosts});
-  members_keeper = std::make_unique<MembersKeeper>(io, config.node.data_dir, config.cluster, metrics);
-  auto told = Webhooks::open(io, config, metrics);
-  if (!told) return std::move(told).error();
-  webhooks = std::move(*told);
-  if (StatsdExporter::wanted(config)) {
+  members_keeper.emplace(io, config.node.data_dir, config.cluster, metrics);
+  auto hooks = Webhooks::open(io, config, metrics);
+  if (!hooks) return std::move(hooks).error();
+  webhooks = std::move(*hooks);
+  if (!config.observability.statsd.address.empty() || !config.observability.statsd.file.empty()) {
     statsd.emplace(io, config, self, all_metrics);
     if (auto ready = statsd->open(); !ready) return std::move(ready).error();
   }
@@ -46,151 +47,144 @@ Result<Address, std::string> ControlPlane::State::listen() {
 }
 
 // Creates the core and its inputs. The callbacks may capture `this`: no part calls back after stop().
-void ControlPlane::State::assemble() {
+void ControlPlane::assemble() {
   node.emplace(self, config::swim_config(config), Rng(random_bits()), now());
-  peers.emplace(io, tchannel_options(), limits::peer_connections,
-                net::TchannelPeers::Events{
-                    .call = [this](net::IncomingCall call) { dispatch(std::move(call)); },
-                    .met = [this](const net::TchannelIdentity& peer) { on_met(peer); },
-                    .misbehaved = [this](const std::string& peer,
-                                         const std::string& what) { on_misbehaved(peer, what); },
-                    .foreign = [this](net::TunnelNews news) { workers.relay(std::move(news)); },
-                    .turned_away = [this] { metrics.connections_too_many.add(); },
-                    .lost = [this](const std::string& lost) { on_lost(lost); },
-                    .other_cluster = [this](const std::string& peer,
-                                            const ClusterId& theirs) { on_other_cluster(peer, theirs); },
-                    .name_of = [this](const std::string& member) { return name_of(member); }});
-  proxy.emplace(io, *peers, config, metrics,
-                [this](net::ProxiedRequest request) { workers.serve_proxied(std::move(request)); });
-  transport.emplace(
-      [this](std::string_view addressee, const std::string& caller, bool is_join) {
-        // After an outage, the members of one cluster may have each other's addresses, or new names.
-        return addressee == config.node.name || (is_join && members_keeper->remembers(addressee, caller));
-      },
-      *peers, metrics,
-      [this](ReplyId id, const ringpop::Request& request) {
-        if (statsd) statsd->add(obs::ringpop_stat(request));
-        const bool alone = node->member_count() == 1 && std::holds_alternative<ringpop::Join>(request);
-        if (alone)
-          for (const std::string& host : peers->reached_at()) address_keeper->on_connected(host);
-        step([&](swim::Node& core, Now time, swim::Outbox& out) { core.on_request(time, id, request, out); });
-      },
-      [this](CallId id, Result<ringpop::Response> response) {
-        const auto* joined = response ? std::get_if<ringpop::JoinResponse>(&*response) : nullptr;
-        if (joined != nullptr && !node->ready())
-          address_keeper->on_connected(peers->local_host_towards(joined->coordinator));
-        step([&](swim::Node& core, Now time, swim::Outbox& out) {
-          core.on_response(time, id, std::move(response), out);
-        });
-      },
-      [this](const std::string& member) { return name_of(member); },
-      [this](const std::string& peer, const std::string& what) { on_misbehaved(peer, what); });
-  tracer.emplace(*peers);
+  net::TchannelOptions options;
+  options.host_port = self;
+  options.process_name = "ringside[" + std::to_string(::getpid()) + "]";
+  options.version = RINGSIDE_VERSION;
+  options.cluster = cluster;
+  options.instance = instance;
+  peers.emplace(
+      io, options, limits::peer_connections,
+      net::TchannelPeers::Events{.call = std::bind_front(&ControlPlane::dispatch, this),
+                                 .met = std::bind_front(&ControlPlane::on_met, this),
+                                 .misbehaved = std::bind_front(&ControlPlane::on_misbehaved, this),
+                                 .foreign = std::bind_front(&Workers::relay, &workers_),
+                                 .turned_away = [this] { metrics.connections_too_many.add(); },
+                                 .lost = std::bind_front(&ControlPlane::peer_lost, this),
+                                 .other_cluster = std::bind_front(&ControlPlane::on_other_cluster, this),
+                                 .name_of = std::bind_front(&ControlPlane::name_of, this)});
+  proxy.emplace(io, *peers, config, metrics, std::bind_front(&Workers::serve_proxied, &workers_));
+  const auto is_for_us = [this](std::string_view addressee, const std::string& caller, bool is_join) {
+    // After an outage, the members of one cluster may have each other's addresses, or new names.
+    return addressee == config.node.name || (is_join && members_keeper->remembers(addressee, caller));
+  };
+  const auto on_request = [this](ReplyId id, const ringpop::Request& request) {
+    if (statsd) statsd->add(obs::ringpop_stat(request));
+    const bool alone = node->member_count() == 1 && std::holds_alternative<ringpop::Join>(request);
+    if (alone)
+      for (const std::string& host : peers->reached_at()) address_keeper->on_connected(host);
+    step(&swim::Node::on_request, id, request);
+  };
+  const auto on_response = [this](CallId id, Result<ringpop::Response> response) {
+    const auto* joined = response ? std::get_if<ringpop::JoinResponse>(&*response) : nullptr;
+    if (joined != nullptr && !node->ready())
+      address_keeper->on_connected(peers->local_host_towards(joined->coordinator));
+    step(&swim::Node::on_response, id, std::move(response));
+  };
+  transport.emplace(*peers, metrics,
+                    SwimTransport::Events{.is_for_us = is_for_us,
+                                          .request = on_request,
+                                          .response = on_response,
+                                          .name_of = std::bind_front(&ControlPlane::name_of, this),
+                                          .misbehaved = std::bind_front(&ControlPlane::on_misbehaved, this)});
   peer_resolver.emplace(io, limits::seed_look_up_time);
   app.emplace(io, config.app, all_metrics, [this] { on_app(); });
-  if (!config.listen.dapr.empty())
-    actors = std::make_unique<ActorTypes>(io, *app, [this](std::string types) {
-      if (config.ring.identity == config::Identity::name)
-        step([&](swim::Node& core, Now time, swim::Outbox& out) {
-          core.set_actor_types(time, std::move(types), out);
-        });
-      publish_soon();
-    });
+  observer = workers_.observe_app(io, *app, [this](std::string types) {
+    if (config.ring.identity == config::Identity::name)
+      step([&](swim::Node& core, Now time, swim::Outbox& out) {
+        core.set_actor_types(time, std::move(types), out);
+      });
+    publish_soon();
+  });
 }
 
-void ControlPlane::State::start() {
+void ControlPlane::start() {
   assemble();
   if (!has_place())
-    obs::log(Level::info, "no_app",
+    obs::log(obs::Level::info, "no_app",
              {{"meaning", "this node is a member but owns no keys"},
               {"remedy", "set app.address to give it an app"}});
-  port.emplace(
-      io, *listening, limits::peer_connections, limits::tchannel_init_time,
-      PeerPort::Events{
-          .allows = [this](const std::string& remote) { return allows(remote); },
-          .tchannel =
-              [this](int fd, std::string first_bytes, const std::string& remote) {
-                peers->adopt({.fd = fd, .bytes = std::move(first_bytes)}, remote);
-              },
-          .http2 = [this](int fd, std::string first_bytes,
-                          const std::string&) { workers.adopt_http2(fd, std::move(first_bytes)); },
-          .calls = [this](int fd,
-                          std::string first_bytes) { workers.adopt_calls(fd, std::move(first_bytes)); },
-          .tls =
-              [this](int fd, std::string first_bytes, std::string remote) {
-                workers.adopt_tls(fd, std::move(first_bytes), std::move(remote));
-              },
-          .turned_away = [this](PeerPort::TurnedAway why,
-                                const std::string& peer) { on_turned_away(why, peer); }});
+  port.emplace(io, *listening, limits::peer_connections, limits::tchannel_init_time,
+               PeerPort::Events{.allows = std::bind_front(&ControlPlane::allows, this),
+                                .adopt = std::bind_front(&ControlPlane::adopt, this),
+                                .turned_away = std::bind_front(&ControlPlane::on_turned_away, this)});
   use_security();
   seeds.emplace(io, config.join.seeds, members_keeper->remembered(), Rng(random_bits()), self,
-                config.join.refresh,
-                [this](const std::vector<std::string>& addresses) { join_seeds(addresses); });
+                config.join.refresh, std::bind_front(&ControlPlane::join_seeds, this));
   app->start();
   address_keeper->start();
-  if (!config.advertise.empty()) look_who_has_our_address();  // otherwise it is a local listen address
+  if (!config.advertise.empty()) check_own_address();  // a chosen address is known to be local
   seeds->start();
   first_member_at = Clock::now() + limits::first_member_time;
-  first_member_timer.expires_at(first_member_at);
-  first_member_timer.async_wait([self = shared_from_this()](boost::system::error_code aborted) {
-    if (!aborted && !self->stopped) self->publish();
-  });
-  limit_join();
+  first_member_timer_.at(first_member_at);
+  if (config.join.timeout != Millis::zero()) join_timer_.after(config.join.timeout);
   publish();
 }
 
-void ControlPlane::State::limit_join() {
-  const Millis limit = config.join.timeout;
-  if (limit == Millis::zero()) return;
-  join_timer.expires_after(limit);
-  join_timer.async_wait([self = shared_from_this(), limit](boost::system::error_code aborted) {
-    if (aborted || self->stopped || self->drain.active()) return;
-    self->publish();
-    const auto& wanted = self->config.join.seeds;
-    const bool alone = !wanted.empty() && !self->joining().joined && self->view->members.size() <= 1;
-    if (self->view->phase == api::Phase::ready && !alone) return;
-    const std::string why =
-        alone ? "none of the " + std::to_string(wanted.size()) + " seeds (join.seeds) has answered"
-              : self->view->phase_reason;
-    self->end("not joined within " + print_duration(limit) + " (join.timeout): " + why);
-  });
+void ControlPlane::on_join_timeout() {
+  if (drain.active()) return;
+  publish();
+  const auto& wanted = config.join.seeds;
+  const bool alone = !wanted.empty() && !joining().joined && view->members.size() <= 1;
+  if (view->phase == api::Phase::ready && !alone) return;
+  const std::string why =
+      alone ? "none of the " + std::to_string(wanted.size()) + " seeds (join.seeds) has answered"
+            : view->phase_reason;
+  end("not joined within " + print_duration(config.join.timeout) + " (join.timeout): " + why);
 }
 
-void ControlPlane::State::join_seeds(const std::vector<std::string>& addresses) {
+void ControlPlane::join_seeds(const std::vector<std::string>& addresses) {
   if (!node->ready()) address_keeper->on_seeds(seeds->addresses());
-  step([&](swim::Node& core, Now time, swim::Outbox& out) { core.join(time, addresses, out); });
+  step(&swim::Node::join, addresses);
   publish_soon();
 }
 
-void ControlPlane::State::on_notice(const swim::Notice& notice) {
+void ControlPlane::carry_out(swim::Outbox& outbox) {
+  if (statsd) statsd->on_step(outbox, node->checksum());
+  for (auto& call : outbox.sends) {
+    // The core treats remembered members as seeds, but their addresses may now belong to another cluster.
+    if (call.is_from_join && !seeds->names(call.to))
+      call.addressee = members_keeper->remembered_name(call.to);
+    transport->send(std::move(call));
+  }
+  for (auto& reply : outbox.replies) transport->reply(std::move(reply));
+  for (const auto& notice : outbox.notices) on_notice(notice);
+  for (const auto& done : outbox.done)
+    if (const auto task = tasks.extract(done.ticket)) task.mapped()(done);
+  metrics.tchannel_connections.set(static_cast<std::int64_t>(peers->connections()));
+  if (view && Clock::now() - view_made >= limits::view_time) publish_soon();
+  rearm();
+}
+
+void ControlPlane::on_notice(const swim::Notice& notice) {
   obs::note(notice, metrics);
-  if (std::holds_alternative<swim::RingInputChanged>(notice)) ring_changed = true;
+  if (std::holds_alternative<swim::RingInputChanged>(notice)) view_maker.on_ring_input_changed();
   if (std::holds_alternative<swim::HealDue>(notice)) heal_with_seeds(nullptr);
   if (const auto* refuted = std::get_if<swim::Refuted>(&notice); refuted != nullptr && refuted->was_alive)
-    look_who_has_our_address();
-  if (const auto* judged = std::get_if<swim::OwnAddressJudged>(&notice))  // not within the core's step
-    boost::asio::post(io, [self = shared_from_this(), reachable = judged->reachable] {
-      if (!self->stopped) self->address_keeper->on_judged(reachable);
-    });
+    check_own_address();
+  if (const auto* judged = std::get_if<swim::OwnAddressJudged>(&notice))  // deferred: it may cause a step
+    post([this, reachable = judged->reachable] { address_keeper->on_judged(reachable); });
   publish_soon();
 }
 
-TicketId ControlPlane::State::ticket(TaskDone done) {
+TicketId ControlPlane::ticket(TaskDone done) {
   const TicketId id{++last_ticket};
   tasks.emplace(id, std::move(done));
   return id;
 }
 
-void ControlPlane::State::on_app() {
+void ControlPlane::on_app() {
   const bool absent = app->app().state == api::AppState::none && !config.ring.without_app;
   const bool has_state = config.state.store.empty() || (!store.id.empty() && store.differs.empty());
   const auto place = absent                          ? swim::App::none
                      : app->has_place() && has_state ? swim::App::ready
                                                      : swim::App::down;
-  if (actors) actors->on_app();
+  if (observer) observer->on_app();
   if (!drain.leaving())
     step([&](swim::Node& core, Now time, swim::Outbox& out) {
-      // Only marks of sessions need it, and members without names have no labels.
+      // Only session ids need the app's life id. It is gossiped as a label, which needs ring.identity: name.
       if (has_sessions && config.ring.identity == config::Identity::name)
         core.set_app_life(time, app->life(), out);
       core.set_app(time, place, out);
@@ -198,9 +192,10 @@ void ControlPlane::State::on_app() {
   publish_soon();
 }
 
-// A key must not be served without its state. If two members have different stores, the one in the ring stays
-// there. If both are in the ring, the one with the lower address stays.
-std::string ControlPlane::State::find_other_store() const {
+// Returns the name of a member with a different store for which this node must leave the ring; empty: none.
+// A key must not be served without its state, so only one of the two may be in the ring: the one that is
+// already there, or the one with the lower address if both are.
+std::string ControlPlane::find_other_store() const {
   if (store.id.empty()) return {};
   for (const auto& row : node->members()) {
     const auto theirs = swim::label_of(row.labels, swim::store_label);
@@ -210,68 +205,46 @@ std::string ControlPlane::State::find_other_store() const {
   return {};
 }
 
-void ControlPlane::State::rearm() {
-  // While another process has this address, no response arrives, and probes would declare all others dead.
-  const Instant next = address_taken_by.empty() ? node->next_deadline() : never;
-  if (next == armed_for) return;
-  armed_for = next;
-  if (next == never) {
-    swim_timer.cancel();
-    return;
-  }
-  swim_timer.expires_at(next);
-  swim_timer.async_wait([self = shared_from_this()](boost::system::error_code aborted) {
-    if (aborted || self->stopped) return;
-    self->armed_for = never;
-    self->step([](swim::Node& core, Now time, swim::Outbox& out) { core.on_deadline(time, out); });
+void ControlPlane::rearm() {
+  // No probes while another process has this node's address: they would fail and declare all others dead.
+  swim_timer_.at(address_taken_by.empty() ? node->next_deadline() : never);
+}
+
+void ControlPlane::publish_soon() {
+  if (std::exchange(publish_posted, true)) return;
+  post([this] {
+    publish_posted = false;
+    publish();
   });
 }
 
-void ControlPlane::State::publish_soon() {
-  if (publish_posted) return;
-  publish_posted = true;
-  boost::asio::post(io, [self = shared_from_this()] {
-    self->publish_posted = false;
-    if (!self->stopped) self->publish();
-  });
-}
-
-void ControlPlane::State::publish() {
+void ControlPlane::publish() {
   if (std::string other = find_other_store(); other != store.differs) {
     store.differs = std::move(other);
     on_app();
   }
-  view = view_maker.make(
-      *node,
-      {drain.view(), joining(), std::exchange(ring_changed, false), kinds, *app, view_made = Clock::now(),
-       cluster.app, store.differs, store.trouble, actors ? actors->config() : nullptr},
-      metrics);
+  view = view_maker.make(*node, {drain.view(), joining(), kinds, *app, view_made = Clock::now(), cluster.app,
+                                 store.differs, store.trouble, observer ? observer->view() : nullptr});
   if (statsd) statsd->on_ring(view->ring);
-  tracer->on_view(now().wall, *view);
+  ringpop_tools_.on_view(now().wall, *view);
   webhooks->on_view(view);
-  workers.publish(view);
-  holders.on_view();
+  workers_.publish(view);
+  holders_.on_view();
   meet_strangers();
   if (members_keeper->keeps()) remember_members();
 }
 
 // Includes faulty members: after a power cut, all others may have been declared faulty.
-void ControlPlane::State::remember_members() {
+void ControlPlane::remember_members() {
   MemberNames names;
   for (const auto& member : view->members)
     if (member.name != member.address) names.emplace(member.address, member.name);
   members_keeper->keep(member_addresses(), std::move(names));
 }
 
-// The core treats remembered members as seeds, but their addresses may now belong to another cluster.
-void ControlPlane::State::send(swim::Send&& call) {
-  if (call.is_from_join && !seeds->names(call.to)) call.addressee = members_keeper->remembered_name(call.to);
-  transport->send(std::move(call));
-}
-
 // The join status, from the seeds. A node is the first member of a cluster if the seeds include it and no
 // other seed responds for a while.
-PhaseInput ControlPlane::State::joining() const {
+PhaseInput ControlPlane::joining() const {
   PhaseInput input;
   input.address_taken_by = address_taken_by;
   input.seeds_looked_up = seeds && seeds->looked_up();
@@ -287,7 +260,7 @@ PhaseInput ControlPlane::State::joining() const {
   return input;
 }
 
-std::vector<std::string> ControlPlane::State::member_addresses() const {
+std::vector<std::string> ControlPlane::member_addresses() const {
   std::vector<std::string> others;
   if (!view) return others;
   for (const auto& member : view->members)
@@ -295,22 +268,19 @@ std::vector<std::string> ControlPlane::State::member_addresses() const {
   return others;
 }
 
-void ControlPlane::State::end(const std::string& error) {
-  if (stopped) return;
+void ControlPlane::end(const std::string& error) {
+  if (*stopped_) return;
   stop();
-  on_end(error);
+  on_end_(error);
 }
 
-void ControlPlane::State::stop() {
-  if (std::exchange(stopped, true)) return;
-  swim_timer.cancel();
-  join_timer.cancel();
-  drain_timer.cancel();
-  notice.reset();
-  address_timer.cancel();
-  first_member_timer.cancel();
+void ControlPlane::stop() {
+  if (std::exchange(*stopped_, true)) return;
+  for (auto* timer : {&swim_timer_, &join_timer_, &first_member_timer_, &address_timer_, &drain_timer_})
+    timer->cancel();
+  drain_notice.reset();
   address_keeper.reset();
-  actors.reset();
+  observer.reset();
   app.reset();
   peer_resolver.reset();
   seeds.reset();
@@ -322,110 +292,34 @@ void ControlPlane::State::stop() {
   listening.reset();
 }
 
-ControlPlane::ControlPlane(boost::asio::io_context& io, const config::Config& config, obs::Metrics& metrics,
-                           Workers& workers, api::Configuration& settings, OnEnd on_end)
-    : state_(std::make_shared<State>(io, config, metrics, workers, settings, std::move(on_end))) {}
-
-ControlPlane::~ControlPlane() {
-  stop();
-}
-
-Result<Address, std::string> ControlPlane::listen() {
-  return state_->listen();
-}
-
-void ControlPlane::set_io(std::string io) {
-  state_->view_maker.set_io(std::move(io));
-}
-
-void ControlPlane::set_api_listeners(std::vector<std::string> listeners) {
-  state_->view_maker.set_api_listeners(std::move(listeners));
-}
-
 void ControlPlane::set_settings(const config::Config& in_force) {
-  state_->view_maker.set_settings(in_force);
-  const bool had_sessions = std::exchange(state_->has_sessions, routes::have_sessions(in_force.routes));
-  if (!state_->view || state_->stopped) return;
-  if (state_->has_sessions && !had_sessions) state_->on_app();
-  state_->publish();
+  view_maker.set_settings(in_force);
+  const bool had_sessions = std::exchange(has_sessions, routes::have_sessions(in_force.routes));
+  if (!view || *stopped_) return;
+  if (has_sessions && !had_sessions) on_app();
+  publish();
 }
 
 std::string ControlPlane::ringpop_member() const {
-  if (!state_->view) return {};
-  const api::MemberView* member = api::ringpop_member(*state_->view);
+  const api::MemberView* member = view ? api::ringpop_member(*view) : nullptr;
   return member == nullptr ? "" : member->address;
 }
 
-void ControlPlane::set_mark_secrets(std::vector<std::string> secrets) {
-  state_->view_maker.set_mark_secrets(std::move(secrets));
-}
-
-void ControlPlane::set_security(security::PeerSecurity security, security::AppTokenPtr app_token) {
-  state_->security = std::move(security);
-  state_->app_token = std::move(app_token);
-  state_->use_security();
-}
-
-void ControlPlane::adopt_gossip(net::Stream::Released connection, std::string remote) {
-  boost::asio::post(
-      state_->io, [state = state_, connection = std::move(connection), remote = std::move(remote)]() mutable {
-        state->adopt_gossip(std::move(connection), remote);
-      });
-}
-
-void ControlPlane::start() {
-  state_->start();
-}
-
-void ControlPlane::leave(Millis timeout) {
-  state_->begin_leave(timeout);
-}
-
-void ControlPlane::hurry() {
-  state_->drain.hurry(now());
-}
-
 void ControlPlane::run(api::Command command, api::Reply reply) {
-  boost::asio::post(state_->io, [state = state_, command = std::move(command), reply = std::move(reply)] {
-    if (!state->stopped) command(*state, reply);
-  });
-}
-
-void ControlPlane::call_proxy(net::ProxyCall call) {
-  boost::asio::post(state_->io, [state = state_, call = std::move(call)]() mutable {
-    if (!state->stopped) state->proxy->send(std::move(call));
-  });
-}
-
-void ControlPlane::receive(net::IncomingCall call) {
-  boost::asio::post(state_->io, [state = state_, call = std::move(call)]() mutable {
-    if (!state->stopped) state->dispatch(std::move(call));
-  });
+  post([this, command = std::move(command), reply = std::move(reply)] { command(*this, reply); });
 }
 
 void ControlPlane::set_store(std::string id, std::string trouble) {
-  boost::asio::post(state_->io, [state = state_, id = std::move(id), trouble = std::move(trouble)]() mutable {
-    if (state->stopped) return;
-    state->store.trouble = std::move(trouble);
-    if (!id.empty() && state->config.ring.identity == config::Identity::name)
-      state->step([&](swim::Node& core, Now time, swim::Outbox& out) { core.set_store(time, id, out); });
-    if (!id.empty()) state->store.id = std::move(id);
-    state->on_app();
+  post([this, id = std::move(id), trouble = std::move(trouble)] {
+    store.trouble = trouble;
+    if (!id.empty() && config.ring.identity == config::Identity::name) step(&swim::Node::set_store, id);
+    if (!id.empty()) store.id = id;
+    on_app();
   });
 }
 
 void ControlPlane::app_refused() {
-  boost::asio::post(state_->io, [state = state_] {
-    if (!state->stopped) state->app->refused();
-  });
-}
-
-void ControlPlane::peer_lost(const std::string& address) {
-  state_->on_lost(address);
-}
-
-void ControlPlane::stop() {
-  state_->stop();
+  post([this] { app->refused(); });
 }
 
 }  // namespace ringside::control

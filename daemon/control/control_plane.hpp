@@ -6,26 +6,20 @@
 // connections that are not for gossip to the workers.
 #pragma once
 
-#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "daemon/api/admin.hpp"
-#include "daemon/api/held_keys.hpp"
+#include "daemon/api/keyring.hpp"
 #include "daemon/api/stats.hpp"
-#include "daemon/api/view.hpp"
-#include "daemon/base/address.hpp"
-#include "daemon/base/result.hpp"
-#include "daemon/config/config.hpp"
-#include "daemon/net/incoming_call.hpp"
-#include "daemon/net/proxy.hpp"
-#include "daemon/net/stream.hpp"
-#include "daemon/net/tchannel_tunnel.hpp"
-#include "daemon/obs/catalog.hpp"
-#include "daemon/security/tls.hpp"
-#include "daemon/security/tokens.hpp"
+#include "daemon/control/control_plane_state.hpp"
+#include "daemon/control/holder_query.hpp"
+#include "daemon/control/ringpop/ringpop_tools.hpp"
+#include "daemon/keys/handover.hpp"
 
 namespace ringside::control {
 
@@ -39,31 +33,37 @@ class Workers {
   // Hand a peer port connection to a worker, which takes ownership of `fd`. `first_bytes` have already been
   // read.
   virtual void adopt_http2(int fd, std::string first_bytes) = 0;
-  virtual void adopt_calls(int fd,
-                           std::string first_bytes) = 0;  // TChannel calls of another ringside's worker
-  virtual void adopt_tls(int fd, std::string first_bytes, std::string remote) = 0;  // any of these, over TLS
+  // Hands over a connection on which another ringside's worker sends TChannel calls.
+  virtual void adopt_calls(int fd, std::string first_bytes) = 0;
+  virtual void adopt_tls(int fd, std::string first_bytes, std::string remote) = 0;  // a TLS connection
 
   virtual void serve_proxied(net::ProxiedRequest) = 0;  // a request that a ringpop-node forwarded here
-  virtual void relay(
-      net::TunnelNews) = 0;  // calls for the app, on a connection that a Ringpop peer gossips on
+  // Passes a worker the calls for the app that arrived on a Ringpop peer's gossip connection.
+  virtual void relay(net::TunnelNews) = 0;
 
   // The keys that this node's app served most recently, encoded as in Ringside-Key, and whether it has served
   // no others. Called once, on the control thread.
   using ServedKeys = std::function<void(const std::vector<std::string>& keys, bool complete)>;
   virtual void gather_served_keys(ServedKeys) = 0;
-  // Collects the keys that stay (worker/held_keys.hpp) which belong to `owner` in the ring and are held by
-  // this node's app, and the keys with state (worker/state/) that are in use here. Waits until all workers
+  // Collects the keys that stay (keys/stay.hpp) which belong to `owner` in the ring and are held by
+  // this node's app, and the keys with state that are in use here. Waits until all workers
   // have that ring. Calls back once, on the control thread.
   virtual void gather_held_keys(ring::SnapshotPtr, std::string owner,
-                                std::function<void(api::HeldAnswer)>) = 0;
+                                std::function<void(keys::HeldAnswer)>) = 0;
   // Sums the counters of GET /v1/stats over all workers. Calls back on any thread.
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
-  // Sets the holders of this node's keys. Returns the claims that lost to another holder of the same key.
-  virtual std::vector<api::HeldBy> set_holders(const std::vector<api::HeldBy>&) = 0;
-  virtual void give_up_keys(const std::vector<std::string>&) = 0;  // this node's claims have lost
+  // Records which members hold this node's keys. If several claim one key, returns the claims that lost.
+  virtual std::vector<keys::HeldBy> set_holders(const std::vector<keys::HeldBy>&) = 0;
+  virtual void give_up_keys(const std::vector<std::string>&) = 0;  // another holder has won these keys
   // Sets this node's keys whose state other members still use, replacing the previous set. Requests for them
   // wait, or without `wait` reread the state each time.
   virtual void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) = 0;
+  // Returns the adapter's observer; null: it is off. `changed` gets the actor types as a label value.
+  virtual std::unique_ptr<AppObserver> observe_app(boost::asio::io_context&, const AppWatch&,
+                                                   std::function<void(std::string)> /*changed*/) {
+    return nullptr;
+  }
+
   // The drain timed out: aborts the requests at the app, or with `all` everything.
   virtual void cut(bool all) = 0;
   // Stops accepting new work. Calls `done` on the control thread when no connection is left.
@@ -73,7 +73,7 @@ class Workers {
   ~Workers() = default;
 };
 
-class ControlPlane {
+class ControlPlane final : api::Admin, ControlState {
  public:
   // Called when this node has left the cluster or could not join it (join.timeout; `error` is then one
   // sentence). The process must exit. Called at most once, and no callback follows it.
@@ -82,15 +82,13 @@ class ControlPlane {
   // Writes Metrics::control; the workers' metrics are read for StatsD.
   ControlPlane(boost::asio::io_context&, const config::Config&, obs::Metrics&, Workers&, api::Configuration&,
                OnEnd);
-  ~ControlPlane();
-  ControlPlane(const ControlPlane&) = delete;
-  ControlPlane& operator=(const ControlPlane&) = delete;
+  ~ControlPlane() { stop(); }
 
   // Binds the peer port (port 0 picks one). The error names address, cause and remedy in one sentence.
   [[nodiscard]] Result<Address, std::string> listen();
   // The addresses of the API listeners, for the view. Call before start().
-  void set_api_listeners(std::vector<std::string>);
-  void set_io(std::string);
+  void set_api_listeners(std::vector<std::string> all) { view_maker.base.api_listeners = std::move(all); }
+  void set_io(std::string kind) { view_maker.base.io = std::move(kind); }
   // The configuration in force, for the view; before start(), and when it has changed.
   void set_settings(const config::Config&);
   // The address of a member in the ring that runs Ringpop; empty: none is known. On the control thread.
@@ -98,36 +96,143 @@ class ControlPlane {
   // How members talk to each other, and the token for the app; before start(), and when keys, certificates or
   // the token have changed.
   void set_security(security::PeerSecurity, security::AppTokenPtr);
-  // The secrets for the marks in session ids (SessionMarks). They apply from the next view.
-  void set_mark_secrets(std::vector<std::string>);
+  // Sets the secrets for the hashes that name members in session ids (ViewMaker), from the next view on.
+  void set_mark_secrets(std::vector<std::string> secrets) { view_maker.set_mark_secrets(std::move(secrets)); }
   // With state.store: reports the store's id, or in `trouble` why it is unreachable. From any thread.
   void set_store(std::string id, std::string trouble);
   void start();  // resolves the seeds, joins, gossips
   // Leaves the ring, lets requests in flight complete and calls OnEnd (control/drain.hpp). Has no effect if
   // the node is already leaving.
   void leave(Millis timeout);
-  void hurry();  // aborts the requests in flight now
-  void stop();   // closes everything; no callback comes after it
+  void hurry() { drain.hurry(now()); }  // aborts the requests in flight now
+  void stop();                          // closes everything; no callback comes after it
 
   // --- from any thread, after start()
 
   // Runs an admin command of the API. Its reply comes on the control thread.
   void run(api::Command, api::Reply);
-  // A call to this node itself that came in on a worker.
+  // Handles a TChannel call that a worker received, but that is meant for this node and not its app.
   void receive(net::IncomingCall);
-  // A worker's request for a ringpop-node member.
+  // Sends a worker's request to a ringpop-node member.
   void call_proxy(net::ProxyCall);
-  // A peer's connection for gossip whose TLS handshake was done by a worker.
+  // Takes over a peer's gossip connection after a worker has done its TLS handshake.
   void adopt_gossip(net::Stream::Released, std::string remote);
   // A request was refused at the app's address: probe the app now.
   void app_refused();
   // A connection to another member broke or was refused: probe the member now.
   void peer_lost(const std::string& address);
 
-  struct State;  // control_plane_state.hpp: for the parts of the control thread
-
  private:
-  std::shared_ptr<State> state_;
+  friend class HolderQuery;
+  friend class RingpopTools;
+
+  // Passes one input to the core (swim::Node) and executes the core's outputs. `input` is a function of
+  // swim::Node that takes the time, `arguments` and an outbox.
+  template <class Input, class... Arguments>
+  void step(Input input, Arguments&&... arguments) {
+    swim::Outbox outbox;  // local, because a task's callback may cause a nested step
+    std::invoke(input, *node, now(), std::forward<Arguments>(arguments)..., outbox);
+    carry_out(outbox);
+  }
+  // Wraps a callback that may be called after stop(), or after the destructor. It then has no effect.
+  auto unless_stopped(auto callback) const {
+    return [stopped = stopped_, callback = std::move(callback)](const auto&... arguments) mutable {
+      if (!*stopped) callback(arguments...);
+    };
+  }
+  // Calls `work` later on the control thread. From any thread.
+  void post(auto work) const { boost::asio::post(io, unless_stopped(std::move(work))); }
+
+  // --- control_plane.cpp: start, the core's outputs, views, the end
+  void assemble();
+  void end(const std::string& error);
+  void carry_out(swim::Outbox&);
+  [[nodiscard]] TicketId ticket(TaskDone done);
+  void on_notice(const swim::Notice&);
+  void on_app();
+  [[nodiscard]] std::string find_other_store() const;
+  void rearm();
+  void publish_soon();
+  void publish();
+  void join_seeds(const std::vector<std::string>& addresses);
+  void on_join_timeout();
+  [[nodiscard]] PhaseInput joining() const;
+  [[nodiscard]] std::vector<std::string> member_addresses() const;
+  void remember_members();
+  // Whether this member may own keys.
+  [[nodiscard]] bool has_place() const { return !app->settings().address.empty() || config.ring.without_app; }
+
+  // --- control_plane_peers.cpp: connections with other members, and the address that this one gives them
+  void dispatch(net::IncomingCall);
+  void use_security();
+  void adopt(PeerProtocol, net::Stream::Released, std::string remote);
+  [[nodiscard]] bool allows(const std::string& remote) const;
+  void on_turned_away(PeerPort::TurnedAway, const std::string& peer);
+  void on_met(const net::TchannelIdentity&);
+  void on_other_cluster(const std::string& peer, const ClusterId& theirs);
+  void on_misbehaved(const std::string& peer, const std::string& what);
+  void meet_strangers();
+  [[nodiscard]] std::string name_of(const std::string& address) const;
+  void move_to(const std::string& address);
+  // Checks whether another process has this node's advertised address. Called when there is reason to doubt.
+  void check_own_address();
+  void recheck_own_address();
+  void on_address_taken(const net::TchannelIdentity& by);
+  void on_address_free();  // the other process has released the address, or this node has moved
+  void on_address_claimed(const net::TchannelIdentity& peer);  // the peer advertises this node's address
+
+  // --- control_plane_admin.cpp: admin commands for the cluster as a whole
+  [[nodiscard]] api::Response evict(const std::string& member) override;
+  [[nodiscard]] api::Response reap() override { return api::reaped_answer(forget_faulty()); }
+  void heal(api::Reply) override;
+  void join(const std::vector<std::string>& peers_to_join, api::Reply) override;
+  void find_partitions(api::Reply) override;
+  void report_cluster(api::Reply) override;
+  void report(std::function<void(std::string)> done);  // builds this node's report (api/stats.hpp)
+  void ask_owners(const std::string& key, api::Reply) override;
+  // Changes the cluster keys on all members. Rejects a concurrent change; listing is always allowed.
+  void change_keyring(const api::KeyringVerb&, api::Reply) override;
+  using OnKeys = std::function<void(const std::vector<api::MemberKeys>&)>;
+  void send_keyring_verb(const api::KeyringVerb&, OnKeys);
+  // Handles another member's call to api::keyring_endpoint.
+  void receive_keyring_verb(const net::IncomingCall&);
+  [[nodiscard]] std::size_t forget_faulty();  // returns how many faulty members were removed
+  // Looks for lost partitions among the seeds, or among these hosts. `done` may be null.
+  void heal_with_seeds(TaskDone done);
+  void heal_with(const std::vector<std::string>& hosts, TaskDone done);
+  void join_found(const net::Resolved&, const api::Reply&);
+
+  // --- control_plane_admin.cpp: admin commands for this node and its app
+  api::Configuration& configuration() override { return settings_; }
+  [[nodiscard]] api::Response change_self(const api::SelfPatch&) override;
+  [[nodiscard]] api::Response register_app(const api::AppEntry&) override;
+  [[nodiscard]] api::Response unregister_app() override;
+  [[nodiscard]] api::Response set_fault(const std::string& peer, const std::optional<Fault>&) override;
+  void move_app(std::string id, const config::AppSettings&);
+
+  // --- control_plane_drain.cpp: draining and leaving
+  [[nodiscard]] api::Response start_drain(std::optional<Millis> timeout) override;
+  [[nodiscard]] api::Response cancel_drain() override;
+  [[nodiscard]] api::Response leave(std::optional<Millis> timeout) override;
+  [[nodiscard]] api::Response drain_progress();
+  void leave_ring();
+  void tell_app();
+  void send_notice(const std::vector<std::string>& keys, bool complete);
+  void advance_drain();
+  void take(Drain::Step);
+  [[nodiscard]] Drain::Seen drain_seen() const;
+
+  Workers& workers_;
+  api::Configuration& settings_;  // the configuration in force
+  OnEnd on_end_;
+  const std::shared_ptr<bool> stopped_ = std::make_shared<bool>(false);
+  RingpopTools ringpop_tools_{*this};
+  HolderQuery holders_{*this, timers};
+  net::Timer swim_timer_{timers, [this] { step(&swim::Node::on_deadline); }};
+  net::Timer join_timer_{timers, [this] { on_join_timeout(); }};
+  net::Timer first_member_timer_{timers, [this] { publish(); }};
+  net::Timer address_timer_{timers, [this] { recheck_own_address(); }};
+  net::Timer drain_timer_{timers, [this] { advance_drain(); }};
 };
 
 }  // namespace ringside::control

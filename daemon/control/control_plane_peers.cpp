@@ -1,14 +1,11 @@
 // Connections with other members: dispatching their calls, rejecting peers, and the address that this member
 // advertises.
-#include <unistd.h>
-
 #include <algorithm>
-#include <boost/asio/post.hpp>
-#include <utility>
 
-#include "daemon/api/report.hpp"
+#include "daemon/api/stats.hpp"
 #include "daemon/base/network.hpp"
-#include "daemon/control/control_plane_state.hpp"
+#include "daemon/control/control_plane.hpp"
+#include "daemon/control/peer_calls.hpp"
 #include "daemon/obs/log.hpp"
 #include "proto/ringpop/codec.hpp"
 
@@ -16,110 +13,115 @@ namespace ringside::control {
 
 using obs::Level;
 
-net::TchannelOptions ControlPlane::State::tchannel_options() const {
-  net::TchannelOptions options;
-  options.host_port = self;
-  options.process_name = "ringside[" + std::to_string(::getpid()) + "]";
-  options.version = RINGSIDE_VERSION;
-  options.cluster = cluster;
-  options.instance = instance;
-  return options;
+void ControlPlane::call_proxy(net::ProxyCall call) {
+  post([this, call = std::move(call)]() mutable { proxy->send(std::move(call)); });
 }
 
-void ControlPlane::State::dispatch(net::IncomingCall call) {
+void ControlPlane::receive(net::IncomingCall call) {
+  post([this, call = std::move(call)]() mutable { dispatch(std::move(call)); });
+}
+
+void ControlPlane::dispatch(net::IncomingCall call) {
   const auto& request = call.request;
+  const bool is_trusted = call.secured || call.local || security.takes_plain;
   if (request.service == ringpop::service) {
     if (SwimTransport::serves(request.arg1)) {
-      if (loses_from(call)) return;
-      // A worker's connection is meant for calls, and does not verify the source of gossip.
-      if (call.secured || call.local || security.takes_plain) return transport->receive(std::move(call));
+      const FaultsPtr& faults = view_maker.base.faults;
+      const Fault* injected = faults ? faults->of(call.peer) : nullptr;
+      if (injected != nullptr && injected->drop) return;
+      // Untrusted gossip came over a worker's connection, which does not verify its source: reject it.
+      if (is_trusted) return transport->receive(std::move(call));
       on_misbehaved(call.peer, "it gossips on a connection for calls");
-      return call.responder.answer(
-          1, rejection_body("ringside.not-its-name", "gossip is taken on connections of its own"));
+      return reject(call.responder, "ringside.not-its-name", "gossip is taken on connections of its own");
     }
     if (request.arg1 == ringpop::proxy_endpoint) return proxy->receive(std::move(call), *view);
     if (request.arg3.size() > limits::tchannel_tool_bytes) {  // parsed JSON takes many times its size
       metrics.gossip_errors.add();
-      return call.responder.answer(1, rejection_body("ringside.bad-request", "the body is too large"));
+      return reject(call.responder, "ringside.bad-request", "the body is too large");
     }
-    if (ringpop_tools.serve(call)) return;
+    if (ringpop_tools_.serve(call)) return;
   }
   if (request.service == net::ringside_service && request.arg1 == api::keyring_endpoint)
-    return keys.receive(call);
-  const bool is_trusted = call.secured || call.local || security.takes_plain;
+    return receive_keyring_verb(call);
   if (request.service == net::ringside_service && view && is_trusted) {
-    if (request.arg1 == api::held_keys_endpoint) return holders.receive(call);
-    if (request.arg1 == api::lost_keys_endpoint) return holders.receive_loss(call);
-    if (request.arg1 == api::report_endpoint) return receive_report_call(call);
+    if (request.arg1 == keys::held_keys_endpoint) return holders_.receive(call);
+    if (request.arg1 == keys::lost_keys_endpoint) return holders_.receive_loss(call);
+    if (request.arg1 == api::report_endpoint)
+      return report([responder = call.responder](std::string own) { responder.answer(0, std::move(own)); });
   }
   call.responder.fail(tchannel::ErrorCode::bad_request, "no handler for service \"" + request.service +
                                                             "\" and method \"" + request.arg1 + "\"");
 }
 
-bool ControlPlane::State::loses_from(const net::IncomingCall& call) const {
-  const Fault* fault = faults ? faults->of(call.peer) : nullptr;
-  return fault != nullptr && fault->drop;
+void ControlPlane::set_security(security::PeerSecurity between_members, security::AppTokenPtr for_app) {
+  security = std::move(between_members);
+  app_token = std::move(for_app);
+  use_security();
 }
 
-void ControlPlane::State::use_security() {
+void ControlPlane::use_security() {
   if (!port) return;
   port->take(security.takes_plain, security.tls != nullptr);
   peers->set_security(security);
   app->use_token(app_token);
 }
 
-void ControlPlane::State::adopt_gossip(net::Stream::Released connection, const std::string& remote) {
-  peers->adopt(std::move(connection), remote);
+void ControlPlane::adopt(PeerProtocol protocol, net::Stream::Released connection, std::string remote) {
+  switch (protocol) {
+    case PeerProtocol::tchannel: return peers->adopt(std::move(connection), remote);
+    case PeerProtocol::http2: return workers_.adopt_http2(connection.fd, std::move(connection.bytes));
+    case PeerProtocol::calls: return workers_.adopt_calls(connection.fd, std::move(connection.bytes));
+    case PeerProtocol::tls:
+      return workers_.adopt_tls(connection.fd, std::move(connection.bytes), std::move(remote));
+    case PeerProtocol::undecided: return;
+  }
 }
 
-bool ControlPlane::State::allows(const std::string& remote) const {
+void ControlPlane::adopt_gossip(net::Stream::Released connection, std::string remote) {
+  post([this, connection = std::move(connection), remote = std::move(remote)]() mutable {
+    peers->adopt(std::move(connection), remote);
+  });
+}
+
+bool ControlPlane::allows(const std::string& remote) const {
   const auto& networks = config.security.allow_cidrs;  // checked when the configuration was loaded
   return networks.empty() || std::ranges::any_of(networks, [&](const std::string& text) {
            return Network::parse(text)->contains(remote);
          });
 }
 
-void ControlPlane::State::on_turned_away(PeerPort::TurnedAway why, const std::string& peer) {
+void ControlPlane::on_turned_away(PeerPort::TurnedAway why, const std::string& peer) {
   using Why = PeerPort::TurnedAway;
-  const char* event = nullptr;
-  std::string cause, remedy;
+  const auto refused = [&](obs::Counter& counter, const char* event, const char* cause, const char* remedy) {
+    counter.add();
+    if (!peer_warnings.due(Clock::now())) return;  // the log is rate-limited, the counter is not
+    obs::log(Level::warn, event, {{"peer", peer}, {"cause", cause}, {"remedy", remedy}});
+  };
   switch (why) {
-    case Why::stranger:
-      metrics.connections_strangers.add();
-      event = "stranger_refused";
-      cause = "it is in none of the networks of security.allow_cidrs";
-      remedy = "if it is a member, add its network there";
-      break;
     case Why::too_many: return metrics.connections_too_many.add();
     case Why::silent: return metrics.connections_silent.add();
+    case Why::stranger:
+      return refused(metrics.connections_strangers, "stranger_refused",
+                     "it is in none of the networks of security.allow_cidrs",
+                     "if it is a member, add its network there");
     case Why::plain:
-      metrics.connections_plain.add();
-      event = "plain_peer_refused";
-      cause = "it speaks no TLS, and this member takes nothing else";
-      remedy =
-          "give it the same security.cluster_key_file; while a cluster moves, security.tls.plain: accept "
-          "here";
-      break;
+      return refused(metrics.connections_plain, "plain_peer_refused",
+                     "it speaks no TLS, and this member takes nothing else",
+                     "give it the same security.cluster_key_file; while a cluster moves, security.tls.plain: "
+                     "accept here");
     case Why::tls:
-      metrics.connections_tls.add();
-      event = "tls_peer_refused";
-      cause = "it speaks TLS, and this member has no key for it";
-      remedy = "give this member the same security.cluster_key_file";
-      break;
+      return refused(metrics.connections_tls, "tls_peer_refused",
+                     "it speaks TLS, and this member has no key for it",
+                     "give this member the same security.cluster_key_file");
   }
-  if (Clock::now() - complained < limits::quiet_between_complaints) return;  // it is counted anyway
-  complained = Clock::now();
-  obs::log(Level::warn, event, {{"peer", peer}, {"cause", cause}, {"remedy", remedy}});
 }
 
-void ControlPlane::State::on_met(const net::TchannelIdentity& peer) {
+void ControlPlane::on_met(const net::TchannelIdentity& peer) {
   if (peer.host_port == self && !peer.instance.empty() && peer.instance != instance) on_address_claimed(peer);
   // A member without an app.id takes the one of the members that it has dialled.
   if (cluster.app.empty() && !peer.cluster.app.empty() && peer.dialled) {
     cluster.app = peer.cluster.app;
-    boost::asio::post(io, [self = shared_from_this()] {
-      if (!self->stopped) self->introduce();
-    });
+    post([this] { peers->introduce(self, cluster); });
   }
   if (kinds.learn(peer)) publish_soon();
   const bool fits = config.ring.identity == config::Identity::address && config.node.labels.empty();
@@ -134,39 +136,32 @@ void ControlPlane::State::on_met(const net::TchannelIdentity& peer) {
        {"remedy", "run the whole cluster with ring.identity: address and without node.labels"}});
 }
 
-void ControlPlane::State::on_other_cluster(const std::string& peer, const ClusterId& theirs) {
+void ControlPlane::on_other_cluster(const std::string& peer, const ClusterId& theirs) {
   metrics.connections_other_cluster.add();
-  if (Clock::now() - complained < limits::quiet_between_complaints) return;  // it is counted anyway
-  complained = Clock::now();
+  if (!peer_warnings.due(Clock::now())) return;  // the log is rate-limited, the counter is not
   obs::log(Level::warn, "other_cluster_refused",
            {{"peer", peer},
             {"cause", "it belongs to " + to_text(theirs) + ", and this member to " + to_text(cluster)},
             {"remedy",
              "if the two belong together, set the same cluster and app.id on both; otherwise correct "
-             "join.seeds. A "
-             "former member's address is forgotten after some minutes"}});
+             "join.seeds. A former member's address is forgotten after some minutes"}});
 }
 
-void ControlPlane::State::on_misbehaved(const std::string& peer, const std::string& what) {
+void ControlPlane::on_misbehaved(const std::string& peer, const std::string& what) {
   metrics.gossip_errors.add();
-  if (Clock::now() - complained < limits::quiet_between_complaints) return;  // it is counted anyway
-  complained = Clock::now();
+  if (!peer_warnings.due(Clock::now())) return;  // the log is rate-limited, the counter is not
   obs::log(Level::warn, "peer_misbehaved", {{"peer", peer}, {"cause", what}});
 }
 
 // Posted, because a connection may break while it is being used.
-void ControlPlane::State::on_lost(const std::string& address) {
-  boost::asio::post(io, [self = shared_from_this(), address] {
-    if (self->stopped) return;
-    self->step(
-        [&](swim::Node& core, Now time, swim::Outbox& out) { core.connection_lost(time, address, out); });
-  });
+void ControlPlane::peer_lost(const std::string& address) {
+  post([this, address] { step(&swim::Node::connection_lost, address); });
 }
 
 // In a cluster with Ringpop nodes, the kind of each member must be known before the first request for it. So
 // members that have not been pinged yet are dialled. Each handshake produces a new view, which dials the next
 // members.
-void ControlPlane::State::meet_strangers() {
+void ControlPlane::meet_strangers() {
   if (!kinds.full() && !kinds.any_ringpop()) return;
   std::vector<std::string> members;
   for (const auto& member : view->members)
@@ -175,53 +170,47 @@ void ControlPlane::State::meet_strangers() {
   for (const auto& address : kinds.strangers(members, limits::strangers_dialled)) peers->meet(address);
 }
 
-std::string ControlPlane::State::name_of(const std::string& address) const {
-  if (!view) return {};
-  for (const auto& member : view->members)  // the name of a member without one is its address
-    if (member.address == address && member.name != address) return member.name;
-  return {};
+std::string ControlPlane::name_of(const std::string& address) const {
+  const api::MemberView* member = view ? api::member_at(*view, address) : nullptr;
+  // A member without a name has its address as `name`; return "" for it too.
+  return member == nullptr || member->name == address ? "" : member->name;
 }
 
-void ControlPlane::State::introduce() {
-  peers->introduce(self, cluster);
-}
-
-void ControlPlane::State::move_to(const std::string& to) {
+void ControlPlane::move_to(const std::string& to) {
   self = to;
   seeds->set_self(self);
-  if (!address_taken_by.empty()) have_address();  // the new address has no known conflict
-  introduce();
-  step([&](swim::Node& core, Now time, swim::Outbox& out) { core.move(time, self, out); });
+  if (!address_taken_by.empty()) on_address_free();  // the new address has no known conflict
+  peers->introduce(self, cluster);
+  step(&swim::Node::move, self);
   publish_soon();
 }
 
-// Repeats while another process has the address, until no other process responds there. If this member moves
+// Dials this node's own address, and repeats while another process responds there. If this member moves
 // before the response arrives, the response is about the former address and is ignored.
-void ControlPlane::State::look_who_has_our_address() {
+void ControlPlane::check_own_address() {
   peers->identify(self, [this, asked = self](const net::TchannelIdentity& there) {
     if (asked == self && there.instance != instance) on_address_taken(there);
   });
-  if (address_taken_by.empty()) return;
-  address_timer.expires_after(3 * limits::own_address_time);
-  address_timer.async_wait([self = shared_from_this()](boost::system::error_code aborted) {
-    if (aborted || self->stopped) return;
-    if (!std::exchange(self->address_confirmed_taken, false)) {
-      obs::log(Level::info, "address_is_ours", {{"address", self->self}});
-      self->have_address();
-    }
-    self->look_who_has_our_address();
-  });
+  if (!address_taken_by.empty()) address_timer_.after(3 * limits::own_address_time);
 }
 
-void ControlPlane::State::have_address() {
+void ControlPlane::recheck_own_address() {
+  if (!std::exchange(address_confirmed_taken, false)) {
+    obs::log(Level::info, "address_is_ours", {{"address", self}});
+    on_address_free();
+  }
+  check_own_address();
+}
+
+void ControlPlane::on_address_free() {
   address_taken_by.clear();
-  address_timer.cancel();
+  address_timer_.cancel();
   transport->set_silent(false);
   rearm();
   publish_soon();
 }
 
-void ControlPlane::State::on_address_taken(const net::TchannelIdentity& by) {
+void ControlPlane::on_address_taken(const net::TchannelIdentity& by) {
   address_confirmed_taken = true;
   if (!address_taken_by.empty()) return;
   address_taken_by = by.process_name.empty() ? "another process" : by.process_name;
@@ -234,12 +223,12 @@ void ControlPlane::State::on_address_taken(const net::TchannelIdentity& by) {
   transport->set_silent(true);
   rearm();
   publish_soon();
-  look_who_has_our_address();
+  check_own_address();
   address_keeper->on_judged(false);  // if ringside chose the address, it may choose another
 }
 
-// A connection to the address shows which process has it. The other member does the same.
-void ControlPlane::State::on_address_claimed(const net::TchannelIdentity& peer) {
+// A peer advertises this node's address. Both members dial that address to learn which of them has it.
+void ControlPlane::on_address_claimed(const net::TchannelIdentity& peer) {
   if (address_claims.due(Clock::now()))
     obs::log(
         Level::warn, "address_claimed",
@@ -247,7 +236,7 @@ void ControlPlane::State::on_address_claimed(const net::TchannelIdentity& peer) 
          {"peer", peer.remote},
          {"cause", "the member there (" + peer.process_name + ") advertises the same address as this one"},
          {"remedy", "set a different advertise (--advertise) on each member"}});
-  look_who_has_our_address();
+  check_own_address();
 }
 
 }  // namespace ringside::control

@@ -17,7 +17,7 @@ void Drain::start(Now now, Millis timeout) {
 void Drain::leave(Now now, Millis timeout, bool anew) {
   if (leaving()) return;
   if (!active()) prepare(now);
-  if (anew && view_.state != DrainState::preparing) {  // the app was told at the start of the drain
+  if (anew && view_.state != DrainState::preparing) {  // announce again, but skip the app
     view_.state = DrainState::preparing;
     app_asked_ = true;
     prepare_until_ = now.steady;
@@ -44,7 +44,7 @@ void Drain::prepare(Now now) {
 
 Drain::Step Drain::announce(Instant now) {
   notice_until_ = now + options_.notice;
-  told_until_ = now + options_.telling;
+  announce_until_ = now + options_.telling;
   return go(DrainState::announcing, Step::announce);
 }
 
@@ -54,14 +54,14 @@ void Drain::set_deadline(Now now, Millis timeout) {
   gone_until_ = never;
 }
 
-Drain::Step Drain::look(Instant now, const Seen& seen) {
+Drain::Step Drain::poll(Instant now, const Seen& seen) {
   switch (view_.state) {
     case DrainState::none: return Step::none;
     case DrainState::preparing:
       if (!std::exchange(app_asked_, true)) return Step::tell_app;
       return seen.app_ready || now >= prepare_until_ || now >= deadline_ ? announce(now) : Step::none;
     case DrainState::announcing: {
-      const bool over = now >= notice_until_ && (seen.told || now >= told_until_);
+      const bool over = now >= notice_until_ && (seen.announced || now >= announce_until_);
       return over || now >= deadline_ ? go(DrainState::finishing, Step::show) : Step::none;
     }
     case DrainState::finishing: return finish(now, seen);
@@ -75,7 +75,8 @@ Drain::Step Drain::finish(Instant now, const Seen& seen) {
   const bool stays = leaving() && options_.app_first && !seen.app_ended;
   const bool has_sessions = seen.sessions > 0 && !view_.overdue;
   if (seen.at_app == 0 && !has_sessions && !stays) return go(DrainState::drained, Step::show);
-  // Requests keep reaching the last member until it closes its listeners, but handlers need those to save.
+  // Requests reach the last member until it closes its listeners. Running handlers save state through these
+  // listeners, so the handlers first get up to Options::last_turns to finish.
   if (leaving() && seen.last && !stays) {
     turns_until_ = std::min({turns_until_, Instant(now + options_.last_turns), deadline_});
     if (seen.turns == 0 || now >= turns_until_) return begin_to_depart(now);

@@ -26,19 +26,19 @@ class Drain {
  public:
   struct Options {
     Millis notice{1000};
-    Millis telling{2000};     // limit for telling the others
+    Millis telling{2000};     // most time for informing the other members
     bool app_first = false;   // a leaving node stays until its app has ended
-    Millis prepare{0};        // limit for the app to get ready to lose its keys; 0: the app is not told
-    Millis last_turns{5000};  // limit for Seen::turns to end, before the last member closes its listeners
+    Millis prepare{0};        // most time for the app to prepare to lose its keys; 0: the app is not told
+    Millis last_turns{5000};  // how long the last member waits for Seen::turns before closing its listeners
   };
   // The present state of everything that the next step depends on.
   struct Seen {
     bool app_ready = false;      // the app has responded, or is not notified
-    bool told = false;           // the other members know that this node leaves, or there are none
-    std::int64_t at_app = 0;     // requests in flight
-    std::int64_t sessions = 0;   // active ones: their next requests come here
-    std::int64_t turns = 0;      // with a store: `at_app` without streams. Their handlers may save
-    bool app_ended = false;      // nothing listens at its address
+    bool announced = false;      // the other members know that this node leaves, or there are none
+    std::int64_t at_app = 0;     // requests in flight at the app
+    std::int64_t sessions = 0;   // active sessions; their next requests come to this node
+    std::int64_t turns = 0;      // requests that may save state: `at_app` minus streams; 0 without a store
+    bool app_ended = false;      // the app is not up
     bool last = false;           // no other member owns keys
     bool workers_empty = false;  // no connection is left; used only while departing
   };
@@ -55,15 +55,15 @@ class Drain {
 
   explicit Drain(Options options) : options_(options) {}
 
-  // While a drain is in progress, this only sets a new deadline.
+  // Starts a drain. If one is already in progress, only sets a new deadline.
   void start(Now, Millis timeout);
-  // `anew`: a new status must be announced, even if this node has already left the ring.
+  // Drains and then exits. `anew`: announces a new status, even if this node has already left the ring.
   void leave(Now, Millis timeout, bool anew);
   void cancel();    // only while active() and not leaving()
   void hurry(Now);  // moves the deadline to now
 
   // The step to take now. Call it again until it returns `none`, and then regularly while active().
-  [[nodiscard]] Step look(Instant now, const Seen&);
+  [[nodiscard]] Step poll(Instant now, const Seen&);
 
   [[nodiscard]] const api::DrainView& view() const { return view_; }
   [[nodiscard]] bool active() const { return view_.state != api::DrainState::none; }
@@ -83,12 +83,12 @@ class Drain {
 
   Options options_;
   api::DrainView view_;
-  bool app_asked_ = false;                 // while preparing
-  Instant prepare_until_{};                // latest end
-  Instant notice_until_{}, told_until_{};  // earliest and latest end of the announcement
+  bool app_asked_ = false;                     // Step::tell_app was returned, or is not needed
+  Instant prepare_until_{};                    // latest end of the state `preparing`
+  Instant notice_until_{}, announce_until_{};  // earliest and latest end of the announcement
   Instant deadline_{};
-  Instant turns_until_ = never;  // Options::last_turns ends
-  Instant gone_until_ = never;   // time for aborted requests to end
+  Instant turns_until_ = never;  // when the wait of Options::last_turns ends
+  Instant gone_until_ = never;   // when the wait for aborted requests ends
 };
 
 }  // namespace ringside::control

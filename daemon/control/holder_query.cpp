@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "daemon/base/limits.hpp"
-#include "daemon/control/ask_each.hpp"
-#include "daemon/control/control_plane_state.hpp"
+#include "daemon/control/control_plane.hpp"
+#include "daemon/control/peer_calls.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/ring/ranges.hpp"
 
@@ -34,15 +34,16 @@ std::optional<std::set<std::string>> former_owners(const api::View& view, const 
 // Two members claim a key after one of them was declared dead or its app was down. That member has returned
 // with a new incarnation, and its app has missed the key's changes. So the oldest incarnation ranks first.
 // This is a heuristic: after a partition both have new incarnations.
-void rank_claims(std::vector<api::HeldBy>& claims, const api::View& view) {
+void rank_claims(std::vector<keys::HeldBy>& claims, const api::View& view) {
   const auto incarnation = [&view](std::string_view name) {
     const api::MemberView* const member = api::find_member(view, name);
     return member == nullptr ? std::numeric_limits<std::int64_t>::max() : member->incarnation;
   };
-  std::ranges::sort(claims, {}, [&](const api::HeldBy& claim) {
+  std::ranges::sort(claims, {}, [&](const keys::HeldBy& claim) {
     return std::pair(incarnation(claim.member), std::string_view(claim.member));
   });
-  for (api::HeldBy& claim : claims) claim.outranks_owner = incarnation(claim.member) < incarnation(view.name);
+  for (keys::HeldBy& claim : claims)
+    claim.outranks_owner = incarnation(claim.member) < incarnation(view.name);
 }
 
 }  // namespace
@@ -66,10 +67,7 @@ void HolderQuery::on_view() {
             .incarnation = incarnation,
             .until = now + (stay ? limits::holders_ask_time : limits::keys_in_use_time),
             .pause = stay ? limits::holders_ask_pause : limits::keys_in_use_pause,
-            .in_use_until = now + limits::keys_in_use_time,
-            .told = false,
-            .members = {},
-            .held = {}});
+            .in_use_until = now + limits::keys_in_use_time});
   for (const auto& member : view.members)
     if (may_hold_keys(member) && (!former || former->contains(member.address)))
       round_->members.push_back({.name = member.name, .address = member.address});
@@ -84,8 +82,8 @@ void HolderQuery::ask_again() {
 // Queries the remaining members that have not responded yet or still have keys in use.
 void HolderQuery::ask() {
   const auto round = round_;
-  if (!round) return;
-  const std::string question = api::to_text(api::HeldQuestion{round->ring->digest(), plane_.self});
+  if (!round || *plane_.stopped_) return;
+  const std::string question = keys::to_text(keys::HeldQuestion{round->ring->digest(), plane_.self});
   for (Member& member : round->members) {
     if ((member.answered && member.in_use.empty()) || member.asked) continue;
     const api::MemberView* now = api::member_at(*plane_.view, member.address);
@@ -95,58 +93,59 @@ void HolderQuery::ask() {
       continue;
     }
     member.asked = true;
-    plane_.peers->call(member.address, json_call(net::ringside_service, api::held_keys_endpoint, question),
-                       round->told ? Clock::now() + limits::keys_in_use_time : round->until,
+    plane_.peers->call(member.address, json_call(net::ringside_service, keys::held_keys_endpoint, question),
+                       round->applied ? Clock::now() + limits::keys_in_use_time : round->until,
                        [this, round, &member](const net::CallResult& result) {
                          member.asked = false;
                          if (round == round_) on_answer(member, result);
                        });
   }
-  go_on();
+  advance();
 }
 
 void HolderQuery::on_answer(Member& member, const net::CallResult& result) {
   member.in_use.clear();
   if (result) {
-    auto answer = result->code == 0 ? api::read_held_answer(result->arg3) : std::nullopt;
+    auto answer = result->code == 0 ? keys::read_held_answer(result->arg3) : std::nullopt;
     const bool same = !answer || answer->ring == round_->ring->digest();
     if (answer && same) member.in_use = std::move(answer->in_use);
     if (answer && same && !member.answered && !answer->keys.empty())
       round_->held.push_back({member.name, std::move(answer->keys)});
     member.answered = member.answered || same;
   }
-  go_on();
+  advance();
 }
 
-// If a member's ring differs, either that member or this node is about to learn of the change.
-void HolderQuery::go_on() {
-  if (round_->told) return await_keys_in_use();
+// Applies the round's result once all members have responded or the time is up. A member with a different
+// ring is asked again after a pause, because either that member or this node is about to learn of a change.
+void HolderQuery::advance() {
+  if (round_->applied) return await_keys_in_use();
   const auto& members = round_->members;
   const bool over = Clock::now() >= round_->until || std::ranges::all_of(members, &Member::answered);
   if (!over) {
     if (std::ranges::none_of(members, &Member::asked)) pause_.after(round_->pause);
     return;
   }
-  round_->told = true;
+  round_->applied = true;
   for (const Member& member : members) {
     if (member.answered || !routes::have_keys_that_stay(*plane_.view->routes)) continue;
     round_->held.push_back({.member = member.name, .keys = {}, .has_answered = false});
     again_.after(limits::holders_ask_time);
   }
   rank_claims(round_->held, *plane_.view);
-  for (auto& loser : plane_.workers.set_holders(round_->held)) tell_loser(std::move(loser));
+  for (auto& loser : plane_.workers_.set_holders(round_->held)) tell_loser(std::move(loser));
   const auto ring = round_->ring;
   await_keys_in_use();
   plane_.view_maker.set_holders_known(ring);
   plane_.publish_soon();
 }
 
-// If the message is lost, a later round finds the conflict again.
-void HolderQuery::tell_loser(api::HeldBy loser) {
-  if (loser.member.empty()) return plane_.workers.give_up_keys(loser.keys);
+// Tells a member to give up keys that another holder won. If the message is lost, a later round repeats it.
+void HolderQuery::tell_loser(keys::HeldBy loser) {
+  if (loser.member.empty()) return plane_.workers_.give_up_keys(loser.keys);
   const auto member = std::ranges::find(round_->members, loser.member, &Member::name);
-  const std::string keys = api::to_text(api::HeldAnswer{round_->ring->digest(), std::move(loser.keys)});
-  plane_.peers->call(member->address, json_call(net::ringside_service, api::lost_keys_endpoint, keys),
+  const std::string keys = keys::to_text(keys::HeldAnswer{round_->ring->digest(), std::move(loser.keys)});
+  plane_.peers->call(member->address, json_call(net::ringside_service, keys::lost_keys_endpoint, keys),
                      Clock::now() + limits::holders_ask_time,
                      [this, name = loser.member](const net::CallResult& result) {
                        if (!result) return again_.after(limits::holders_ask_time);
@@ -157,15 +156,15 @@ void HolderQuery::tell_loser(api::HeldBy loser) {
 }
 
 void HolderQuery::receive_loss(const net::IncomingCall& call) const {
-  const auto lost = api::read_held_answer(call.request.arg3);
-  if (!lost) return call.responder.answer(1, rejection_body("ringside.bad-request", "no keys"));
-  // If the rings differ, another owner decides.
-  if (lost->ring == plane_.view->ring->digest()) plane_.workers.give_up_keys(lost->keys);
+  const auto lost = keys::read_held_answer(call.request.arg3);
+  if (!lost) return reject(call.responder, "ringside.bad-request", "no keys");
+  // Ignored if the sender has a different ring: the keys may then have another owner, which decides.
+  if (lost->ring == plane_.view->ring->digest()) plane_.workers_.give_up_keys(lost->keys);
   call.responder.answer(0, {});
 }
 
-// Requests for these keys wait for a short time. A longer request at the former owner may still change the
-// state after that, so later requests reread the state each time until it completes.
+// Makes requests wait briefly for keys whose state a former owner still uses. A longer request there may
+// change the state after that wait, so later requests reread the state each time until that request ends.
 void HolderQuery::await_keys_in_use() {
   const Instant now = Clock::now();
   const bool wait = now < round_->in_use_until;
@@ -174,7 +173,7 @@ void HolderQuery::await_keys_in_use() {
     for (const Member& member : round_->members)
       keys.insert(keys.end(), member.in_use.begin(), member.in_use.end());
   const bool over = keys.empty();
-  plane_.workers.set_in_use_elsewhere(std::move(keys), wait);
+  plane_.workers_.set_in_use_elsewhere(std::move(keys), wait);
   if (over) {
     round_ = nullptr;
     plane_.publish_soon();  // another round may be needed by now
@@ -184,16 +183,16 @@ void HolderQuery::await_keys_in_use() {
 }
 
 void HolderQuery::receive(const net::IncomingCall& call) const {
-  const auto question = api::read_held_question(call.request.arg3);
-  if (!question) return call.responder.answer(1, rejection_body("ringside.bad-request", "no question"));
+  const auto question = keys::read_held_question(call.request.arg3);
+  if (!question) return reject(call.responder, "ringside.bad-request", "no question");
   const ring::SnapshotPtr ring = plane_.view->ring;
   if (ring->digest() != question->ring)
-    return call.responder.answer(0, api::to_text(api::HeldAnswer{ring->digest(), {}, {}}));
-  plane_.workers.gather_held_keys(ring, question->owner,
-                                  [ring, responder = call.responder](api::HeldAnswer answer) {
-                                    answer.ring = ring->digest();
-                                    responder.answer(0, api::to_text(answer));
-                                  });
+    return call.responder.answer(0, keys::to_text(keys::HeldAnswer{ring->digest(), {}, {}}));
+  plane_.workers_.gather_held_keys(ring, question->owner,
+                                   [ring, responder = call.responder](keys::HeldAnswer answer) {
+                                     answer.ring = ring->digest();
+                                     responder.answer(0, keys::to_text(answer));
+                                   });
 }
 
 }  // namespace ringside::control

@@ -1,4 +1,4 @@
-// After each ring change, asks all members which of this node's keys they hold (api/held_keys.hpp). Requests
+// After each ring change, asks all members which of this node's keys they hold (keys/handover.hpp). Requests
 // for a newly acquired key wait until all have responded with the same ring: a member that has not seen the
 // change may still accept requests for it (decisions/0067). Also serves the other members' queries. With
 // routes that have `stay`, it repeats the query after this node has refuted its death, and while a member has
@@ -12,18 +12,19 @@
 #include <string>
 #include <vector>
 
-#include "daemon/api/held_keys.hpp"
 #include "daemon/api/view.hpp"
-#include "daemon/control/control_plane.hpp"
+#include "daemon/keys/handover.hpp"
 #include "daemon/net/incoming_call.hpp"
 #include "daemon/net/tchannel_link.hpp"
 #include "daemon/net/timers.hpp"
 
 namespace ringside::control {
 
+class ControlPlane;
+
 class HolderQuery {
  public:
-  HolderQuery(ControlPlane::State& plane, net::Timers& timers)
+  HolderQuery(ControlPlane& plane, net::Timers& timers)
       : plane_(plane), pause_(timers, [this] { ask(); }), again_(timers, [this] { ask_again(); }) {}
 
   // Called when the view has changed.
@@ -35,27 +36,27 @@ class HolderQuery {
   struct Member {
     std::string name, address;
     bool asked = false;     // a query is in flight
-    bool answered = false;  // with the same ring
+    bool answered = false;  // the member has responded, and has the same ring as this node
     std::vector<std::string> in_use{};
   };
   struct Round {
     ring::SnapshotPtr ring;
     std::int64_t incarnation;  // of this node
     Instant until;
-    Duration pause;  // before a member whose ring differs is asked again
+    Duration pause;  // delay before a member whose ring differs is asked again
     Instant in_use_until;
-    bool told = false;  // the workers have the result; only keys in use are still polled
-    std::vector<Member> members;
-    std::vector<api::HeldBy> held;
+    bool applied = false;  // the workers have the result; only keys in use are still polled
+    std::vector<Member> members{};
+    std::vector<keys::HeldBy> held{};
   };
   void ask();
   void ask_again();
   void on_answer(Member&, const net::CallResult&);
-  void go_on();
-  void tell_loser(api::HeldBy);
+  void advance();
+  void tell_loser(keys::HeldBy);
   void await_keys_in_use();
 
-  ControlPlane::State& plane_;
+  ControlPlane& plane_;
   std::shared_ptr<Round> round_;  // the round in progress
   net::Timer pause_, again_;
 };

@@ -3,19 +3,16 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
-#include <chrono>
-#include <utility>
 
 #include "daemon/api/events.hpp"
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/config/about.hpp"
-#include "daemon/config/callbacks.hpp"
 #include "daemon/config/show.hpp"
 #include "daemon/net/clock.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/routes/rule.hpp"
+#include "daemon/security/secret.hpp"
 #include "daemon/swim/member.hpp"
 #include "daemon/swim/ring_input.hpp"
 
@@ -25,17 +22,13 @@ namespace {
 using ringpop::Status;
 
 constexpr std::string_view internal_prefix = "__";
-constexpr std::int64_t members_named = 3;  // in a warning
+constexpr std::int64_t members_named = 3;  // most members that one warning lists
 
 api::MemberApp app_of(const swim::MemberRow& row) {
   if (reachable(row.status)) return api::MemberApp::up;
   if (row.status != Status::leave) return api::MemberApp::unknown;
-  switch (row.app) {
-    case swim::App::ready: return row.damped ? api::MemberApp::up : api::MemberApp::unknown;
-    case swim::App::down: return api::MemberApp::down;
-    case swim::App::none: return api::MemberApp::none;
-  }
-  return api::MemberApp::unknown;
+  if (row.app == swim::App::ready) return row.damped ? api::MemberApp::up : api::MemberApp::unknown;
+  return row.app == swim::App::down ? api::MemberApp::down : api::MemberApp::none;
 }
 
 api::MemberView shown(const swim::MemberRow& row, const std::string& self, const PeerKinds& kinds) {
@@ -67,9 +60,9 @@ bool is_in_touch(const std::vector<api::MemberView>& members) {
 
 void set_gauges(const std::vector<swim::MemberRow>& rows, const ring::Snapshot& ring,
                 obs::ControlMetrics& metrics) {
-  std::array<std::int64_t, 5> counts{};
-  for (const auto& row : rows) ++counts[static_cast<std::size_t>(row.status)];
-  const auto count = [&](Status status) { return counts[static_cast<std::size_t>(status)]; };
+  const auto count = [&](Status status) {
+    return std::ranges::count(rows, status, &swim::MemberRow::status);
+  };
   metrics.members_alive.set(count(Status::alive));
   metrics.members_suspect.set(count(Status::suspect));
   metrics.members_faulty.set(count(Status::faulty));
@@ -80,33 +73,70 @@ void set_gauges(const std::vector<swim::MemberRow>& rows, const ring::Snapshot& 
   metrics.ring_servers.set(static_cast<std::int64_t>(ring.servers().size()));
 }
 
+std::string make_mark(const std::string& secret, const std::string& host) {
+  static constexpr std::string_view characters = "abcdefghijklmnopqrstuvwxyz234567";
+  const auto digest = security::hmac_sha256(secret, "session mark of " + host);
+  std::string mark;
+  for (std::size_t i = 0; i < routes::session_mark_length; ++i) mark += characters[digest[i] % 32];
+  return mark;
+}
+
 }  // namespace
 
-ViewMaker::ViewMaker(const config::Config& config, std::uint64_t random_bits)
-    : seeds_(config.join.seeds.size()),
-      min_members_(config.join.min_members),
-      fits_ringpop_node_(config.ring.identity == config::Identity::address && config.node.labels.empty()) {
-  constant_.local_health_max = config.gossip.lifeguard.health_max;
-  constant_.name = config.node.name;
-  constant_.cluster = config.cluster;
-  constant_.boot_id = hex(random_bits, 8);
-  constant_.identity = config.ring.identity == config::Identity::name ? "name" : "address";
-  constant_.points = config.ring.points;
-  constant_.dev = config.dev;
-  constant_.callbacks = config::callbacks_of(config);
-  constant_.serves_metrics = config.observability.metrics;
-  constant_.started = net::wall_now();
+PhaseOutput judge_phase(const PhaseInput& input) {
+  if (input.leaving)
+    return {api::Phase::draining, "this node is leaving the cluster; send requests to another one"};
+  if (input.draining)
+    return {api::Phase::draining,
+            "this node is being drained, its keys are with other members; send requests to another one, or "
+            "bring it back with `ringside drain --cancel`"};
+  if (!input.address_taken_by.empty())
+    return {api::Phase::joining, "another member (" + input.address_taken_by +
+                                     ") answers at the address that this one advertises; set a "
+                                     "different advertise on each"};
+  if (input.was_ready) return {api::Phase::ready, ""};
+  const std::string seeds = std::to_string(input.seeds) + " configured seeds (join.seeds)";
+  if (!input.seeds_looked_up)
+    return {api::Phase::joining, "the " + seeds + " are being looked up; try again in a moment"};
+  if (!input.round_done)
+    return {api::Phase::joining,
+            "the first round over the " + seeds + " has not ended; try again in a moment"};
+  if (input.seeds > 0 && !input.joined && !input.may_be_alone)
+    return {api::Phase::joining, "none of the " + seeds + " has answered" +
+                                     (input.last_error.empty() ? "" : "; the last one: " + input.last_error) +
+                                     "; start one, correct join.seeds, or set join.alone to serve without"};
+  if (input.min_members > 0 && input.known < static_cast<std::size_t>(input.min_members))
+    return {api::Phase::joining, std::to_string(input.known) + " of " + std::to_string(input.min_members) +
+                                     " members are known; start the others or lower join.min_members"};
+  if (!input.store_trouble.empty())
+    return {api::Phase::joining,
+            "the store of the keys' state (state.store) has not answered yet: " + input.store_trouble};
+  return {api::Phase::ready, ""};
+}
+
+ViewMaker::ViewMaker(const config::Config& config, obs::ControlMetrics& metrics, std::uint64_t random_bits)
+    : config_(config), metrics_(metrics) {
+  base.local_health_max = config.gossip.lifeguard.health_max;
+  base.name = config.node.name;
+  base.cluster = config.cluster;
+  base.boot_id = hex(random_bits, 8);
+  base.identity = config.ring.identity == config::Identity::name ? "name" : "address";
+  base.points = config.ring.points;
+  base.dev = config.dev;
+  base.callbacks = config::callbacks_of(config);
+  base.serves_metrics = config.observability.metrics;
+  base.started = net::wall_now();
   // Exceeds every index of an earlier process, unless that averaged more than one change per millisecond.
-  constant_.index = static_cast<std::uint64_t>(constant_.started.time_since_epoch().count());
-  constant_.events = std::make_shared<const api::EventLog>();
-  constant_.pid = ::getpid();
+  base.index = static_cast<std::uint64_t>(base.started.time_since_epoch().count());
+  base.events = std::make_shared<const api::EventLog>();
+  base.pid = ::getpid();
 }
 
 void ViewMaker::set_settings(const config::Config& in_force) {
-  constant_.settings = std::make_shared<const api::View::ShownConfig>(api::View::ShownConfig{
+  base.settings = std::make_shared<const api::View::ShownConfig>(api::View::ShownConfig{
       config::show_masked(in_force), config::digest(in_force), config::features(in_force)});
-  if (constant_.routes && *constant_.routes == in_force.routes) return;
-  constant_.routes = std::make_shared<const routes::Rules>(in_force.routes);
+  if (base.routes && *base.routes == in_force.routes) return;
+  base.routes = std::make_shared<const routes::Rules>(in_force.routes);
   const bool stay = routes::have_keys_that_stay(in_force.routes) || !in_force.state.store.empty();
   if (!stay) holder_rings_.clear();
   if (!stay || !holder_rings_.empty()) return;
@@ -114,15 +144,14 @@ void ViewMaker::set_settings(const config::Config& in_force) {
   if (ring_) holder_rings_.push_back(ring_);
 }
 
-api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circumstances,
-                             obs::ControlMetrics& metrics) {
+api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circumstances) {
   const auto rows = node.members();
-  auto view = std::make_shared<api::View>(constant_);
+  auto view = std::make_shared<api::View>(base);
   view->address = node.self();
   view->app = circumstances.app.app();
   view->app_settings = circumstances.app.settings();
   view->app_at = circumstances.app.addresses();
-  view->actors = circumstances.actors;
+  view->adapter = circumstances.adapter;
   view->drain = circumstances.drain;
   view->cluster_app = circumstances.cluster_app;
   view->membership_checksum = node.checksum();
@@ -133,56 +162,65 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
     view->measured[row.address] = {node.rtt(row.address), node.damp_score(circumstances.now, row.address)};
     if (reachable(row.status) || row.status == Status::leave) ++known;
   }
-  if (marks_ && constant_.routes && routes::have_sessions(*constant_.routes))
-    view->session_marks = marks_->of(view->members);
-  if (circumstances.ring_changed || !ring_) build_ring(node, rows, metrics);
+  if (base.routes && routes::have_sessions(*base.routes)) view->session_marks = session_marks(view->members);
+  if (std::exchange(ring_stale_, false)) build_ring(node, rows);
   view->ring = ring_;
-  view->ring_version = constant_.boot_id + "-" + std::to_string(ring_->version());
+  view->ring_version = base.boot_id + "-" + std::to_string(ring_->version());
   view->tenure = tenure_;
   // A higher incarnation means that this node has refuted its death.
   if (std::exchange(incarnation_, node.incarnation()) != node.incarnation()) {
     alone_since_ = std::max(alone_since_ + 1, net::wall_now().time_since_epoch().count());
-    // Others may have begun to hold its keys, although its own ring has not changed.
-    if (constant_.routes && routes::have_keys_that_stay(*constant_.routes)) ask_holders_again();
+    // Other members may have taken this node's keys meanwhile, even if the ring here has not changed.
+    if (base.routes && routes::have_keys_that_stay(*base.routes)) ask_holders_again();
   }
   view->alone_since = is_in_touch(view->members) ? alone_since_ : 0;
   view->holder_rings = holder_rings_;
-  judge(node, circumstances, known, *view, metrics);
-  warn(*view, metrics);
-  tell_of_shares(*view);
-  tell_of_namesake(node, *view);
-  if (const std::string& other = circumstances.other_store; !other.empty())
-    complain(*view,
-             {"store_differs", "the member " + other +
-                                   " keeps the state of keys in another store, and this one owns no keys for "
-                                   "it; give all members the same state.store (a file is for the members of "
-                                   "one machine, postgres://... "
-                                   "for several)"});
-  if (const std::string& trouble = circumstances.store_trouble; !trouble.empty())
-    view->warnings.push_back({"store_failed", "the state of keys cannot be changed: " + trouble});
-  tell_of_damping(*view);
-  tell_of_unreachable(*view);
-  set_gauges(rows, *ring_, metrics);
-  remember(*view, metrics);
+  set_phase(node, circumstances, known, *view);
+  warn_of_ringpop_node(*view);
+  warn_of_shares(*view);
+  warn_of_self(node, circumstances, *view);
+  set_gauges(rows, *ring_, metrics_);
+  if (last_) {  // the first view keeps the index and the empty event log of `base`
+    view->index = last_->index + (api::looks_the_same(*last_, *view) ? 0 : 1);
+    auto news = api::what_happened(*last_, *view, net::wall_now());
+    metrics_.events.add(news.size());
+    view->events = news.empty() ? last_->events : last_->events->with(std::move(news));
+  }
   last_ = view;
   return view;
 }
 
-void ViewMaker::remember(api::View& view, obs::ControlMetrics& metrics) const {
-  if (!last_) return;  // the template has the first index and an empty log
-  view.index = last_->index + (api::looks_the_same(*last_, view) ? 0 : 1);
-  auto news = api::what_happened(*last_, view, net::wall_now());
-  metrics.events.add(news.size());
-  view.events = news.empty() ? last_->events : last_->events->with(std::move(news));
+// The marks by which session ids name members (routes/session.hpp): a keyed hash of the member's name and its
+// app_life. A mark reveals neither, and stays the same when only ringside restarts or moves. It changes when
+// the app loses its sessions, so that their requests are no longer routed to it. Sorted by mark.
+std::vector<api::SessionMark> ViewMaker::session_marks(const std::vector<api::MemberView>& members) {
+  // A member that has moved to another address may appear twice.
+  std::map<std::string_view, const api::MemberView*> hosts;
+  for (const auto& member : members) {
+    const api::MemberView*& host = hosts[member.name];
+    if (host == nullptr || reachable(member.status)) host = &member;
+  }
+  std::map<std::string, std::vector<std::string>> made;
+  std::vector<api::SessionMark> all;
+  for (const auto& [name, member] : hosts) {
+    const std::string host = member->name + (member->app_life.empty() ? "" : " since " + member->app_life);
+    auto& marks = made[host];
+    if (const auto known = marks_.find(host); known != marks_.end()) marks = std::move(known->second);
+    if (marks.empty())
+      for (const auto& secret : mark_secrets_) marks.push_back(make_mark(secret, host));
+    for (const auto& mark : marks) all.push_back({mark, member->name, &mark == &marks.front()});
+  }
+  std::ranges::sort(all, {}, &api::SessionMark::mark);
+  marks_ = std::move(made);  // drops the hosts that are gone
+  return all;
 }
 
-void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::MemberRow>& rows,
-                           obs::ControlMetrics& metrics) {
+void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::MemberRow>& rows) {
   const ring::SnapshotPtr before = ring_;
   auto servers = swim::ring_servers(rows);
   const std::uint64_t version = ring_ ? ring_->version() + 1 : 1;
   ring_ = ring_ ? ring::change(*ring_, std::move(servers), version)
-                : ring::build(std::move(servers), static_cast<std::uint32_t>(constant_.points), version);
+                : ring::build(std::move(servers), static_cast<std::uint32_t>(base.points), version);
   if (!holder_rings_.empty()) {
     if (holder_rings_.size() > limits::past_rings) holder_rings_.erase(holder_rings_.begin() + 1);
     holder_rings_.push_back(ring_);
@@ -195,7 +233,7 @@ void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::Membe
   if (!before || !std::ranges::includes(before->servers(), ring_->servers(), {}, &ring::Server::address,
                                         &ring::Server::address))
     alone_since_ = std::max({alone_since_ + 1, time, seen});
-  metrics.ring_changes.add();
+  metrics_.ring_changes.add();
   obs::log(obs::Level::info, "ring_changed",
            {{"version", version},
             {"servers", std::uint64_t{ring_->servers().size()}},
@@ -204,14 +242,15 @@ void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::Membe
 
 // ringpop-node supports neither names nor labels: it hashes addresses, and strips labels from the gossip that
 // it relays. Both sides would silently disagree on owners.
-void ViewMaker::warn(api::View& view, obs::ControlMetrics& metrics) const {
+void ViewMaker::warn_of_ringpop_node(api::View& view) const {
+  const bool fits = config_.ring.identity == config::Identity::address && config_.node.labels.empty();
   std::string strangers;
   std::int64_t count = 0;
   for (const auto& member : view.members) {
-    if (fits_ringpop_node_ || member.kind != PeerKind::ringpop_node || !reachable(member.status)) continue;
+    if (fits || member.kind != PeerKind::ringpop_node || !reachable(member.status)) continue;
     if (++count <= members_named) strangers += (strangers.empty() ? "" : ", ") + member.address;
   }
-  metrics.ringpop_node_misfits.set(count);
+  metrics_.ringpop_node_misfits.set(count);
   if (count == 0) return;
   if (count > members_named) strangers += " and " + std::to_string(count - members_named) + " more";
   view.warnings.push_back(
@@ -221,78 +260,82 @@ void ViewMaker::warn(api::View& view, obs::ControlMetrics& metrics) const {
                                 "address and without node.labels"});
 }
 
-// Checked at run time, because the members may be unknown when a weight or ring.points is configured.
-void ViewMaker::tell_of_shares(api::View& view) const {
+// Warns if weights or ring.points make this node disagree with a Ringpop member on owners. This is checked
+// at run time, because the members may be unknown when those options are configured.
+void ViewMaker::warn_of_shares(api::View& view) const {
   const api::MemberView* peer = api::ringpop_member(view);
   if (peer == nullptr) return;
   const auto heavy = std::ranges::find_if(view.members, [](const api::MemberView& member) {
     return reachable(member.status) && member.weight != 1;
   });
   if (heavy != view.members.end())
-    complain(view, {"weight_beside_ringpop", heavy->name + " weighs " + std::to_string(heavy->weight) +
-                                                 ", and the Ringpop node at " + peer->address +
-                                                 " knows no weights: the two disagree on the owners of keys. "
-                                                 "Take the weight back: ringside weight 1"});
+    add_error(view,
+              {"weight_beside_ringpop", heavy->name + " weighs " + std::to_string(heavy->weight) +
+                                            ", and the Ringpop node at " + peer->address +
+                                            " knows no weights: the two disagree on the owners of keys. "
+                                            "Take the weight back: ringside weight 1"});
   if (view.points != limits::ringpop_points)
-    complain(view, {"points_beside_ringpop",
-                    "this node's ring has " + std::to_string(view.points) +
-                        " points for each member, and that of the Ringpop node at " + peer->address +
-                        " has 100: the two disagree on the owners of keys. Set ring.points to 100 on all "
-                        "members and restart them"});
+    add_error(view, {"points_beside_ringpop",
+                     "this node's ring has " + std::to_string(view.points) +
+                         " points for each member, and that of the Ringpop node at " + peer->address +
+                         " has 100: the two disagree on the owners of keys. Set ring.points to 100 on all "
+                         "members and restart them"});
 }
 
 // Adds the warning to the view, and logs it only when it first appears.
-void ViewMaker::complain(api::View& view, api::Warning warning) const {
-  const bool told = last_ && std::ranges::any_of(last_->warnings, [&](const api::Warning& other) {
-                      return other.code == warning.code;
-                    });
-  if (!told) obs::log(obs::Level::error, warning.code, {{"cause", warning.detail}});
+void ViewMaker::add_error(api::View& view, api::Warning warning) const {
+  const bool logged = last_ && std::ranges::any_of(last_->warnings, [&](const api::Warning& other) {
+                        return other.code == warning.code;
+                      });
+  if (!logged) obs::log(obs::Level::error, warning.code, {{"cause", warning.detail}});
   view.warnings.push_back(std::move(warning));
 }
 
-void ViewMaker::tell_of_namesake(const swim::Node& node, api::View& view) {
-  const std::string other = node.yielded_to();
-  if (other.empty()) return;
-  view.name_conflict = "the live member at " + other + " uses the name '" + view.name +
-                       "' too, and this node has left the ring for it; give one of the two another node.name";
-  view.warnings.push_back({"name_conflict", view.name_conflict});
-}
-
-void ViewMaker::tell_of_damping(api::View& view) {
-  const bool damped = std::ranges::any_of(
-      view.members, [](const api::MemberView& member) { return member.self && member.damped; });
-  if (!damped) return;
-  view.warnings.push_back(
-      {"damped",
-       "this node has left and returned too often, and stays out of the ring for some minutes "
-       "(gossip.damping.enabled); find out why it or its app fails"});
-}
-
-void ViewMaker::tell_of_unreachable(api::View& view) {
+void ViewMaker::warn_of_self(const swim::Node& node, const Circumstances& circumstances,
+                             api::View& view) const {
+  if (const std::string other = node.yielded_to(); !other.empty()) {
+    view.name_conflict =
+        "the live member at " + other + " uses the name '" + view.name +
+        "' too, and this node has left the ring for it; give one of the two another node.name";
+    view.warnings.push_back({"name_conflict", view.name_conflict});
+  }
+  if (const std::string& other = circumstances.other_store; !other.empty())
+    add_error(view, {"store_differs",
+                     "the member " + other +
+                         " keeps the state of keys in another store, and this one owns no keys for "
+                         "it; give all members the same state.store (a file is for the members of "
+                         "one machine, postgres://... for several)"});
+  if (const std::string& trouble = circumstances.store_trouble; !trouble.empty())
+    view.warnings.push_back({"store_failed", "the state of keys cannot be changed: " + trouble});
   const auto* self = api::member_at(view, view.address);
-  if (self == nullptr || !self->unreachable) return;
-  view.warnings.push_back(
-      {"address_unreachable",
-       "no other member can connect to " + view.address +
-           ", the address that this node advertises, so it owns no keys; set advertise to one that they can "
-           "connect to, publish the port, or open the firewall for it"});
+  if (self != nullptr && self->damped)
+    view.warnings.push_back(
+        {"damped",
+         "this node has left and returned too often, and stays out of the ring for some minutes "
+         "(gossip.damping.enabled); find out why it or its app fails"});
+  if (self != nullptr && self->unreachable)
+    view.warnings.push_back(
+        {"address_unreachable",
+         "no other member can connect to " + view.address +
+             ", the address that this node advertises, so it owns no keys; set advertise to one that they "
+             "can connect to, publish the port, or open the firewall for it"});
 }
 
-void ViewMaker::judge(const swim::Node& node, const Circumstances& circumstances, std::size_t known,
-                      api::View& view, obs::ControlMetrics& metrics) {
+void ViewMaker::set_phase(const swim::Node& node, const Circumstances& circumstances, std::size_t known,
+                          api::View& view) {
   PhaseInput input = circumstances.joining;
   input.draining = circumstances.drain.state != api::DrainState::none;
   input.leaving = circumstances.drain.leaving;
   input.was_ready = was_ready_;
   input.round_done = node.first_round_done();
-  input.seeds = seeds_;
+  input.seeds = config_.join.seeds.size();
   input.joined = input.joined || known > 1;
   input.known = known;
-  input.min_members = min_members_;
+  input.min_members = config_.join.min_members;
   auto [phase, reason] = judge_phase(input);
   view.phase = phase;
   view.phase_reason = std::move(reason);
-  metrics.ready.set(phase == api::Phase::ready ? 1 : 0);
+  metrics_.ready.set(phase == api::Phase::ready ? 1 : 0);
   if (phase != api::Phase::ready || std::exchange(was_ready_, true)) return;
   obs::log(obs::Level::info, "serving", {{"address", view.address}, {"members", std::uint64_t{known}}});
   if (input.seeds > 0 && !input.joined)

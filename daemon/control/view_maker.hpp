@@ -4,8 +4,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,28 +14,50 @@
 #include "daemon/config/config.hpp"
 #include "daemon/control/app/app_watch.hpp"
 #include "daemon/control/membership/peer_kinds.hpp"
-#include "daemon/control/phase.hpp"
-#include "daemon/control/session_marks.hpp"
 #include "daemon/obs/catalog.hpp"
 #include "daemon/swim/node.hpp"
 
 namespace ringside::control {
 
+struct PhaseInput {
+  bool draining = false;
+  bool leaving = false;            // the node leaves for good; implies `draining`
+  bool was_ready = false;          // once ready, the node does not wait for seeds again
+  std::string address_taken_by{};  // another process responds at the advertised address; empty: none
+  bool round_done = false;         // a join round over all seeds has ended, or there was nobody to join
+  bool seeds_looked_up = false;    // the seeds have been resolved at least once
+  std::size_t seeds = 0;           // number of entries in join.seeds
+  // If there are seeds: one has responded, or they resolve only to this member.
+  bool joined = true;
+  // The member may serve although no seed responded: join.alone is set, or it is the cluster's first member.
+  bool may_be_alone = false;
+  std::string last_error{};  // why the last contacted seed did not respond; empty: unknown
+  std::size_t known = 0;     // members that are not faulty, including this node
+  int min_members = 1;
+  std::string store_trouble{};  // why the store of the keys' state has not been reached yet; empty: it has
+};
+struct PhaseOutput {
+  api::Phase phase = api::Phase::joining;
+  std::string reason;  // one sentence with the remedy; empty when ready
+};
+// Decides this node's phase. It serves nothing while joining, its keys when ready, and only the work it
+// already has while draining. A pure function, so that the user-facing reasons are in one place and tested.
+[[nodiscard]] PhaseOutput judge_phase(const PhaseInput&);
+
 class ViewMaker {
  public:
-  ViewMaker(const config::Config&, std::uint64_t random_bits);  // the bits make the boot id
+  // `config` is the startup configuration. `random_bits` become the boot id.
+  ViewMaker(const config::Config&, obs::ControlMetrics&, std::uint64_t random_bits);
 
-  void set_io(std::string io) { constant_.io = std::move(io); }
-  void set_api_listeners(std::vector<std::string> listeners) {
-    constant_.api_listeners = std::move(listeners);
-  }
+  api::View base;  // each new view starts as a copy of this; holds the fields that seldom change
 
   void set_settings(const config::Config& in_force);
-
-  // The id from the app's registration; empty: the configured one.
-  void set_app_id(std::string id) { constant_.app_id = std::move(id); }
-  // As SessionMarks takes them.
-  void set_mark_secrets(std::vector<std::string> secrets) { marks_.emplace(std::move(secrets)); }
+  // `secrets`: one for each accepted cluster key, the current one first; or one text that all members know.
+  void set_mark_secrets(std::vector<std::string> secrets) {
+    mark_secrets_ = std::move(secrets);
+    marks_.clear();
+  }
+  void on_ring_input_changed() { ring_stale_ = true; }
   // All members have reported their held keys for this ring (HolderQuery).
   void set_holders_known(const ring::SnapshotPtr& ring) {
     if (ring == ring_) holder_rings_ = {ring};
@@ -44,44 +66,41 @@ class ViewMaker {
   void ask_holders_again() {
     if (holder_rings_.size() == 1) holder_rings_.push_back(ring_);
   }
-  void set_faults(FaultsPtr faults) { constant_.faults = std::move(faults); }
 
   struct Circumstances {
     const api::DrainView& drain;
     const PhaseInput& joining;  // only the fields about seeds and address; the others are set here
-    bool ring_changed = false;
     const PeerKinds& kinds;
     const AppWatch& app;
     Instant now;
     std::string cluster_app{};    // app.id of this cluster; empty: not known
     std::string other_store{};    // the member that keeps the keys' state elsewhere; empty: none
     std::string store_trouble{};  // why the store currently fails; empty: it works
-    std::shared_ptr<const dapr::AppConfig> actors{};  // View::actors
+    std::shared_ptr<const api::AdapterView> adapter{};
   };
-  api::ViewPtr make(const swim::Node&, const Circumstances&, obs::ControlMetrics&);
+  api::ViewPtr make(const swim::Node&, const Circumstances&);
 
  private:
-  void build_ring(const swim::Node&, const std::vector<swim::MemberRow>&, obs::ControlMetrics&);
-  void warn(api::View&, obs::ControlMetrics&) const;
-  void tell_of_shares(api::View&) const;
-  void complain(api::View&, api::Warning) const;
-  static void tell_of_namesake(const swim::Node&, api::View&);
-  static void tell_of_damping(api::View&);
-  static void tell_of_unreachable(api::View&);
-  void remember(api::View&, obs::ControlMetrics&) const;
-  void judge(const swim::Node&, const Circumstances&, std::size_t known, api::View&, obs::ControlMetrics&);
+  void build_ring(const swim::Node&, const std::vector<swim::MemberRow>&);
+  [[nodiscard]] std::vector<api::SessionMark> session_marks(const std::vector<api::MemberView>&);
+  void set_phase(const swim::Node&, const Circumstances&, std::size_t known, api::View&);
+  void warn_of_ringpop_node(api::View&) const;
+  void warn_of_shares(api::View&) const;
+  void warn_of_self(const swim::Node&, const Circumstances&, api::View&) const;
+  void add_error(api::View&, api::Warning) const;
 
-  api::View constant_;  // the fields that seldom or never change, and a template for the others
-  std::size_t seeds_;
-  int min_members_;
-  bool fits_ringpop_node_;  // uses neither names nor labels, so it is compatible with ringpop-node
+  const config::Config& config_;
+  obs::ControlMetrics& metrics_;
   std::vector<ring::SnapshotPtr> holder_rings_;  // View::holder_rings
-  std::optional<SessionMarks> marks_;
+  std::vector<std::string> mark_secrets_;
+  // Cached session marks, one for each secret. The map's key is a member's name and its app_life.
+  std::map<std::string, std::vector<std::string>> marks_;
   bool was_ready_ = false;
   ring::SnapshotPtr ring_;
-  ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();  // of this node in it
-  std::int64_t alone_since_ = 1;                                     // View::alone_since, with a majority
-  std::int64_t incarnation_ = 0;                                     // this node's, in the previous view
+  bool ring_stale_ = true;
+  ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();  // View::tenure
+  std::int64_t alone_since_ = 1;                                     // View::alone_since, unless that is 0
+  std::int64_t incarnation_ = 0;                                     // this node's incarnation in last_
   api::ViewPtr last_;                                                // the previous view
 };
 

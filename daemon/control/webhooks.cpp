@@ -1,10 +1,10 @@
 #include "daemon/control/webhooks.hpp"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
-#include "daemon/api/webhook_queue.hpp"
+#include "daemon/api/subscription.hpp"
+#include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/config/webhooks.hpp"
 #include "daemon/control/ask_once.hpp"
@@ -31,21 +31,11 @@ Result<security::SecretText, std::string> read_secret(const std::string& file) {
 
 // The certificate authorities that https trusts. The error is one sentence.
 Result<security::TlsPtr, std::string> authorities(const std::string& file) {
-  std::string text;
-  if (!file.empty()) {
-    auto read = security::read_public_file(file);
-    if (!read) return read.error() + " (events.webhooks, ca_file)";
-    text = std::move(read->text);
-  }
-  auto tls = security::Tls::of_client(text, file);
+  const auto read = file.empty() ? security::SecretText() : security::read_public_file(file);
+  if (!read) return read.error() + " (events.webhooks, ca_file)";
+  auto tls = security::Tls::of_client(read->text, file);
   if (!tls) return tls.error() + " (events.webhooks, ca_file)";
   return tls;
-}
-
-std::string joined(const std::vector<std::string>& types) {
-  std::string all;
-  for (const auto& type : types) all += (all.empty() ? "" : ",") + type;
-  return all;
 }
 
 }  // namespace
@@ -57,21 +47,15 @@ WebhookVerdict judge_webhook_answer(int status) noexcept {
 }
 
 struct Webhooks::Hook {
-  Hook(Webhooks& all, config::WebhookUrl at, EventFilter filter, std::string key, security::TlsPtr believed)
-      : owner(all),
-        url(std::move(at)),
-        secret(std::move(key)),
-        tls(std::move(believed)),
-        host(all.io_, all.timers_, [this] { go_on(); }),
-        queue(filter),
-        timer(all.timers_, [this] { go_on(); }) {
+  Hook(Webhooks& all, config::WebhookUrl at, EventFilter filter, std::string key, security::TlsPtr trusted)
+      : owner(all), url(std::move(at)), secret(std::move(key)), tls(std::move(trusted)), queue(filter) {
     host.follow(url.address);  // empty if the URL targets the app
   }
 
   // Sends the next event, if any, unless a POST is in flight or a backoff is running.
-  void go_on() {
+  void send_next() {
     if (post || timer.pending()) return;
-    spent.reset();
+    finished.reset();
     const WallTime now = net::wall_now();
     const auto next = queue.next(*owner.view_, now);
     if (!next) return;
@@ -92,7 +76,7 @@ struct Webhooks::Hook {
     post = std::make_unique<AskOnce>(
         owner.io_, owner.timers_,
         AskOnce::Question{.at = at,
-                          .bytes = request(authority, *next, now),
+                          .bytes = json_post(authority, url.path, fields(*next, now), next->body),
                           .read = http_answer(),
                           .connect_timeout = limits::webhook_time,
                           .timeout = limits::webhook_time,
@@ -100,35 +84,25 @@ struct Webhooks::Hook {
         [this](AskOnce::Answer answer) { on_answer(std::move(answer)); });
   }
 
-  [[nodiscard]] std::string request(const std::string& authority, const api::WebhookQueue::Post& next,
-                                    WallTime now) const {
-    std::string head = "POST " + url.path + " HTTP/1.1\r\nHost: " + authority +
-                       "\r\nUser-Agent: ringside/" RINGSIDE_VERSION
-                       "\r\nContent-Type: application/json\r\nConnection: close\r\nContent-Length: " +
-                       std::to_string(next.body.size()) + "\r\nRingside-Event: " + std::string(next.type) +
-                       "\r\nRingside-Event-Id: " + next.id + "\r\n";
-    if (!secret.empty())
-      head += "Ringside-Signature: " +
-              api::signature_field(
-                  now, security::hex(security::hmac_sha256(secret, api::signed_text(now, next.body)))) +
-              "\r\n";
-    return head + "\r\n" + next.body;
+  [[nodiscard]] std::string fields(const api::WebhookQueue::Post& next, WallTime now) const {
+    const std::string event =
+        "Ringside-Event: " + std::string(next.type) + "\r\nRingside-Event-Id: " + next.id + "\r\n";
+    if (secret.empty()) return event;
+    const auto digest = security::hmac_sha256(secret, api::signed_text(now, next.body));
+    return event + "Ringside-Signature: " + api::signature_field(now, security::hex(digest)) + "\r\n";
   }
 
   void on_answer(AskOnce::Answer answer) {
-    spent = std::move(post);  // it is still on the stack
+    finished = std::move(post);  // kept alive, because this runs inside its callback
     if (answer.at == Address{}) host.doubt();
     const auto verdict = judge_webhook_answer(answer.status);
     const std::string cause = answer.status == 0 ? answer.error : "answered " + std::to_string(answer.status);
-    switch (verdict) {
-      case WebhookVerdict::delivered: owner.metrics_.webhook_delivered.add(); break;
-      case WebhookVerdict::refused:
-        owner.metrics_.webhook_refused.add();
-        obs::log(Level::warn, "webhook_refused",
-                 {{"url", name()}, {"cause", cause}, {"meaning", "this event is not sent again"}});
-        break;
-      case WebhookVerdict::again: return try_again(cause);
-    }
+    if (verdict == WebhookVerdict::again) return try_again(cause);
+    const bool refused = verdict == WebhookVerdict::refused;
+    (refused ? owner.metrics_.webhook_refused : owner.metrics_.webhook_delivered).add();
+    if (refused)
+      obs::log(Level::warn, "webhook_refused",
+               {{"url", name()}, {"cause", cause}, {"meaning", "this event is not sent again"}});
     if (pause != Duration::zero()) obs::log(Level::info, "webhook_back", {{"url", name()}});
     pause = Duration::zero();
     queue.done();
@@ -145,7 +119,7 @@ struct Webhooks::Hook {
     timer.after(pause);
   }
 
-  [[nodiscard]] std::string name() const {  // for the log
+  [[nodiscard]] std::string name() const {  // the URL without its query, for the log
     if (url.at_app()) return config::without_query(url.path);
     return config::without_query((tls ? "https://" : "http://") + url.authority + url.path);
   }
@@ -154,15 +128,15 @@ struct Webhooks::Hook {
   config::WebhookUrl url;
   std::string secret;
   security::TlsPtr tls;  // null: http
-  net::HostWatch host;   // resolves the URL's host; unused if the URL targets the app
+  // Resolves the URL's host; unused if the URL targets the app.
+  net::HostWatch host{owner.io_, owner.timers_, [this] { send_next(); }};
   api::WebhookQueue queue;
   Duration pause{};  // backoff before the next try; 0: the last one succeeded
-  net::Timer timer;
-  std::unique_ptr<AskOnce> post, spent;
+  net::Timer timer{owner.timers_, [this] { send_next(); }};
+  std::unique_ptr<AskOnce> post, finished;
 };
 
-Webhooks::Webhooks(boost::asio::io_context& io, obs::ControlMetrics& metrics)
-    : timers_(io), io_(io), metrics_(metrics) {}
+Webhooks::Webhooks(boost::asio::io_context& io, obs::ControlMetrics& metrics) : io_(io), metrics_(metrics) {}
 
 Webhooks::~Webhooks() = default;
 
@@ -173,33 +147,21 @@ Result<std::unique_ptr<Webhooks>, std::string> Webhooks::open(boost::asio::io_co
   for (const auto& wanted : config.events.webhooks) {
     auto url = config::parse_webhook_url(wanted.url);
     if (!url) return "events.webhooks: " + url.error();
-    EventFilter filter;
-    if (!wanted.types.empty()) {
-      const auto parsed = EventFilter::parse(joined(wanted.types));
-      if (!parsed) return "events.webhooks: " + parsed.error();
-      filter = *parsed;
-    }
-    std::string secret;
-    if (!wanted.secret_file.empty()) {
-      auto read = read_secret(wanted.secret_file);
-      if (!read) return std::move(read).error();
-      secret = std::move(read->text);
-    }
-    security::TlsPtr tls;
-    if (url->address.tls) {
-      auto believed = authorities(wanted.ca_file);
-      if (!believed) return std::move(believed).error();
-      tls = std::move(*believed);
-    }
-    webhooks->hooks_.push_back(
-        std::make_unique<Hook>(*webhooks, std::move(*url), filter, std::move(secret), std::move(tls)));
+    const auto filter = wanted.types.empty() ? EventFilter() : EventFilter::parse(joined(wanted.types, ","));
+    if (!filter) return "events.webhooks: " + filter.error();
+    auto secret = wanted.secret_file.empty() ? security::SecretText() : read_secret(wanted.secret_file);
+    if (!secret) return std::move(secret).error();
+    auto tls = url->address.tls ? authorities(wanted.ca_file) : security::TlsPtr();
+    if (!tls) return std::move(tls).error();
+    webhooks->hooks_.push_back(std::make_unique<Hook>(*webhooks, std::move(*url), *filter,
+                                                      std::move(secret->text), std::move(*tls)));
   }
   return webhooks;
 }
 
 void Webhooks::on_view(api::ViewPtr view) {
   view_ = std::move(view);
-  for (const auto& hook : hooks_) hook->go_on();
+  for (const auto& hook : hooks_) hook->send_next();
 }
 
 }  // namespace ringside::control

@@ -27,8 +27,6 @@ class Webhooks {
                                                                            const config::Config&,
                                                                            obs::ControlMetrics&);
   ~Webhooks();
-  Webhooks(const Webhooks&) = delete;
-  Webhooks& operator=(const Webhooks&) = delete;
 
   void on_view(api::ViewPtr);
 
@@ -36,8 +34,8 @@ class Webhooks {
   struct Hook;
   Webhooks(boost::asio::io_context&, obs::ControlMetrics&);
 
-  net::Timers timers_;
   boost::asio::io_context& io_;
+  net::Timers timers_{io_};
   obs::ControlMetrics& metrics_;
   api::ViewPtr view_;
   std::vector<std::unique_ptr<Hook>> hooks_;

@@ -21,9 +21,9 @@ struct ActorName {
 [[nodiscard]] inline bool is_actor(std::string_view key) noexcept {
   return key.starts_with(key_prefix);
 }
-// nullopt: the key is not an actor's key.
+// Returns the type and id that a key encodes; nullopt: the key is not an actor's key.
 [[nodiscard]] std::optional<ActorName> actor_of(std::string_view key);
-// "dapr/TYPE/" of an actor's key; the whole key if it has no id.
+// Returns the prefix "dapr/TYPE/" of an actor's key, or the whole key if it has no id.
 [[nodiscard]] std::string_view type_part(std::string_view key) noexcept;
 
 }  // namespace ringside::dapr

@@ -13,11 +13,11 @@ namespace {
 constexpr Millis undelivered_pause = std::chrono::seconds(1), refused_pause{100};
 // SDKs also return 500 for an unknown actor, so unlimited retries would block the actor forever.
 constexpr int refusals_max = 3;
-constexpr int silences_max =
-    2;  // deactivations without a response, after which an activation precedes the next
+constexpr int timeouts_max =
+    2;  // after this many unanswered deactivations, the actor is activated before the next one
 constexpr std::size_t timer_overhead = 400;  // bytes per timer in addition to its strings
 
-// An Instant counts nanoseconds, so it overflows after 292 years.
+// Converts a wall time to an Instant at most 200 years ahead, because an Instant overflows after 292 years.
 Instant steady(WallTime time, Now now) {
   return now.steady + std::min<Millis>(time - now.wall, std::chrono::years(200));
 }
@@ -26,7 +26,7 @@ bool is_gone(int status) {
   return status / 100 == 2 || status == 404 || status == 410;
 }
 
-// The app's server, or a proxy before it, has not passed the request to the SDK.
+// Whether the status means that the app's server, or a proxy before it, did not pass the request to the SDK.
 bool is_unavailable(int status) {
   return status == 408 || status == 429 || (status >= 502 && status <= 504);
 }
@@ -39,59 +39,54 @@ std::size_t bytes_of(const Actors::Due::Timer& timer) {
 
 }  // namespace
 
-Actors::~Actors() = default;
-
-const Actors::Record* Actors::find(std::string_view key) const {
-  const auto found = records_.find(key);
-  return found == records_.end() ? nullptr : &found->second;
+Actors::Record* Actors::find(std::string_view name) const {
+  const keys::Key* const key = table_.find(name);
+  return key == nullptr ? nullptr : static_cast<Record*>(key->attachment.get());
 }
 
-Actors::Record& Actors::open(std::string_view key) {
-  const auto [at, is_new] = records_.try_emplace(std::string(key));
-  Record& record = at->second;
-  if (is_new) {
-    record.key = &at->first;
-    record.deadline.record = &record;
-  }
-  return record;
+Actors::Record& Actors::open(std::string_view name) {
+  if (Record* const record = find(name)) return *record;
+  ++totals_.actors;
+  table_.attach(name, [this](keys::Key& key, keys::TimerQueue& queue) {
+    return std::make_unique<Record>(*this, key, queue);
+  });
+  return *find(name);
 }
 
 void Actors::erase(Record& record) {
-  queue_.cancel(record.deadline);
-  for (const auto& timer : record.timers) {
-    queue_.cancel(timer->deadline);
-    timer_bytes_ -= bytes_of(timer->what);
-  }
+  for (const auto& timer : record.timers) totals_.timer_bytes -= bytes_of(timer->what);
   if (record.place) by_use_.erase(*record.place);
   deactivate(record);
-  records_.erase(records_.find(*record.key));
+  --totals_.actors;
+  table_.detach(record.key());
 }
 
 void Actors::activate(Record& record, std::uint64_t stamp) {
   if (std::exchange(record.active, true)) return;
   record.stamp = record.stamp_before = stamp;
-  ++counts_[std::string(type_part(*record.key))];
+  ++counts_[std::string(type_part(record.key().name))];
 }
 
 void Actors::deactivate(Record& record) {
   if (!std::exchange(record.active, false)) return;
-  const auto count = counts_.find(type_part(*record.key));
+  const auto count = counts_.find(type_part(record.key().name));
   if (--count->second == 0) counts_.erase(count);
 }
 
-// Timers that were set before the first call do not belong to an inherited instance, so they stay.
+// Forgets a deactivated actor. Timers set before its first call stay: no inherited instance has set them.
 void Actors::deactivated(Record& record) {
-  const bool keeps_timers = may_be_inherited(*record.key) && !record.timers.empty();
+  const bool keeps_timers = may_be_inherited(record.key().name) && !record.timers.empty();
   if (history_ == History::inherited) {
-    if (cleared_.size() >= limits_.actors) cleared_.clear();  // this costs only further deactivations
-    cleared_.insert(TextHash()(*record.key));
+    if (cleared_.size() >= limits_.actors / limits_.tables)
+      cleared_.clear();  // bounds memory; the only cost is that some actors are deactivated again
+    cleared_.insert(TextHash()(record.key().name));
   }
   if (!keeps_timers || record.cleanup == Cleanup::none) return erase(record);
   deactivate(record);
   record.cleanup = Cleanup::none;
   record.outdated = record.stale = record.erased = false;
-  record.leaving = 0;
-  queue_.cancel(record.deadline);
+  record.deactivation = 0;
+  record.cancel();
 }
 
 bool Actors::may_be_inherited(std::string_view key) const {
@@ -101,52 +96,48 @@ bool Actors::may_be_inherited(std::string_view key) const {
 void Actors::drop_timer(Record& record, std::string_view name) {
   std::erase_if(record.timers, [this, name](const auto& each) {
     if (each->what.name != name) return false;
-    queue_.cancel(each->deadline);
-    timer_bytes_ -= bytes_of(each->what);
+    totals_.timer_bytes -= bytes_of(each->what);
     return true;
   });
 }
 
 // --- what is due
 
-std::optional<Actors::Due> Actors::next(Now now) {
-  while (under_way_ < limits_.at_once) {
-    auto* const deadline = static_cast<Deadline*>(queue_.pop_due(now.steady));
-    if (deadline == nullptr) return std::nullopt;
-    Record& record = *deadline->record;
-    if (Timer* const timer = deadline->timer) {
-      // A second timer would only wait for the turn and use up Limits::at_once. timer_ended() requeues it.
-      if (record.timer_call != 0) continue;
-      record.timer_call = timer->number = ++last_;
-      ++under_way_;
-      return Due{*record.key, timer->number, timer->what};
-    }
-    if (!record.outdated) {
-      if (record.calls > 0) continue;  // leave() sets the deadline again
-      const Instant end = record.used + record.idle_timeout;
-      if (end > now.steady) {
-        queue_.set(record.deadline, end);
-        continue;
-      }
-    }
-    record.leaving = ++last_;
-    ++under_way_;
-    return Due{*record.key, record.leaving, {}, record.cleanup == Cleanup::activate};
+Actors::Timer::Timer(Record& of, Due::Timer timer, const Schedule& times)
+    : keys::Timer(of.queue, keys::Lane::memory, of.key()),
+      record(of),
+      what(std::move(timer)),
+      schedule(times) {}
+
+// Only one timer of an actor is in flight: a second would wait for the actor's turn and use up the send
+// window. timer_ended() schedules the skipped timer again.
+std::optional<keys::Due> Actors::Timer::fire(Now) {
+  if (record.timer_call != 0) return std::nullopt;
+  record.timer_call = number = ++record.actors.last_;
+  return keys::Due{.key = key().name, .what = Due{key().name, number, what}};
+}
+
+std::optional<keys::Due> Actors::Record::fire(Now now) {
+  if (!outdated && calls > 0) return std::nullopt;  // leave() sets the timer again
+  if (const Instant end = used + idle_timeout; !outdated && end > now.steady) {
+    set(end);
+    return std::nullopt;
   }
-  return std::nullopt;
+  deactivation = ++actors.last_;
+  return keys::Due{.key = key().name,
+                   .what = Due{key().name, deactivation, {}, cleanup == Cleanup::activate}};
 }
 
 void Actors::ended(const Due& due, End end, Now now) {
-  --under_way_;
   Record* const record = find(due.key);
   if (record == nullptr) return;
   if (due.timer) return timer_ended(*record, due, end, now);
-  if (record->leaving == due.number) record->leaving = 0;
-  if (record->leaving != 0 || record->deadline.queued() || !(record->active || record->outdated)) return;
-  // No call waits for an actor that is only idle, so an app that is down is not asked every second.
+  if (record->deactivation == due.number) record->deactivation = 0;
+  if (record->deactivation != 0 || record->queued() || !(record->active || record->outdated)) return;
+  // No call waits for the deactivation of a merely idle actor, so it is retried only after the idle timeout.
   const Millis pause =
       record->outdated ? undelivered_pause : std::max(undelivered_pause, record->idle_timeout);
-  queue_.set(record->deadline, now.steady + (record->refusals > 0 ? refused_pause : pause));
+  record->set(now.steady + (record->refusals > 0 ? refused_pause : pause));
 }
 
 void Actors::timer_ended(Record& record, const Due& due, End end, Now now) {
@@ -158,24 +149,20 @@ void Actors::timer_ended(Record& record, const Due& due, End end, Now now) {
     Schedule& schedule = (*at)->schedule;
     if (end == End::undelivered &&
         (schedule.ends == WallTime{} || now.wall + undelivered_pause < schedule.ends))
-      queue_.set((*at)->deadline, now.steady + undelivered_pause);
+      (*at)->set(now.steady + undelivered_pause);
     else if (end == End::cancelled || !schedule.advance(now.wall))
       drop_timer(record, due.timer->name);
   }
   for (const auto& timer : record.timers)
-    if (!timer->deadline.queued()) queue_.set(timer->deadline, steady(timer->schedule.due, now));
+    if (!timer->queued()) timer->set(steady(timer->schedule.due, now));
   if (!record.active && !record.outdated && record.timers.empty()) erase(record);
-}
-
-Instant Actors::wake_at() const {
-  return under_way_ < limits_.at_once ? queue_.next() : never;
 }
 
 // --- calls
 
 void Actors::expire(Record& record, Instant now) {
   record.outdated = true;
-  if (record.leaving == 0) queue_.set(record.deadline, now);  // else a second DELETE would follow the first
+  if (record.deactivation == 0) record.set(now);  // else a second DELETE would follow the first
 }
 
 void Actors::note_use(Record& record, Instant now) {
@@ -186,37 +173,38 @@ void Actors::note_use(Record& record, Instant now) {
     record.place = by_use_.insert(by_use_.end(), &record);
 }
 
-// Deactivation takes time, so it begins before the limit is reached. An earlier call keeps the actor active.
+// Near the actor limit, schedules the deactivation of the least recently used actor. It starts at 90%,
+// because deactivation takes time. A call that arrives before the deactivation keeps the actor active.
 void Actors::make_room(Instant now) {
-  if (records_.size() < limits_.actors - limits_.actors / 10 || by_use_.empty()) return;
+  if (totals_.actors < limits_.actors - limits_.actors / 10 || by_use_.empty()) return;
   Record& oldest = *by_use_.front();
   by_use_.pop_front();
   oldest.place.reset();
   oldest.idle_timeout = {};
-  if (oldest.leaving == 0) queue_.set(oldest.deadline, now);
+  if (oldest.deactivation == 0) oldest.set(now);
 }
 
 Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64_t stamp,
                             const ActorType& type, Instant now) {
   if (history_ == History::unknown) return Entry::too_early;
   Record* record = find(key);
-  const bool deactivates = due != 0 && record != nullptr && record->leaving == due;
+  const bool deactivates = due != 0 && record != nullptr && record->deactivation == due;
   if (deactivates) {
     activate(*record, stamp);
-    record->leaving_at_app = due;
+    record->deactivation_at_app = due;
     ++record->calls;
     return Entry::goes;
   }
   if (due != 0 && (record == nullptr || std::ranges::find(record->timers, due, [](const auto& each) {
                                           return each->number;
                                         }) == record->timers.end()))
-    return Entry::is_void;
+    return Entry::stale;
   if (record == nullptr) {
     make_room(now);
-    if (records_.size() >= limits_.actors) return Entry::full;
+    if (totals_.actors >= limits_.actors) return Entry::full;
     record = &open(key);
   }
-  if (record->active && !record->stale && !builds_on(key, stamp)) lose(key, now);
+  if (record->active && !record->stale && !is_based_on(key, stamp)) lose(key, now);
   if (!record->active && !record->outdated && may_be_inherited(key)) {
     record->cleanup = Cleanup::activate;
     expire(*record, now);
@@ -224,12 +212,12 @@ Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64
   if (record->outdated) return Entry::outdated;
   if (record->calls >= type.stack_depth) return Entry::too_deep;
   activate(*record, stamp);
-  record->leaving = 0;
-  record->refusals = record->silences = record->cleanups = 0;
+  record->deactivation = 0;
+  record->refusals = record->timeouts = record->cleanups = 0;
   record->idle_timeout = type.idle_timeout;
   note_use(*record, now);
   ++record->calls;
-  if (!record->deadline.queued()) queue_.set(record->deadline, now + record->idle_timeout);
+  if (!record->queued()) record->set(now + record->idle_timeout);
   return Entry::goes;
 }
 
@@ -237,38 +225,37 @@ void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> s
   Record* const record = find(key);
   if (record == nullptr || record->calls == 0) return;  // the app's process has been replaced
   --record->calls;
-  if (due != 0 && record->leaving_at_app == due) return own_call_ended(*record, status, now);
+  if (due != 0 && record->deactivation_at_app == due) return own_call_ended(*record, status, now);
   record->used = now;
-  if (!record->deadline.queued() && record->leaving == 0)
-    queue_.set(record->deadline, now + record->idle_timeout);
+  if (!record->queued() && record->deactivation == 0) record->set(now + record->idle_timeout);
 }
 
 // Handles the result of a deactivation, or of the activation before it.
 void Actors::own_call_ended(Record& record, std::optional<int> status, Instant now) {
   const bool is_answered = status && !is_unavailable(*status);
   const bool activates = record.cleanup == Cleanup::activate;
-  // An activation may hang behind a deactivation that never ends, so one without a response counts, too.
+  // Unanswered activations count too, because one may hang behind a deactivation that never ends.
   if (activates && (is_answered || !status) && ++record.cleanups > refusals_max) return deactivated(record);
   if (activates && is_answered) {
     record.cleanup = Cleanup::deactivate;
-    // An inherited instance may save what it remembers when it is deactivated.
-    record.stale = record.stale || may_be_inherited(*record.key);
-    record.silences = 0;
-    record.leaving = 0;  // a repeat that waits for the turn is stale
-    return queue_.set(record.deadline, now);
+    // Refuse saves of an inherited instance: on deactivation it may write back its outdated state.
+    record.stale = record.stale || may_be_inherited(record.key().name);
+    record.timeouts = 0;
+    record.deactivation = 0;  // invalidates a repeated request that still waits for the actor's turn
+    return record.set(now);
   }
-  // The app may have been restarted unnoticed, and lack the actor.
-  if (!status) ++record.silences;
-  if (is_answered) record.silences = 0;
-  if (record.silences >= silences_max) {
+  // After repeated timeouts the actor is activated first: an app that restarted unnoticed does not have it.
+  if (!status) ++record.timeouts;
+  if (is_answered) record.timeouts = 0;
+  if (record.timeouts >= timeouts_max) {
     record.cleanup = Cleanup::activate;
     record.outdated = true;
-    record.leaving = 0;  // a deactivation that waits for the turn is stale
+    record.deactivation = 0;  // invalidates a deactivation that still waits for the actor's turn
   }
   record.refusals = is_answered ? record.refusals + 1 : 0;
   if (is_answered && (is_gone(*status) || record.refusals == refusals_max)) return deactivated(record);
   // Usually ended() schedules the retry. It has already run if the response came after the timeout.
-  if (record.leaving == 0 && !record.deadline.queued()) queue_.set(record.deadline, now + undelivered_pause);
+  if (record.deactivation == 0 && !record.queued()) record.set(now + undelivered_pause);
 }
 
 // --- the state
@@ -278,13 +265,13 @@ bool Actors::is_active(std::string_view key) const {
   return record != nullptr && record->active;
 }
 
-bool Actors::builds_on(std::string_view key, std::uint64_t stamp) const {
+bool Actors::is_based_on(std::string_view key, std::uint64_t stamp) const {
   const Record* const record = find(key);
   return record != nullptr && !record->stale && (stamp == record->stamp || stamp == record->stamp_before);
 }
 
 void Actors::saves(std::string_view key, std::uint64_t from, std::uint64_t to) {
-  assert(builds_on(key, from));
+  assert(is_based_on(key, from));
   Record& record = *find(key);
   record.stamp_before = from;
   record.stamp = to;
@@ -318,7 +305,7 @@ bool Actors::has_erased_instance(std::string_view key) const {
 
 std::optional<std::string> Actors::set_timer(std::string_view key, Due::Timer what, const Schedule& schedule,
                                              Now now) {
-  std::size_t bytes = timer_bytes_ + bytes_of(what);
+  std::size_t bytes = totals_.timer_bytes + bytes_of(what);
   if (const Record* const known = find(key)) {
     const auto former = std::ranges::find(known->timers, what.name,
                                           [](const auto& each) -> auto& { return each->what.name; });
@@ -328,7 +315,7 @@ std::optional<std::string> Actors::set_timer(std::string_view key, Due::Timer wh
       return "an actor has at most " + std::to_string(limits_.timers_of_actor) + " timers; remove some";
   } else {
     make_room(now.steady);
-    if (records_.size() >= limits_.actors)
+    if (totals_.actors >= limits_.actors)
       return "a member hosts at most " + std::to_string(limits_.actors) +
              " actors; try again, or add members";
   }
@@ -337,13 +324,9 @@ std::optional<std::string> Actors::set_timer(std::string_view key, Due::Timer wh
            " bytes; keep large data in the actor's state, or use reminders";
   Record& record = open(key);
   drop_timer(record, what.name);
-  timer_bytes_ = bytes;
-  Timer& timer = *record.timers.emplace_back(std::make_unique<Timer>());
-  timer.what = std::move(what);
-  timer.schedule = schedule;
-  timer.deadline.record = &record;
-  timer.deadline.timer = &timer;
-  queue_.set(timer.deadline, steady(schedule.due, now));
+  totals_.timer_bytes += bytes_of(what);
+  record.timers.emplace_back(std::make_unique<Timer>(record, std::move(what), schedule))
+      ->set(steady(schedule.due, now));
   return std::nullopt;
 }
 
@@ -360,22 +343,22 @@ void Actors::set_history(History history) {
   if (history_ == History::unknown) history_ = history;
 }
 
-void Actors::forget_all() {
+void Actors::new_process() {
   history_ = History::fresh;
   cleared_ = {};
-  while (!records_.empty()) erase(records_.begin()->second);
 }
 
-void Actors::release(const std::function<bool(std::string_view key)>& is_ours, Instant now) {
-  std::vector<Record*> idle;
-  for (auto& [key, record] : records_) {
-    if (record.outdated || is_ours(key)) continue;
-    if (record.active)
-      expire(record, now);
-    else
-      idle.push_back(&record);
-  }
-  for (Record* const record : idle) erase(*record);
+void Actors::forget(keys::Key& key) {
+  if (key.attachment) erase(static_cast<Record&>(*key.attachment));
+}
+
+void Actors::release(keys::Key& key, Instant now) {
+  auto* const record = static_cast<Record*>(key.attachment.get());
+  if (record == nullptr || record->outdated) return;
+  if (record->active)
+    expire(*record, now);
+  else
+    erase(*record);
 }
 
 }  // namespace ringside::dapr

@@ -22,7 +22,7 @@ constexpr std::size_t label_bytes = 256;  // ringpop::Limits::label_bytes_max
 constexpr char filter_mark = '*';
 constexpr std::size_t filter_digits = label_bytes - 1;
 
-// The bits of a type in the filter. Bit n is the value 1 << n % 4 of the digit n / 4.
+// Returns the positions of a type's bits in the Bloom filter. Bit n is 1 << n % 4 in the hex digit n / 4.
 std::array<std::size_t, 7> bits_of(std::uint32_t hash) noexcept {
   std::array<std::size_t, 7> bits{};
   for (std::size_t& bit : bits) {
@@ -44,14 +44,14 @@ std::string filter_of(const AppConfig& config) {
 using Ignored = std::vector<std::string>;
 constexpr std::size_t ignored_max = 20;
 
-// Null: the app has not set it.
+// Returns the setting `name`, or null if the app has not set it (missing, null, "" or 0).
 const Json* setting(const Json& from, const char* name) {
   const auto found = from.find(name);
   return found == from.end() || found->is_null() || *found == "" || *found == 0 ? nullptr : &*found;
 }
 
 void ignore(Ignored& ignored, std::string_view name, const Json& value, std::string_view wanted) {
-  // dump() of a list or object is recursive, and their depth has no limit.
+  // Lists and objects are not quoted: dump() is recursive, so deep nesting could overflow the stack.
   const std::string found = value.is_structured() ? std::string("a JSON ") + value.type_name()
                             : value.is_string()   ? quote(value.get_ref<const std::string&>())
                                                   : value.dump();

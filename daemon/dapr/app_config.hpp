@@ -42,7 +42,7 @@ struct ParsedConfig {
 // label exceeds 256 bytes, so more than 32 types are encoded as "*" and a Bloom filter in hex digits.
 // has_type() then has false positives: one in 5,000 with 50 types, and one in 130 with 100.
 [[nodiscard]] std::string label_of(const AppConfig&);
-[[nodiscard]] std::uint32_t hash_of_type(std::string_view key) noexcept;  // of an actor's key
+[[nodiscard]] std::uint32_t hash_of_type(std::string_view key) noexcept;  // `key`: an actor's key
 [[nodiscard]] bool has_type(std::string_view label, std::uint32_t hash) noexcept;
 
 }  // namespace ringside::dapr

@@ -37,14 +37,13 @@ bool has_etag(const Members& members) {
 // Parses ttlInSeconds, such as "30". -1 and 0 mean no limit.
 Result<Millis, Error> parse_ttl(std::string_view text) {
   constexpr std::int64_t most = std::int64_t{100} * 365 * 24 * 3600;
-  std::int64_t seconds = 0;
-  const auto read = std::from_chars(text.data(), text.data() + text.size(), seconds);
-  if (read.ec != std::errc() || read.ptr != text.data() + text.size() || seconds > most)
+  const auto seconds = parse_integer(text);
+  if (!seconds || *seconds > most)
     return bad_operation("ttlInSeconds is a number of seconds, not " + quote(text));
-  return std::chrono::seconds(std::max<std::int64_t>(seconds, 0));
+  return std::chrono::seconds(std::max<std::int64_t>(*seconds, 0));
 }
 
-// `key` and `type` as they were sent.
+// Checks and builds one operation of a transaction. `key` and `type` are as the app sent them.
 Result<Operation, Error> make_operation(std::string_view type, std::string key, std::string value,
                                         std::string_view ttl) {
   if (type != "upsert" && type != "delete")
@@ -52,13 +51,11 @@ Result<Operation, Error> make_operation(std::string_view type, std::string key, 
   if (key.empty()) return bad_operation("an operation has no key");
   Operation operation{.removes = type == "delete", .key = std::move(key)};
   if (operation.removes) return operation;
-  operation.value = std::move(value);
-  if (operation.value.empty()) operation.value = "null";
-  if (!ttl.empty()) {
-    const auto lifetime = parse_ttl(ttl);
-    if (!lifetime) return lifetime.error();
-    operation.ttl = *lifetime;
-  }
+  operation.value = value.empty() ? "null" : std::move(value);
+  if (ttl.empty()) return operation;
+  const auto lifetime = parse_ttl(ttl);
+  if (!lifetime) return lifetime.error();
+  operation.ttl = *lifetime;
   return operation;
 }
 
@@ -76,16 +73,11 @@ Result<Operation, Error> read_json_operation(const Members& members) {
 // Returns the value of a google.protobuf.Any. Its type is ignored.
 std::string read_any(pbf_reader any) {
   std::string value;
-  while (any.next()) {
-    if (any.tag() == 2)
-      value = text_of(any);
-    else
-      any.skip();
-  }
+  while (any.next(2)) value = view_of(any);
   return value;
 }
 
-// TransactionalActorStateOperation
+// Parses the Protobuf message TransactionalActorStateOperation.
 Result<Operation, Error> read_operation_message(pbf_reader message) {
   std::string type, key, value, ttl, etag;
   while (message.next()) {
@@ -94,11 +86,10 @@ Result<Operation, Error> read_operation_message(pbf_reader message) {
       case 2: key = text_of(message); break;
       case 3: value = read_any(part_of(message)); break;
       case 4: {
-        auto [name, text] = entry_of(message);
-        if (name == "ttlInSeconds")
-          ttl = std::move(text);
-        else if (http::equals_ignore_case(name, "etag"))
-          etag = std::move(text);
+        std::string_view name, text;  // one entry of a map of strings
+        read_fields(part_of(message), name, text);
+        if (name == "ttlInSeconds") ttl = text;
+        if (http::equals_ignore_case(name, "etag")) etag = text;
         break;
       }
       default: message.skip();
@@ -106,10 +97,6 @@ Result<Operation, Error> read_operation_message(pbf_reader message) {
   }
   if (!etag.empty()) return etag_mismatch(key);
   return make_operation(type, std::move(key), std::move(value), ttl);
-}
-
-Error not_readable(std::string why) {
-  return {.status = 400, .code = malformed, .message = std::move(why)};
 }
 
 std::string json_of_bytes(std::string_view bytes) {
@@ -131,25 +118,18 @@ bool is_among(std::string_view name, std::initializer_list<std::string_view> nam
   return std::ranges::any_of(names, [name](auto each) { return http::equals_ignore_case(name, each); });
 }
 
-// google.protobuf.Duration; nullopt: negative, or longer than 100 years.
+// Parses a google.protobuf.Duration; nullopt: it is negative, or longer than 100 years.
 std::optional<Millis> read_duration(pbf_reader message) {
   std::chrono::seconds seconds{};
   std::chrono::nanoseconds nanos{};
-  while (message.next()) {
-    if (message.tag() == 1)
-      seconds = std::chrono::seconds(number_of(message));
-    else if (message.tag() == 2)
-      nanos = std::chrono::nanoseconds(number_of(message));
-    else
-      message.skip();
-  }
+  read_fields(message, seconds, nanos);
   if (seconds.count() < 0 || nanos.count() < 0 || seconds > std::chrono::years(100) ||
       nanos >= std::chrono::seconds(1))
     return std::nullopt;
   return std::chrono::ceil<Millis>(seconds + nanos);
 }
 
-// JobFailurePolicyConstant
+// Parses the Protobuf message JobFailurePolicyConstant.
 Result<FailurePolicy, Error> read_constant_message(pbf_reader message) {
   FailurePolicy policy = constant_policy;
   while (message.next()) {
@@ -203,7 +183,7 @@ Result<FailurePolicy, Error> read_json_policy(std::string_view json) {
 
 // --- registrations
 
-// RegisterActorTimerRequest and RegisterActorReminderRequest, whose fields differ after the period.
+// Parses a RegisterActorTimerRequest or RegisterActorReminderRequest. Their fields differ after the period.
 Result<Registration, Error> read_registration_message(pbf_reader message, Registered what) {
   const bool timer = what == Registered::timer;
   const auto callback = timer ? 6U : 0U, data = timer ? 7U : 6U, ttl = timer ? 8U : 7U;
@@ -236,7 +216,7 @@ Result<Registration, Error> read_registration_message(pbf_reader message, Regist
   return registration;
 }
 
-// Null: this kind has no string field of that name.
+// Returns the member of `registration` for a JSON string field; null: `what` has no such field.
 std::string* text_named(std::string_view name, Registered what, Registration& registration) {
   if (is_among(name, {"dueTime"})) return &registration.times.due_time;
   if (is_among(name, {"period"})) return &registration.times.period;
@@ -248,7 +228,7 @@ Result<Registration, Error> read_json_registration(const Members& members, Regis
   const bool reminder = what == Registered::reminder;
   Registration registration{.data = std::string(member(members, "data"))};
   for (const auto& [name, value] : members) {
-    // Some SDKs repeat parts of the path.
+    // Some SDKs repeat the name, type and id from the path in the body. These fields are ignored.
     if (is_absent(value) || is_among(name, {"data", "name", "reminderName", "actorType", "actorId"}))
       continue;
     if (std::string* const text = text_named(name, what, registration)) {
@@ -270,12 +250,19 @@ Result<Registration, Error> read_json_registration(const Members& members, Regis
   return registration;
 }
 
-void add_member(std::string& json, std::string_view name, std::string_view value) {
-  json += json.size() == 1 ? "" : ",";
-  json.append("\"").append(name).append("\":").append(value);
+// Builds a JSON object from values that are already JSON. A member with an empty value is left out.
+std::string json_object(std::initializer_list<std::pair<std::string_view, std::string_view>> members) {
+  std::string json = "{";
+  for (const auto& [name, value] : members)
+    if (!value.empty()) json.append(json.size() == 1 ? "\"" : ",\"").append(name).append("\":").append(value);
+  return json + "}";
 }
 
 }  // namespace
+
+Error not_readable(std::string why) {
+  return {.status = 400, .code = malformed, .message = std::move(why)};
+}
 
 Result<std::vector<Operation>, Error> read_operations(std::string_view body, Encoding encoding) {
   std::vector<Operation> operations;
@@ -295,7 +282,7 @@ Result<std::vector<Operation>, Error> read_operations(std::string_view body, Enc
     return operations;
   }
   try {
-    pbf_reader message(body.data(), body.size());
+    pbf_reader message = reader_of(body);
     while (message.next(3, protozero::pbf_wire_type::length_delimited))
       if (auto error = add(read_operation_message(part_of(message)))) return std::move(*error);
   } catch (const protozero::exception& error) {
@@ -311,14 +298,14 @@ Result<Registration, Error> read_registration(std::string_view body, Encoding en
     return read_json_registration(*members, what);
   }
   try {
-    return read_registration_message(pbf_reader(body.data(), body.size()), what);
+    return read_registration_message(reader_of(body), what);
   } catch (const protozero::exception& error) {
     return not_readable(error.what());
   }
 }
 
 Result<FailurePolicy, Error> read_failure_policy(std::string_view bytes) {
-  pbf_reader message(bytes.data(), bytes.size());
+  pbf_reader message = reader_of(bytes);
   Result<FailurePolicy, Error> policy = FailurePolicy();
   while (policy && message.next()) {
     if (message.tag() == 2) {
@@ -334,31 +321,26 @@ Result<FailurePolicy, Error> read_failure_policy(std::string_view bytes) {
 }
 
 std::string timer_call(const Registration& timer) {
-  std::string json = "{";
-  if (!timer.data.empty()) add_member(json, "data", timer.data);
-  add_member(json, "callback", to_json(timer.callback));
-  add_member(json, "dueTime", to_json(timer.times.due_time));
-  add_member(json, "period", to_json(timer.times.period));
-  return json + "}";
+  return json_object({{"data", timer.data},
+                      {"callback", to_json(timer.callback)},
+                      {"dueTime", to_json(timer.times.due_time)},
+                      {"period", to_json(timer.times.period)}});
 }
 
 std::string reminder_call(const Reminder& reminder) {
-  std::string json = "{";
-  add_member(json, "data", reminder.data.empty() ? "null" : reminder.data);
-  add_member(json, "dueTime", to_json(reminder.times.due_time));
-  add_member(json, "period", to_json(reminder.times.period));
-  return json + "}";
+  return json_object({{"data", reminder.data.empty() ? "null" : reminder.data},
+                      {"dueTime", to_json(reminder.times.due_time)},
+                      {"period", to_json(reminder.times.period)}});
 }
 
 std::string reminder_page(const ActorName& actor, const Reminder& reminder) {
-  std::string json = "{";
-  if (!reminder.data.empty()) add_member(json, "data", reminder.data);
-  if (!reminder.times.due_time.empty()) add_member(json, "dueTime", to_json(reminder.times.due_time));
-  if (!reminder.times.period.empty()) add_member(json, "period", to_json(reminder.times.period));
-  if (!reminder.times.ttl.empty()) add_member(json, "ttl", to_json(reminder.times.ttl));
-  add_member(json, "actorType", to_json(actor.type));
-  add_member(json, "actorID", to_json(actor.id));
-  return json + "}";
+  const auto if_set = [](const std::string& text) { return text.empty() ? text : to_json(text); };
+  return json_object({{"data", reminder.data},
+                      {"dueTime", if_set(reminder.times.due_time)},
+                      {"period", if_set(reminder.times.period)},
+                      {"ttl", if_set(reminder.times.ttl)},
+                      {"actorType", to_json(actor.type)},
+                      {"actorID", to_json(actor.id)}});
 }
 
 }  // namespace ringside::dapr

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,6 +17,9 @@ enum class Encoding : std::uint8_t { json, message };
 // The media type that marks a body as a Protobuf message between members.
 inline constexpr std::string_view message_type = "application/protobuf";
 
+// The error (400) for a request that cannot be read.
+[[nodiscard]] Error not_readable(std::string why);
+
 // Errors: 400 if the body is not a list of operations, 500 for an invalid operation. Reads of an actor's
 // state return no ETag, so an operation with an ETag never matches and gets 500.
 [[nodiscard]] Result<std::vector<Operation>, Error> read_operations(std::string_view body, Encoding);
@@ -27,7 +29,7 @@ struct Registration {
   Times times{};
   std::string data{};  // JSON; the bytes of a gRPC message become a base64 string. Empty: none
   std::string callback{};
-  bool overwrites = true;  // replaces one of the same name
+  bool overwrites = true;  // may replace an existing reminder of the same name
   FailurePolicy policy{};
   friend bool operator==(const Registration&, const Registration&) = default;
 };

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <map>
-#include <protozero/pbf_message.hpp>
 #include <protozero/pbf_writer.hpp>
+#include <tuple>
 #include <utility>
 
 #include "daemon/dapr/fields.hpp"
@@ -11,83 +11,46 @@
 namespace ringside::dapr {
 namespace {
 
-enum class ActorField : protozero::pbf_tag_type { stamp = 1, state = 2, reminder = 3 };
-enum class StateField : protozero::pbf_tag_type { key = 1, value = 2, expires = 3 };
-enum class ReminderField : protozero::pbf_tag_type {
-  name = 1,
-  data = 2,
-  due_time = 3,
-  period = 4,
-  ttl = 5,
-  due = 6,
-  calls_left = 7,
-  ends = 8,
-  failures = 9,
-  retry = 10,
-  retry_interval = 11,
-  attempts = 12,
-};
+enum ActorField : protozero::pbf_tag_type { stamp_field = 1, state_field = 2, reminder_field = 3 };
 
-template <class Field>
-constexpr protozero::pbf_tag_type tag(Field field) {
-  return static_cast<protozero::pbf_tag_type>(field);
+// The fields of a reminder in the order of their numbers, from 1 on. That is the stored format: append only.
+auto fields_of(auto& reminder) {
+  return std::tie(reminder.name, reminder.data, reminder.times.due_time, reminder.times.period,
+                  reminder.times.ttl, reminder.schedule.due, reminder.schedule.calls_left,
+                  reminder.schedule.ends, reminder.failures, reminder.retry, reminder.policy.interval,
+                  reminder.policy.attempts);
 }
 
-std::int64_t count(WallTime time) {
-  return time.time_since_epoch().count();
-}
-WallTime time_of(std::int64_t count) {
-  return WallTime(Millis(count));
-}
-
-template <class Field>
-void add_text(protozero::pbf_writer& to, Field field, std::string_view text) {
-  if (!text.empty()) to.add_bytes(tag(field), text.data(), text.size());
-}
-template <class Field>
-void add_number(protozero::pbf_writer& to, Field field, std::int64_t number) {
-  if (number != 0) to.add_int64(tag(field), number);
+// Writes one Protobuf field, unless its value is empty or zero.
+template <class T>
+void add_value(protozero::pbf_writer& to, protozero::pbf_tag_type tag, const T& value) {
+  if (value == T{}) return;
+  if constexpr (std::is_same_v<T, std::string>)
+    to.add_bytes(tag, value);
+  else if constexpr (std::is_same_v<T, WallTime>)
+    to.add_int64(tag, value.time_since_epoch().count());
+  else if constexpr (std::is_same_v<T, Millis>)
+    to.add_int64(tag, value.count());
+  else
+    to.add_int64(tag, value);
 }
 
-void add_reminder(protozero::pbf_writer& actor, const Reminder& reminder) {
-  protozero::pbf_writer to(actor, tag(ActorField::reminder));
-  add_text(to, ReminderField::name, reminder.name);
-  add_text(to, ReminderField::data, reminder.data);
-  add_text(to, ReminderField::due_time, reminder.times.due_time);
-  add_text(to, ReminderField::period, reminder.times.period);
-  add_text(to, ReminderField::ttl, reminder.times.ttl);
-  add_number(to, ReminderField::due, count(reminder.schedule.due));
-  add_number(to, ReminderField::calls_left, reminder.schedule.calls_left);
-  add_number(to, ReminderField::ends, count(reminder.schedule.ends));
-  add_number(to, ReminderField::failures, reminder.failures);
-  add_number(to, ReminderField::retry, count(reminder.retry));
-  add_number(to, ReminderField::retry_interval, reminder.policy.interval.count());
-  add_number(to, ReminderField::attempts, reminder.policy.attempts);
+// Adds a message whose fields 1, 2, ... are `values`: the reverse of read_fields().
+void add_message(protozero::pbf_writer& actor, ActorField field, const auto&... values) {
+  protozero::pbf_writer to(actor, field);
+  protozero::pbf_tag_type tag = 0;
+  (add_value(to, ++tag, values), ...);
+}
+
+void add_reminders(protozero::pbf_writer& actor, const Document& document) {
+  const auto add = [&actor](const auto&... values) { add_message(actor, reminder_field, values...); };
+  for (const Reminder& each : document.reminders) std::apply(add, fields_of(each));
 }
 
 // The period is parsed from its text again, so that the document does not store it twice.
-std::optional<Reminder> read_reminder(std::string_view bytes) {
+std::optional<Reminder> read_reminder(protozero::pbf_reader message) {
   Reminder reminder;
-  protozero::pbf_message<ReminderField> message(bytes.data(), bytes.size());
-  while (message.next()) {
-    switch (message.tag()) {
-      case ReminderField::name: reminder.name = text_of(message); break;
-      case ReminderField::data: reminder.data = text_of(message); break;
-      case ReminderField::due_time: reminder.times.due_time = text_of(message); break;
-      case ReminderField::period: reminder.times.period = text_of(message); break;
-      case ReminderField::ttl: reminder.times.ttl = text_of(message); break;
-      case ReminderField::due: reminder.schedule.due = time_of(number_of(message)); break;
-      case ReminderField::calls_left:
-        reminder.schedule.calls_left = static_cast<int>(number_of(message));
-        break;
-      case ReminderField::ends: reminder.schedule.ends = time_of(number_of(message)); break;
-      case ReminderField::failures: reminder.failures = number_of(message); break;
-      case ReminderField::retry_interval: reminder.policy.interval = Millis(number_of(message)); break;
-      case ReminderField::attempts: reminder.policy.attempts = number_of(message); break;
-      case ReminderField::retry: reminder.retry = time_of(number_of(message)); break;
-      default: message.skip();
-    }
-  }
+  std::apply([&message](auto&... values) { read_fields(message, values...); }, fields_of(reminder));
   if (reminder.times.period.empty()) return reminder;
   const auto schedule = make_schedule({.period = reminder.times.period}, Begins::now, {});
   if (!schedule) return std::nullopt;
@@ -95,36 +58,22 @@ std::optional<Reminder> read_reminder(std::string_view bytes) {
   return reminder;
 }
 
-StateValue read_state(std::string_view bytes) {
-  StateValue value;
-  protozero::pbf_message<StateField> message(bytes.data(), bytes.size());
-  while (message.next()) {
-    switch (message.tag()) {
-      case StateField::key: value.key = text_of(message); break;
-      case StateField::value: value.value = text_of(message); break;
-      case StateField::expires: value.expires = time_of(number_of(message)); break;
-      default: message.skip();
-    }
-  }
-  return value;
-}
-
 bool is_over(WallTime expires, WallTime now) {
   return expires != WallTime{} && expires <= now;
 }
 
-// One second after each of the first failures, as in Dapr. Then the pause doubles each time.
+// Returns the retry delay: one second after each of the first failures, as in Dapr, then doubling.
 Millis pause_after(std::int64_t failures) {
-  constexpr int patience = 4;
+  constexpr int quick_retries = 4;
   constexpr Millis longest = std::chrono::minutes(5);
-  return std::min<Millis>(std::chrono::seconds(1 << std::clamp<std::int64_t>(failures - patience, 0, 10)),
-                          longest);
+  return std::min<Millis>(
+      std::chrono::seconds(1 << std::clamp<std::int64_t>(failures - quick_retries, 0, 10)), longest);
 }
 
 }  // namespace
 
 void Document::apply(std::span<const Operation> operations, WallTime now, std::uint64_t new_stamp) {
-  // Sorted once, because one insertion for each operation takes quadratic time.
+  // The operations are sorted once, because inserting them one by one would take quadratic time.
   std::map<std::string_view, const Operation*> last;
   for (const Operation& operation : operations) last[operation.key] = &operation;
   std::erase_if(
@@ -164,8 +113,7 @@ bool Document::called(const Reminder& sent, bool succeeded, WallTime now) {
   if (!succeeded && ++at->failures != at->policy.attempts) {
     const Millis interval = at->policy.interval;
     at->retry = now + (interval == Millis::zero() ? pause_after(at->failures) : interval);
-    const bool ends = is_over(at->schedule.ends, at->retry);
-    if (ends) reminders.erase(at);
+    if (is_over(at->schedule.ends, at->retry)) reminders.erase(at);
     return true;
   }
   at->failures = 0;
@@ -186,42 +134,37 @@ Millis Document::lifetime(WallTime now) const {
 std::string encode(const Document& document) {
   std::string bytes;
   protozero::pbf_writer actor(bytes);
-  actor.add_fixed64(tag(ActorField::stamp), document.stamp);
-  for (const StateValue& each : document.state) {
-    protozero::pbf_writer state(actor, tag(ActorField::state));
-    add_text(state, StateField::key, each.key);
-    add_text(state, StateField::value, each.value);
-    add_number(state, StateField::expires, count(each.expires));
-  }
-  for (const Reminder& each : document.reminders) add_reminder(actor, each);
+  actor.add_fixed64(stamp_field, document.stamp);
+  // The arguments are the fields 1 to 3 of the stored format (document.hpp), so their order is fixed.
+  for (const StateValue& each : document.state)
+    add_message(actor, state_field, each.key, each.value, each.expires);
+  add_reminders(actor, document);
   return bytes;
 }
 
 std::size_t bytes_of_reminders(const Document& document) {
   std::string bytes;
   protozero::pbf_writer actor(bytes);
-  for (const Reminder& each : document.reminders) add_reminder(actor, each);
+  add_reminders(actor, document);
   return bytes.size();
 }
 
 std::optional<Document> decode(std::string_view bytes) {
   Document document;
   try {
-    protozero::pbf_message<ActorField> message(bytes.data(), bytes.size());
-    while (message.next()) {
-      switch (message.tag()) {
-        case ActorField::stamp:
-          expect(message, protozero::pbf_wire_type::fixed64);
-          document.stamp = message.get_fixed64();
-          break;
-        case ActorField::state: document.state.push_back(read_state(view_of(message))); break;
-        case ActorField::reminder: {
-          auto reminder = read_reminder(view_of(message));
-          if (!reminder) return std::nullopt;
-          document.reminders.push_back(std::move(*reminder));
-          break;
-        }
-        default: message.skip();
+    for (auto message = reader_of(bytes); message.next();) {
+      if (message.tag() == stamp_field) {
+        expect(message, protozero::pbf_wire_type::fixed64);
+        document.stamp = message.get_fixed64();
+      } else if (message.tag() == state_field) {
+        StateValue& each = document.state.emplace_back();
+        read_fields(part_of(message), each.key, each.value, each.expires);
+      } else if (message.tag() == reminder_field) {
+        auto reminder = read_reminder(part_of(message));
+        if (!reminder) return std::nullopt;
+        document.reminders.push_back(std::move(*reminder));
+      } else {
+        message.skip();
       }
     }
   } catch (const protozero::exception&) {
@@ -232,30 +175,20 @@ std::optional<Document> decode(std::string_view bytes) {
 
 std::uint64_t stamp_of(std::string_view bytes) noexcept {
   try {
-    protozero::pbf_message<ActorField> message(bytes.data(), bytes.size());
-    if (message.next(ActorField::stamp, protozero::pbf_wire_type::fixed64)) return message.get_fixed64();
+    auto message = reader_of(bytes);
+    return message.next(stamp_field, protozero::pbf_wire_type::fixed64) ? message.get_fixed64() : 0;
   } catch (const protozero::exception&) {
     return 0;
   }
-  return 0;
 }
 
 Found find_value(std::string_view document, std::string_view key, WallTime now) noexcept {
   try {
-    protozero::pbf_message<ActorField> message(document.data(), document.size());
-    while (message.next(ActorField::state, protozero::pbf_wire_type::length_delimited)) {
+    auto message = reader_of(document);
+    while (message.next(state_field, protozero::pbf_wire_type::length_delimited)) {
       std::string_view found_key, value;
       WallTime expires{};
-      const auto part = view_of(message);
-      protozero::pbf_message<StateField> state(part.data(), part.size());
-      while (state.next()) {
-        switch (state.tag()) {
-          case StateField::key: found_key = view_of(state); break;
-          case StateField::value: value = view_of(state); break;
-          case StateField::expires: expires = time_of(number_of(state)); break;
-          default: state.skip();
-        }
-      }
+      read_fields(part_of(message), found_key, value, expires);
       if (found_key != key) continue;
       if (is_over(expires, now)) return {};
       return {.value = value};

@@ -41,7 +41,7 @@ struct StateValue {
 // The retry policy for a reminder's failed call. After the last attempt, the next period follows.
 struct FailurePolicy {
   Millis interval{};          // between two attempts; 0: a second at first, then more, up to five minutes
-  std::int64_t attempts = 0;  // the first one included; 0: any number
+  std::int64_t attempts = 0;  // maximum, including the first attempt; 0: no limit
   friend bool operator==(const FailurePolicy&, const FailurePolicy&) = default;
 };
 
@@ -52,7 +52,7 @@ struct Reminder {
   Schedule schedule{};
   FailurePolicy policy{};
   std::int64_t failures = 0;
-  WallTime retry{};  // after a failure
+  WallTime retry{};  // time of the next attempt after a failed call
 
   [[nodiscard]] WallTime due() const { return retry == WallTime{} ? schedule.due : retry; }
   friend bool operator==(const Reminder&, const Reminder&) = default;
@@ -88,7 +88,7 @@ struct Document {
 };
 
 [[nodiscard]] std::string encode(const Document&);
-[[nodiscard]] std::size_t bytes_of_reminders(const Document&);  // their part of encode()
+[[nodiscard]] std::size_t bytes_of_reminders(const Document&);  // their size in the output of encode()
 // nullopt: the bytes are not a valid document. Empty input gives an empty document.
 [[nodiscard]] std::optional<Document> decode(std::string_view);
 // Document::stamp without reading the rest; 0 if it cannot be read.
@@ -98,7 +98,7 @@ struct Found {
   bool readable = true;
   std::optional<std::string_view> value{};  // a view into the document
 };
-// One value without reading the others.
+// Looks up one state value in an encoded document, without decoding the other values.
 [[nodiscard]] Found find_value(std::string_view document, std::string_view key, WallTime now) noexcept;
 
 }  // namespace ringside::dapr

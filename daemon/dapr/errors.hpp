@@ -8,7 +8,7 @@ namespace ringside::dapr {
 
 struct Error {
   int status = 500;
-  std::string_view code;  // a literal
+  std::string_view code;  // Dapr's error code; must be a string literal
   std::string message{};
 };
 

@@ -7,7 +7,9 @@
 #include <protozero/pbf_reader.hpp>
 #include <string>
 #include <string_view>
-#include <utility>
+#include <type_traits>
+
+#include "daemon/base/time.hpp"
 
 namespace ringside::dapr {
 
@@ -23,27 +25,38 @@ inline void expect(const protozero::pbf_reader& message, protozero::pbf_wire_typ
 [[nodiscard]] inline std::string text_of(protozero::pbf_reader& message) {
   return std::string(view_of(message));
 }
-[[nodiscard]] inline protozero::pbf_reader part_of(protozero::pbf_reader& message) {
-  const auto view = view_of(message);
-  return {view.data(), view.size()};
+[[nodiscard]] inline protozero::pbf_reader reader_of(std::string_view bytes) noexcept {
+  return {bytes.data(), bytes.size()};
 }
-// One entry of a map of strings: its name and its value.
-[[nodiscard]] inline std::pair<std::string, std::string> entry_of(protozero::pbf_reader& message) {
-  std::pair<std::string, std::string> pair;
-  protozero::pbf_reader entry = part_of(message);
-  while (entry.next()) {
-    if (entry.tag() == 1)
-      pair.first = text_of(entry);
-    else if (entry.tag() == 2)
-      pair.second = text_of(entry);
-    else
-      entry.skip();
-  }
-  return pair;
+[[nodiscard]] inline protozero::pbf_reader part_of(protozero::pbf_reader& message) {
+  return reader_of(view_of(message));
 }
 [[nodiscard]] inline std::int64_t number_of(protozero::pbf_reader& message) {
   expect(message, protozero::pbf_wire_type::varint);
   return message.get_int64();
+}
+
+// `T` is a text, or can be constructed from a number. A time is in milliseconds.
+template <class T>
+void read_value(protozero::pbf_reader& message, T& to) {
+  if constexpr (std::is_assignable_v<T&, std::string_view>)
+    to = view_of(message);
+  else if constexpr (std::is_same_v<T, WallTime>)
+    to = WallTime(Millis(number_of(message)));
+  else
+    to = static_cast<T>(number_of(message));
+}
+
+// Reads field 1 of a message into the first of `values`, field 2 into the second, and so on. Other fields are
+// skipped. The value of an absent field does not change.
+template <class... Values>
+void read_fields(protozero::pbf_reader message, Values&... values) {
+  while (message.next()) {
+    const auto tag = message.tag();
+    if (tag > sizeof...(values)) message.skip();
+    protozero::pbf_tag_type number = 0;
+    ((++number == tag ? read_value(message, values) : void()), ...);
+  }
 }
 
 }  // namespace ringside::dapr

@@ -34,17 +34,10 @@ int read_count(protozero::pbf_reader& message) {
   return static_cast<int>(count);
 }
 
-// google.protobuf.Timestamp
+// Parses a google.protobuf.Timestamp.
 WallTime read_time(protozero::pbf_reader message) {
   std::int64_t seconds = 0, nanos = 0;
-  while (message.next()) {
-    if (message.tag() == 1)
-      seconds = number_of(message);
-    else if (message.tag() == 2)
-      nanos = number_of(message);
-    else
-      message.skip();
-  }
+  read_fields(message, seconds, nanos);
   constexpr std::int64_t year_10000 = 253'402'300'800;
   if (seconds < 0 || seconds >= year_10000 || nanos < 0 || nanos >= 1'000'000'000)
     throw protozero::exception();
@@ -53,8 +46,7 @@ WallTime read_time(protozero::pbf_reader message) {
 
 // The bytes in a google.protobuf.BytesValue in a google.protobuf.Any.
 std::string read_data(std::string_view bytes) {
-  protozero::pbf_reader any(bytes.data(), bytes.size());
-  while (any.next(2)) {
+  for (auto any = reader_of(bytes); any.next(2);) {
     auto value = part_of(any);
     if (!value.next()) continue;
     if (value.tag() != 1) throw protozero::exception();  // a message of another type
@@ -65,49 +57,38 @@ std::string read_data(std::string_view bytes) {
 
 struct Job {
   std::string schedule, app, payload, policy;
-  std::int64_t id = 0;  // its partition id
+  std::int64_t id = 0;  // the job's partition id, by which its counter refers to it
   int repeats = 0;      // 0: any number
   WallTime starts{}, due{}, ends{};
 };
 
 void read_api_job(protozero::pbf_reader message, Job& job) {
   while (message.next()) {
-    if (message.tag() == 1) {
-      job.schedule = text_of(message);
-    } else if (message.tag() == 4) {
-      job.repeats = read_count(message);
-    } else if (message.tag() == 5) {  // Any with a JobMetadata, whose first field is the app's id
-      auto any = part_of(message);
-      while (any.next(2)) {
-        auto metadata = part_of(any);
-        if (metadata.next(1)) job.app = text_of(metadata);
-      }
-    } else if (message.tag() == 6) {
-      job.payload = text_of(message);
-    } else if (message.tag() == 7) {
-      job.policy = text_of(message);
-    } else {
-      message.skip();
+    switch (message.tag()) {
+      case 1: job.schedule = text_of(message); break;
+      case 4: job.repeats = read_count(message); break;
+      case 5:  // Any with a JobMetadata, whose first field is the app's id
+        for (auto any = part_of(message); any.next(2);)
+          if (auto metadata = part_of(any); metadata.next(1)) job.app = text_of(metadata);
+        break;
+      case 6: job.payload = text_of(message); break;
+      case 7: job.policy = text_of(message); break;
+      default: message.skip();
     }
   }
 }
 
 Job read_job(std::string_view bytes) {
   Job job;
-  protozero::pbf_reader message(bytes.data(), bytes.size());
-  while (message.next()) {
-    if (message.tag() == 1)
-      job.id = number_of(message);
-    else if (message.tag() == 2)
-      job.starts = read_time(part_of(message));
-    else if (message.tag() == 3)
-      job.due = read_time(part_of(message));
-    else if (message.tag() == 4)
-      job.ends = read_time(part_of(message));
-    else if (message.tag() == 5)
-      read_api_job(part_of(message), job);
-    else
-      message.skip();
+  for (auto message = reader_of(bytes); message.next();) {
+    switch (message.tag()) {
+      case 1: job.id = number_of(message); break;
+      case 2: job.starts = read_time(part_of(message)); break;
+      case 3: job.due = read_time(part_of(message)); break;
+      case 4: job.ends = read_time(part_of(message)); break;
+      case 5: read_api_job(part_of(message), job); break;
+      default: message.skip();
+    }
   }
   return job;
 }
@@ -143,7 +124,7 @@ std::optional<Import::Named> Import::name_of(std::string_view subject, std::stri
                              "; give the actor a shorter id");
     return std::nullopt;
   }
-  // An id contains `||` more often than a name does. `a|||b` is ambiguous, too.
+  // With several `||`, split at the last: ids contain `||` more often than names. `a|||b` is ambiguous, too.
   if (text.find(bars) != last)
     add_problem(subject, "its bars allow several readings; it is taken as " + quote(named.name) +
                              " of the actor " + quote(actor.id) +
@@ -165,7 +146,7 @@ void Import::add_row(std::string_view key, std::string value, WallTime expires) 
   if (!named) return;
   Document& document = documents_[named->key];
   document.stamp = 1;
-  // Document::apply() would sort all values of the actor again for each row.
+  // The value is inserted directly: Document::apply() would sort all of the actor's values for each row.
   auto at = std::ranges::lower_bound(document.state, named->name, {}, &StateValue::key);
   if (at == document.state.end() || at->key != named->name)
     at = document.state.emplace(at);
@@ -175,7 +156,7 @@ void Import::add_row(std::string_view key, std::string value, WallTime expires) 
   *at = {named->name, std::move(value), expires};
 }
 
-// These rows do not name their app.
+// Reads a reminder list of Dapr before 1.15. Such rows do not say which app they belong to.
 void Import::add_old_reminders(std::string_view key, std::string_view value) {
   if (key.ends_with("||metadata") || value.empty() || value == "null") return;
   const auto elements = elements_of(value);
@@ -199,20 +180,17 @@ void Import::add_key(std::string_view key, std::string_view value) {
   }
 }
 
-// Only the counter's job shows whether the counter belongs to this app.
+// Keeps the counters of all apps, because only the job that is read later names a counter's app.
 void Import::add_counter(std::string_view name, std::string_view value) {
   std::optional<Counter> counter(std::in_place);
   try {
-    protozero::pbf_reader message(value.data(), value.size());
-    while (message.next()) {
-      if (message.tag() == 1)
-        counter->job = number_of(message);
-      else if (message.tag() == 2)
-        counter->calls = read_count(message);
-      else if (message.tag() == 3)
-        counter->last = read_time(part_of(message));
-      else
-        message.skip();
+    for (auto message = reader_of(value); message.next();) {
+      switch (message.tag()) {
+        case 1: counter->job = number_of(message); break;
+        case 2: counter->calls = read_count(message); break;
+        case 3: counter->last = read_time(part_of(message)); break;
+        default: message.skip();
+      }
     }
   } catch (const protozero::exception&) {
     counter.reset();

@@ -1,5 +1,5 @@
 // Imports an app's actors from a Dapr installation. The sources are rows of its state store and, for
-// reminders, keys of its scheduler's etcd. This class does no I/O; daemon/cli/state_import.cpp reads them.
+// reminders, keys of its scheduler's etcd. This class does no I/O; commands/state_import.cpp reads them.
 //
 //   APP||TYPE||ID||KEY                               a value of the state
 //   dapr/jobs/actorreminder||SPACE||TYPE||ID||NAME   a reminder (go-etcd-cron, stored.Job)
@@ -29,16 +29,16 @@ class Import {
  public:
   Import(std::string app, WallTime now) : app_(std::move(app)), now_(now) {}
 
-  // `expires`: the epoch means never.
+  // Adds a row of Dapr's state store. If `expires` is the epoch, the row never expires.
   void add_row(std::string_view key, std::string value, WallTime expires);
-  // A key of etcd and its value. The counters must come before the jobs.
+  // Adds a key of the scheduler's etcd with its value. The counters must come before the jobs.
   void add_key(std::string_view key, std::string_view value);
   // `subject` is usually a Dapr key. `text` describes the problem and contains nothing of the key's value.
   void add_problem(std::string_view subject, std::string_view text);
-  // Adds the problems that require all input to detect. `value_max`: state.value_max, in bytes.
+  // Call after all input: adds the problems that only then show. `value_max`: state.value_max, in bytes.
   void finish(std::int64_t value_max);
 
-  // Indexed by ringside's key.
+  // The imported actors, by their ringside keys.
   [[nodiscard]] const std::map<std::string, Document>& documents() const { return documents_; }
   struct Counts {
     std::size_t values = 0, reminders = 0;

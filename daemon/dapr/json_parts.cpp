@@ -10,75 +10,54 @@ namespace {
 
 constexpr std::string_view spaces = " \t\r\n";
 
-// Walks through a text that is known to be valid JSON.
-class Walker {
- public:
-  explicit Walker(std::string_view text) : text_(text) { skip_spaces(); }
+// The text from the first value within an object or array on. nullopt: `json` is not valid, or does not begin
+// with `bracket`.
+std::optional<std::string_view> inside_of(std::string_view json, char bracket) {
+  const std::size_t at = json.find_first_not_of(spaces);
+  if (at == json.npos || json[at] != bracket || !nlohmann::ordered_json::accept(json)) return std::nullopt;
+  return json.substr(json.find_first_not_of(spaces, at + 1));
+}
 
-  [[nodiscard]] char next() const { return at_ < text_.size() ? text_[at_] : '\0'; }
-  void step() {
-    ++at_;
-    skip_spaces();
-  }
-  std::string_view take_value() {
-    const std::size_t begin = at_;
-    std::size_t depth = 0;
-    do {
-      const char c = text_[at_];
-      if (c == '"') {
-        skip_string();
-      } else if (c == '{' || c == '[') {
-        ++depth;
-        ++at_;
-      } else if (c == '}' || c == ']') {
-        --depth;
-        ++at_;
-      } else if (depth > 0) {
-        ++at_;
-      } else {
-        at_ = std::min(text_.find_first_of(",]} \t\r\n", at_), text_.size());
-      }
-    } while (depth > 0);
-    const auto value = text_.substr(begin, at_ - begin);
-    skip_spaces();
-    return value;
-  }
-
- private:
-  void skip_spaces() { at_ = std::min(text_.find_first_not_of(spaces, at_), text_.size()); }
-  void skip_string() {
-    for (++at_; text_[at_] != '"'; ++at_)
-      if (text_[at_] == '\\') ++at_;
-    ++at_;
-  }
-
-  std::string_view text_;
-  std::size_t at_ = 0;
-};
+// Takes a name or a value, and the separator behind it, off the front of a text from inside_of(). That text
+// is known to be valid JSON, so a closing bracket ends every search.
+std::string_view take_value(std::string_view& rest) {
+  std::size_t at = 0, depth = 0;
+  do {
+    const char c = rest[at++];
+    if (c == '"') {
+      while (rest[at++] != '"')
+        if (rest[at - 1] == '\\') ++at;
+    } else if (c == '{' || c == '[') {
+      ++depth;
+    } else if (c == '}' || c == ']') {
+      --depth;
+    } else if (depth == 0) {
+      at = rest.find_first_of(",]} \t\r\n", at);
+    }
+  } while (depth > 0);
+  const auto value = rest.substr(0, at);
+  rest.remove_prefix(rest.find_first_not_of(",: \t\r\n", at));
+  return value;
+}
 
 }  // namespace
 
 std::optional<Members> members_of(std::string_view json) {
-  Walker walker(json);
-  if (walker.next() != '{' || !nlohmann::ordered_json::accept(json)) return std::nullopt;
+  auto rest = inside_of(json, '{');
+  if (!rest) return std::nullopt;
   Members members;
-  for (walker.step(); walker.next() != '}';) {
-    auto name = string_of(walker.take_value());
-    walker.step();  // the colon
-    members.emplace_back(std::move(*name), walker.take_value());
-    if (walker.next() == ',') walker.step();
+  while (!rest->starts_with('}')) {
+    auto name = string_of(take_value(*rest));
+    members.emplace_back(std::move(*name), take_value(*rest));
   }
   return members;
 }
 
 std::optional<std::vector<std::string_view>> elements_of(std::string_view json) {
-  Walker walker(json);
-  if (walker.next() != '[' || !nlohmann::ordered_json::accept(json)) return std::nullopt;
+  auto rest = inside_of(json, '[');
+  if (!rest) return std::nullopt;
   std::vector<std::string_view> elements;
-  for (walker.step(); walker.next() != ']';) {
-    elements.push_back(walker.take_value());
-    if (walker.next() == ',') walker.step();
-  }
+  while (!rest->starts_with(']')) elements.push_back(take_value(*rest));
   return elements;
 }
 

@@ -14,7 +14,7 @@ namespace ringside::dapr {
 using Members = std::vector<std::pair<std::string, std::string_view>>;
 [[nodiscard]] std::optional<Members> members_of(std::string_view json);
 
-// The same for the elements of an array.
+// Returns views of an array's elements. nullopt: not a JSON array.
 [[nodiscard]] std::optional<std::vector<std::string_view>> elements_of(std::string_view json);
 
 // The last member of that name, compared case-insensitively as in daprd; empty: there is none.

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <optional>
-#include <utility>
 
 #include "daemon/dapr/errors.hpp"
 #include "daemon/dapr/json_parts.hpp"
@@ -121,13 +119,8 @@ std::string_view error_code(What what, std::string_view method) noexcept {
                        : "ERR_ACTOR_REMINDER_CREATE";
     case What::timer: return removes ? "ERR_ACTOR_TIMER_DELETE" : "ERR_ACTOR_TIMER_CREATE";
     case What::invoke: return invocation_failed;
-    case What::call:
-    case What::health:
-    case What::metadata:
-    case What::elsewhere:
-    case What::unknown: break;
+    default: return call_failed;
   }
-  return call_failed;
 }
 
 std::string_view instead_of_rpc(std::string_view name) noexcept {

@@ -12,11 +12,11 @@ namespace ringside::dapr {
 inline constexpr std::string_view actors_path = "/v1.0/actors/";
 
 enum class What : std::uint8_t {
-  call,      // of a method of an actor
-  state,     // of an actor
-  reminder,  // likewise
-  timer,     // likewise
-  invoke,    // a request for an app
+  call,      // calls a method of an actor
+  state,     // reads or changes an actor's state
+  reminder,  // accesses an actor's reminder
+  timer,     // sets or removes an actor's timer
+  invoke,    // calls an app (service invocation)
   health,
   metadata,
   elsewhere,  // a part of Dapr that ringside does not have

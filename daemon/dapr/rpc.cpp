@@ -38,46 +38,28 @@ const Method* find_method(std::string_view name) {
   return found == methods.end() ? nullptr : &*found;
 }
 
-Error bad_message(std::string why) {
-  return {.status = 400, .code = malformed, .message = std::move(why)};
-}
-
-// All these messages begin with the actor's type and id, and a name, key or method.
-struct Common {
+// Reads the first three fields of an actor request: the actor's type, its id, and a name, key or method.
+std::pair<ActorName, std::string> read_actor_and_name(protozero::pbf_reader message) {
   ActorName actor;
   std::string name;
-};
-
-Common read_common(protozero::pbf_reader message) {
-  Common common;
   while (message.next()) {
     if (message.tag() == 1)
-      common.actor.type = text_of(message);
+      actor.type = text_of(message);
     else if (message.tag() == 2)
-      common.actor.id = text_of(message);
+      actor.id = text_of(message);
     else if (message.tag() == 3 && message.wire_type() == protozero::pbf_wire_type::length_delimited)
-      common.name = text_of(message);
+      name = text_of(message);
     else
       message.skip();
   }
-  return common;
+  return {std::move(actor), std::move(name)};
 }
 
 // Detects fields that are not passed on, because the request to the app has its own connection and framing.
 bool is_of_connection(std::string_view name) {
-  using http::Name;
-  constexpr std::array names{Name::connection,
-                             Name::content_length,
-                             Name::expect,
-                             Name::host,
-                             Name::http2_settings,
-                             Name::keep_alive,
-                             Name::te,
-                             Name::trailer,
-                             Name::upgrade,
-                             Name::proxy_connection,
-                             Name::transfer_encoding};
-  return std::ranges::find(names, http::name_of(name)) != names.end() || http::imitates_reserved_name(name);
+  const http::Name known = http::name_of(name);
+  return http::is_not_for_http2(known) || known == http::Name::expect || known == http::Name::trailer ||
+         http::imitates_reserved_name(name);
 }
 
 // The metadata become request headers. No HTTP parser has validated them, so they are checked here.
@@ -87,15 +69,16 @@ Result<Rpc, Error> add_arguments(Rpc rpc, protozero::pbf_reader message) {
     if (message.tag() == 4) {
       rpc.body = text_of(message);
     } else if (message.tag() == 5) {
-      auto [name, value] = entry_of(message);
+      std::string_view name, value;  // one entry of a map of strings
+      read_fields(part_of(message), name, value);
       bytes += name.size() + value.size();
       if (bytes > limits::head_bytes / 2 || rpc.headers.size() == limits::fields / 2)
-        return bad_message("the metadata have at most " + std::to_string(limits::fields / 2) +
-                           " entries and " + std::to_string(limits::head_bytes / 2) + " bytes");
+        return not_readable("the metadata have at most " + std::to_string(limits::fields / 2) +
+                            " entries and " + std::to_string(limits::head_bytes / 2) + " bytes");
       if (!http::all_of(name, http::token_byte) || !(value.empty() || http::all_of(value, http::value_byte)))
-        return bad_message("the metadata " + quote(name) +
-                           " have a character that no header of HTTP can have");
-      if (!is_of_connection(name)) rpc.headers.emplace_back(std::move(name), http::trim(value));
+        return not_readable("the metadata " + quote(name) +
+                            " have a character that no header of HTTP can have");
+      if (!is_of_connection(name)) rpc.headers.emplace_back(name, http::trim(value));
     } else {
       message.skip();
     }
@@ -106,18 +89,18 @@ Result<Rpc, Error> add_arguments(Rpc rpc, protozero::pbf_reader message) {
 Result<Rpc, Error> translate(const Method& method, std::string_view message) {
   Rpc rpc{.method = method.verb, .target = {.what = method.what}, .reply = method.reply};
   if (method.what == What::metadata) return rpc;
-  const protozero::pbf_reader reader(message.data(), message.size());
-  auto [actor, name] = read_common(reader);
+  const protozero::pbf_reader reader = reader_of(message);
+  auto [actor, name] = read_actor_and_name(reader);
   if (actor.type.empty() || actor.id.empty())
-    return bad_message("the message has no actor_type or no actor_id");
+    return not_readable("the message has no actor_type or no actor_id");
   if (method.verb == "POST")
     name.clear();  // in a transaction, this field holds the operations
   else if (name.empty())
-    return bad_message("the message has no method, key or name");
+    return not_readable("the message has no method, key or name");
   rpc.path = target_of(actor, method.word, name);
   if (rpc.path.size() > limits::request_line_bytes)
-    return bad_message("the type, id and name have at most " + std::to_string(limits::request_line_bytes) +
-                       " bytes as a path");
+    return not_readable("the type, id and name have at most " + std::to_string(limits::request_line_bytes) +
+                        " bytes as a path");
   rpc.target.actor = std::move(actor);
   if (method.what == What::call) {
     rpc.target.rest = path_of(rpc.target.actor) + "/method/" + http::percent_encode(name);
@@ -147,19 +130,19 @@ Result<Rpc, Error> read_rpc(std::string_view name, std::string_view message) {
   try {
     return translate(*method, message);
   } catch (const protozero::exception& error) {
-    return bad_message(std::string("the message is malformed: ") + error.what());
+    return not_readable(std::string("the message is malformed: ") + error.what());
   }
 }
 
 Result<std::string_view, Error> unframe(std::string_view bytes) {
-  if (bytes.size() < prefix_bytes) return bad_message("the call has no message");
+  if (bytes.size() < prefix_bytes) return not_readable("the call has no message");
   if (bytes.front() != '\0')
     return Error{.status = 501,
                  .code = not_implemented,
                  .message = "ringside does not read compressed messages: turn the client's compression off"};
   std::size_t length = 0;
   for (std::size_t i = 1; i < prefix_bytes; ++i) length = length << 8 | static_cast<unsigned char>(bytes[i]);
-  if (bytes.size() != prefix_bytes + length) return bad_message("the call has not exactly one message");
+  if (bytes.size() != prefix_bytes + length) return not_readable("the call has not exactly one message");
   return bytes.substr(prefix_bytes);
 }
 

@@ -26,7 +26,7 @@ enum class Reply : unsigned char {
 struct Rpc {
   std::string_view method{};  // the HTTP method
   Target target{};
-  std::string path{};  // target as a path
+  std::string path{};  // `target` written as a path of the HTTP API
   std::vector<std::pair<std::string, std::string>> headers{};
   std::string body{};
   Reply reply = Reply::empty;
@@ -38,9 +38,9 @@ struct Rpc {
 // Translates a call that is served. The error (400) says what is malformed.
 [[nodiscard]] Result<Rpc, Error> read_rpc(std::string_view name, std::string_view message);
 
-// One message with its prefix (gRPC over HTTP/2, "Length-Prefixed-Message").
+// Size of the prefix before each gRPC message (gRPC over HTTP/2, "Length-Prefixed-Message").
 inline constexpr std::size_t prefix_bytes = 5;
-// A view into `bytes`. Errors: 501 if it is compressed, 400 if it is not exactly one message.
+// Returns the message without its prefix. Errors: 501 if it is compressed, 400 if it is not exactly one.
 [[nodiscard]] Result<std::string_view, Error> unframe(std::string_view bytes);
 [[nodiscard]] std::string frame(std::string_view message);
 

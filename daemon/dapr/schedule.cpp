@@ -1,10 +1,8 @@
 #include "daemon/dapr/schedule.hpp"
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <cstdint>
-#include <limits>
 #include <optional>
 #include <utility>
 
@@ -36,7 +34,7 @@ std::optional<std::pair<std::int64_t, std::int64_t>> take_number(std::string_vie
   return std::pair(whole, part);
 }
 
-// False: the sum would exceed `longest`.
+// Adds `number` times `unit` to `sum`. Returns false if the sum would exceed `longest`.
 bool add(nanoseconds& sum, std::pair<std::int64_t, std::int64_t> number, nanoseconds unit) {
   if (number.first > longest / unit) return false;
   // A unit of less than a second times the billionths fits into 64 bits.
@@ -47,13 +45,7 @@ bool add(nanoseconds& sum, std::pair<std::int64_t, std::int64_t> number, nanosec
   return sum <= longest;
 }
 
-std::optional<Step> go_duration(std::string_view text) {
-  const auto time = parse_duration(text);
-  if (!time || *time > longest) return std::nullopt;
-  return Step{0, *time};
-}
-
-// P1Y2M3W4DT5H6M7.5S
+// Parses an ISO 8601 duration, such as P1Y2M3W4DT5H6M7.5S.
 std::optional<Step> iso_duration(std::string_view text) {
   text.remove_prefix(1);
   Step step;
@@ -97,7 +89,7 @@ struct Period {
   int calls = 0;
 };
 
-// R3/PT1S, or a period without a number of calls.
+// Parses a period, with a number of calls (R3/PT1S) or without one.
 Result<Period, std::string> parse_period(std::string_view text) {
   Period period;
   if (text.starts_with('R')) {
@@ -119,7 +111,7 @@ Result<Period, std::string> parse_period(std::string_view text) {
   return period;
 }
 
-// A time, or a duration from `start`. The result is later than the epoch, which means "never" in an alarm.
+// Parses a time, or a duration from `start`. Never returns the epoch, which means "never" in an alarm.
 Result<WallTime, std::string> parse_time(std::string_view text, WallTime start) {
   if (const auto time = parse_rfc3339(text)) return std::max(*time, WallTime(Millis(1)));
   if (text.starts_with('-') && parse_step(text.substr(1))) return start;  // a time in the past means now
@@ -142,10 +134,12 @@ WallTime operator+(WallTime time, const Step& step) {
 }
 
 Result<Step, std::string> parse_step(std::string_view text) {
-  const auto step = text.starts_with('P') ? iso_duration(text) : go_duration(text);
-  if (text.empty() || !step)
-    return quote(text) + " is no duration such as 1.5s or PT1S, of at most 100 years";
-  return *step;
+  if (text.starts_with('P')) {
+    if (const auto step = iso_duration(text)) return *step;
+  } else if (const auto time = parse_duration(text); !text.empty() && time && *time <= longest) {
+    return Step{0, *time};
+  }
+  return quote(text) + " is no duration such as 1.5s or PT1S, of at most 100 years";
 }
 
 bool Schedule::advance(WallTime now) {

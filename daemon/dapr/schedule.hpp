@@ -23,7 +23,7 @@ struct Step {
 };
 [[nodiscard]] WallTime operator+(WallTime, const Step&);
 
-// The error is one sentence.
+// Parses a duration of Go or ISO 8601. The error is a one-sentence message.
 [[nodiscard]] Result<Step, std::string> parse_step(std::string_view);
 
 // The strings as they were registered; empty: unspecified.
@@ -33,9 +33,9 @@ struct Times {
 };
 
 struct Schedule {
-  WallTime due{};      // of the next call
+  WallTime due{};      // time of the next call
   Step period{};       // zero: the call is not repeated
-  int calls_left = 0;  // the next one included; 0: any number
+  int calls_left = 0;  // including the next call; 0: no limit
   WallTime ends{};     // no call is made at or after this time; the epoch: no end
 
   // Advances to the next call; false: there is none. Missed calls are merged into one.

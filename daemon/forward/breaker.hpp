@@ -17,7 +17,7 @@ namespace ringside::forward {
 struct BreakerPolicy {
   int failures = 5;                                 // consecutive failures that open it; 0: never
   Duration open = std::chrono::milliseconds(1000);  // pause between two probes
-  // Both are measured from the first failure:
+  // `detour` and `hold` are measured from the first failure.
   Duration detour{};  // after this time, requests go through another member
   Duration hold{};    // after this time, requests without a detour are refused
 };
@@ -49,7 +49,7 @@ class Breaker {
   }
 
   [[nodiscard]] bool open() const noexcept { return open_; }
-  [[nodiscard]] Instant probe_at() const noexcept { return probe_at_; }  // while it is open
+  [[nodiscard]] Instant probe_at() const noexcept { return probe_at_; }  // valid only while open()
 
  private:
   bool open_ = false;

@@ -21,12 +21,12 @@ namespace ringside::forward {
 
 class HotKeys {
  public:
-  static constexpr std::uint64_t halved_after = 65'536;  // counted keys
+  static constexpr std::uint64_t halved_after = 65'536;  // all counts are halved at this total
 
   struct Slot {
     std::uint64_t count = 0;  // upper bound; 0: the slot is free
     std::uint64_t error = 0;  // `count` is too high by at most this much
-    std::uint32_t bytes = 0;  // of the whole key
+    std::uint32_t bytes = 0;  // length of the whole key
     std::array<char, limits::hot_key_bytes> first{};
     [[nodiscard]] std::string_view shown() const noexcept {
       return {first.data(), std::min<std::size_t>(bytes, first.size())};

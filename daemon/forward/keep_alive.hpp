@@ -47,7 +47,7 @@ class KeepAlive {
     return std::min<Duration>((limits::app_room_time + 4 * usual_) * (1 << times), limits::app_room_time_max);
   }
 
-  // Requests that wait at the same time count once: a short stall of the app delays all of them.
+  // Numbers the current trial, so that concurrent waits count once: one short stall delays all of them.
   [[nodiscard]] int trial() const noexcept { return blocked_; }
 
   // A request on a kept connection got its response. `took`: the time to the first byte, if measured.
@@ -74,10 +74,10 @@ class KeepAlive {
 
  private:
   static constexpr int closed_in_a_row = 3;
-  static constexpr int blocked_in_a_row = 5;  // the last waits 160 ms, too long for a chance delay
+  static constexpr int blocked_in_a_row = 5;  // the fifth wait is 160 ms, too long to be a random delay
   static constexpr int needless_max = 3;
 
-  // The count is not reset, so after a pause one more occurrence starts the next pause.
+  // Counts an occurrence; returns true at `in_a_row`. The count stays, so the next one pauses reuse again.
   static bool once_more(int& times, int in_a_row) noexcept {
     if (times + 1 == in_a_row) return true;
     ++times;

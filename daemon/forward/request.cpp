@@ -27,7 +27,7 @@ constexpr std::array<std::uint32_t, 11> allowed{
     set_of({Event::body_ready, Event::body_arrived, Event::timeout, Event::ended, Event::cut}),
     set_of({Event::key_free, Event::body_arrived, Event::timeout, Event::ended, Event::cut}),
     set_of({Event::body_arrived, Event::timeout, Event::ended, Event::cut}),
-    set_of({Event::app_restarts, Event::slots_taken, Event::body_awaited, Event::key_taken,
+    set_of({Event::app_restarts, Event::slots_taken, Event::body_awaited, Event::key_awaited,
             Event::limit_reached, Event::fault_injected, Event::body_arrived, Event::accepted, Event::failed,
             Event::app_unreachable, Event::app_refused, Event::stale_connection, Event::client_left,
             Event::response_waits, Event::response_began, Event::upgraded, Event::timeout, Event::ended,
@@ -92,7 +92,7 @@ Action Request::ring_changed(const Facts& facts) {
   return follow(routing_.on_wake(facts.now, facts.cluster));
 }
 
-// A little before the deadline, so that the forwarding member learns that the request did not run.
+// Returns when waits end: just before the deadline, so that the sender learns that the request did not run.
 Instant Request::last_moment(Instant now) const {
   return deadline() - std::min<Duration>(limits::wait_margin, (deadline() - now) / 10);
 }
@@ -146,8 +146,8 @@ Action Request::body_ready(const Facts& facts) {
   return proceed(facts, Proceed::From::limits);
 }
 
-// The client's connection limits a slow body (limits::body_grace). A member that forwards the request stops
-// at its own forward.retry.buffer, which may be smaller than this node's, until it is allowed to send more.
+// A slow body is timed out by the client's connection (limits::body_grace), not here. AllowBody is sent after
+// a delay, because a forwarding member pauses at its own forward.retry.buffer, which may be smaller.
 Action Request::body_timeout(Instant now) {
   if (times_.limited && now >= deadline()) return give_up(Failure::body_late);
   wake_at_ = times_.limited ? deadline() : never;
@@ -157,8 +157,8 @@ Action Request::body_timeout(Instant now) {
   return CountAsQueued{};
 }
 
-void Request::key_taken(Instant now) {
-  assert(allows(Event::key_taken) && at_app());
+void Request::key_awaited(Instant now) {
+  assert(allows(Event::key_awaited) && at_app());
   const Instant until = last_moment(now);
   enter(AwaitingKey{until}, std::min<Instant>(until, now + limits::queued_grace));
 }
@@ -168,7 +168,7 @@ Action Request::key_timeout(Instant now) {
   return now >= wake_at_ ? give_up(Failure::key_busy) : CountAsQueued{};
 }
 
-// The request asks for a slot next.
+// The request has its key's turn. It still needs a slot at the app, so it proceeds from the limits.
 Action Request::key_free(const Facts& facts) {
   assert(allows(Event::key_free));
   return proceed(facts, Proceed::From::limits);
@@ -251,7 +251,7 @@ Action Request::stale_connection() {
   return has_client_ ? Proceed{Proceed::From::connection} : give_up(Failure::maybe_executed);
 }
 
-// The client may send its next request now. A repeat of this one could overtake that.
+// Disables retries: the client may send its next request now, and a retry could run after that request.
 void Request::client_left(Instant until) {
   assert(allows(Event::client_left) && at_app());
   has_client_ = false;
@@ -309,7 +309,7 @@ Flow& Request::own_flow() {
   return const_cast<Flow&>(*flow());
 }
 
-// An endless response has a timer only while some of it may wait for its client.
+// An endless response needs the idle timer only while the client may have unread bytes.
 bool Request::piece_passed(Instant now, std::size_t bytes) {
   assert(allows(Event::piece_passed));
   Flow& flow = own_flow();
@@ -352,8 +352,8 @@ Action Request::flow_timeout(Instant now, std::size_t backlog) {
   return Nothing{};
 }
 
-// `accepted`: there was room for another stream. If not, the response remains a request in flight and tries
-// again later.
+// `accepted`: the limit of streams allowed another one. If not, the response remains a request in flight and
+// tries again later.
 void Request::became_stream(Instant now, bool accepted, std::size_t backlog) {
   Flow& flow = own_flow();
   flow.is_stream = accepted;

@@ -48,7 +48,7 @@ struct Flow {
   Instant stream_at{};      // when it becomes a stream
   Instant moved_at{};       // when the last piece arrived; if endless: when the client last read
   std::uint64_t sent = 0;   // bytes of an endless response that were handed to the client's connection
-  std::uint64_t taken = 0;  // how many of these the client had read at the last check
+  std::uint64_t taken = 0;  // the part of `sent` that the client had read at the last check
 };
 struct Replying : Flow {};     // the response is passed on
 struct Tunnel : Flow {         // the connection has been upgraded, and bytes go both ways
@@ -64,10 +64,10 @@ enum class Event : std::uint8_t {
   app_is_back,       // the app responds again
   key_moved,         // while the request waited for the app, the ring gave its key to another member
   slots_taken,       // the attempt has to wait for a slot at the app
-  slot_free,         // it has one
+  slot_free,         // the attempt has got a slot at the app
   body_awaited,      // the attempt has to wait for its body before it asks for its key's turn
   body_ready,        // enough of the body has come
-  key_taken,         // the attempt has to wait for its key's turn or state
+  key_awaited,       // the attempt has to wait for its key's turn or state
   key_free,          // the attempt has the turn and the state
   limit_reached,     // the receiver is at its request limit, and no request may wait
   fault_injected,    // the attempt is to arrive late or never
@@ -103,8 +103,8 @@ struct AwaitApp {  // wait in the queue for the app, without a slot there
 struct Proceed {
   enum class From : std::uint8_t {
     limits,      // ask for a slot first
-    slot,        // it has one
-    connection,  // it was sent before; use another connection
+    slot,        // the attempt has a slot already
+    connection,  // the request was sent before; use another connection
   };
   From from;
   friend bool operator==(const Proceed&, const Proceed&) = default;
@@ -116,10 +116,10 @@ struct Deliver {  // the injected delay is over
 struct AllowBody {  // tell the client to send its body
   friend bool operator==(const AllowBody&, const AllowBody&) = default;
 };
-struct BecomeStream {  // try to count it as a stream, then call became_stream()
+struct BecomeStream {  // try to count the response as a stream, then call became_stream()
   friend bool operator==(const BecomeStream&, const BecomeStream&) = default;
 };
-struct CountAsQueued {  // after a long wait for its key, count it only against that key's limits
+struct CountAsQueued {  // the request has waited long for its key: count it only against that key's limits
   friend bool operator==(const CountAsQueued&, const CountAsQueued&) = default;
 };
 struct EndEarly {  // end the response gracefully, as its protocol defines
@@ -135,27 +135,27 @@ using Action = std::variant<Nothing, SendToPeer, SendToApp, Wait, AwaitApp, Proc
 
 struct Facts {
   Instant now;
-  Cluster cluster;
+  Cluster cluster{};
   bool replayable = true;  // the part of the request body sent so far is still buffered
 };
 
 // The transfer state of the request and its response at a timeout.
 struct Progress {
-  bool client_is_slow = false;  // the body is incomplete, and there is room for more of it
+  bool client_is_slow = false;  // the body is incomplete, although there is buffer space for more
   bool sent = false;            // some of the request has left this process
   std::size_t backlog = 0;      // bytes of the response that the client has not taken
 };
 
 // How long the parts of a request may take.
 struct Times {
-  Duration response{};   // to the response head, counted from the last piece of the body
+  Duration response{};   // timeout for the response head, counted from the last piece of the body
   bool limited = false;  // the caller set the timeout; it then runs from the start
-  Duration idle{};       // between two pieces of a response; zero: the deadline is for the whole response
+  Duration idle{};       // longest pause within a response; zero: the deadline covers the whole response
 };
 
 class Request {
  public:
-  // As for Routing.
+  // The arguments are those of Routing's constructor.
   Request(std::string_view self_address, RetryBudget* budget, Rng* rng, const PastRings* past)
       : routing_({}, {}, self_address, budget, rng, past) {}
 
@@ -172,7 +172,7 @@ class Request {
   Action slot_free(const Facts&);
   void body_awaited(Instant now);
   Action body_ready(const Facts&);
-  void key_taken(Instant now);
+  void key_awaited(Instant now);
   Action key_free(const Facts&);
   Action limit_reached(const Facts&);
   void fault_injected(Instant until, bool lost);
@@ -187,7 +187,7 @@ class Request {
   Action app_unreachable(const Facts&, bool busy, bool may_wait);
   Action app_refused(const Facts&);
   Action stale_connection();
-  // The attempt may continue until `until`. No further attempt follows.
+  // The client is gone. The current attempt may continue until `until`, but no further attempt follows.
   void client_left(Instant until);
   void response_waits();
   void response_settled();
@@ -200,12 +200,11 @@ class Request {
   void became_stream(Instant now, bool accepted, std::size_t backlog);
   Action cut();
 
-  // For use while this node's app hangs. Returns the outcome that ends the attempt so that the key's next
-  // owner gets the request; nullopt: it stays. A write that may have run stays, because the app may resume
-  // it.
+  // Call while this node's app hangs. Returns the outcome that moves the request to the key's next owner;
+  // nullopt: the request stays here. A write that may have run stays, because the app may resume it.
   [[nodiscard]] std::optional<Outcome> leaves_hung_app(const Facts&, bool read, bool sent) const;
   Action tunnel_half_closed(Instant now, std::size_t backlog);  // the idle timeout now applies
-  void close_tunnel(Instant hang_up_at);                        // by this node
+  void close_tunnel(Instant hang_up_at);                        // this node closes the tunnel
   void allow_body() { awaits_continue_ = false; }               // after AllowBody, or the app's 100 Continue
 
   [[nodiscard]] Instant wake_at() const { return wake_at_; }  // when timeout() is to be called
@@ -218,7 +217,7 @@ class Request {
   }
   [[nodiscard]] bool active() const { return !is<Idle>(); }
   [[nodiscard]] bool has_response() const { return is<Replying>() || is<Tunnel>(); }
-  [[nodiscard]] const Flow* flow() const;  // of the response; null before its head
+  [[nodiscard]] const Flow* flow() const;  // the response's progress; null before its head
   [[nodiscard]] bool accepted() const;     // the current attempt was accepted, or has a response
   // Whether the request is at this node's app or waits for it. A drain waits for such requests.
   [[nodiscard]] bool at_app() const;
@@ -226,7 +225,7 @@ class Request {
   // Whether the client waits for 100 Continue.
   [[nodiscard]] bool awaits_continue() const { return awaits_continue_; }
 
-  // The app may have had the request on another connection: this attempt needs a new one.
+  // Whether the app may have received the request before. If so, this attempt needs a new connection.
   [[nodiscard]] bool was_sent_before() const { return sent_again_ || routing_.attempts() > 1; }
 
   // Whether the event can come in the present state. Every event asserts it.
@@ -260,7 +259,7 @@ class Request {
   Instant wake_at_ = never;
   bool awaits_continue_ = false;
   bool has_client_ = true;
-  bool sent_again_ = false;  // by app_refused() or stale_connection(), which is allowed once
+  bool sent_again_ = false;  // app_refused() or stale_connection() has resent it; allowed only once
 };
 
 }  // namespace ringside::forward

@@ -15,7 +15,7 @@ namespace ringside::forward {
 
 class RetryBudget {
  public:
-  static constexpr std::uint64_t always = 10;  // repeats in any ten seconds
+  static constexpr std::uint64_t always = 10;  // repeats that are always allowed per ten seconds
 
   explicit RetryBudget(int percent) : percent_(static_cast<std::uint64_t>(percent)) {}
 
@@ -35,7 +35,7 @@ class RetryBudget {
   }
 
  private:
-  static constexpr std::int64_t window = 10;  // slices of a second; the newest one has just begun
+  static constexpr std::int64_t window = 10;  // number of one-second slices, including the current one
 
   struct Slice {
     std::uint64_t requests = 0, repeats = 0;
@@ -58,8 +58,8 @@ class RetryBudget {
 
   std::uint64_t percent_;
   std::array<Slice, window> slices_{};
-  std::int64_t second_ = 0;                   // of the newest slice
-  std::uint64_t requests_ = 0, repeats_ = 0;  // of all slices
+  std::int64_t second_ = 0;                   // the second that the newest slice covers
+  std::uint64_t requests_ = 0, repeats_ = 0;  // sums over all slices
 };
 
 }  // namespace ringside::forward

@@ -30,9 +30,9 @@ Step Routing::start(Instant now, const Cluster& cluster) {
 
 Step Routing::try_owner(Instant now, const Cluster& cluster) {
   state_ = State::trying;
-  const bool ring_is_new = std::exchange(ring_version_, cluster.ring.version()) != cluster.ring.version();
+  const bool ring_is_new = std::exchange(ring_version_, cluster.ring_version) != cluster.ring_version;
   substitutes_ = false;
-  to_holder_ = !cluster.holder.address.empty();
+  to_holder_ = cluster.is_holder;
   if (subject_.pinned) return to_app();
   if (!follows_ring()) {
     owner_ = subject_.named.name;
@@ -40,16 +40,17 @@ Step Routing::try_owner(Instant now, const Cluster& cluster) {
     return to_owner();
   }
   if (!cluster.joined) return wait_for_owner(now, Failure::not_joined, cluster);
-  const auto owner = find_owner(cluster);
-  if (!owner) return cluster.stands_in ? serve_here() : wait_for_owner(now, Failure::no_owner, cluster);
-  const bool owner_is_new = owner->address != owner_address_;
+  const Peer& owner = cluster.owner;
+  if (owner.address.empty())
+    return cluster.stands_in ? serve_here() : wait_for_owner(now, Failure::no_owner, cluster);
+  const bool owner_is_new = owner.address != owner_address_;
   if (attempts_ > 0 && owner_is_new) rerouted_ = true;
-  if (ring_is_new || owner_is_new) ring_until_ = never;  // the owner needs time to learn of this change, too
-  owner_ = owner->name;
-  owner_address_ = owner->address;
+  if (ring_is_new || owner_is_new) ring_until_ = never;  // restarts ring_wait for the new ring
+  owner_ = owner.name;
+  owner_address_ = owner.address;
   preferred_ = false;
-  if (owner->address == self_address_) {
-    if (!cluster.holder_unknown) return to_app();
+  if (owner.address == self_address_) {
+    if (!cluster.awaits_handover) return to_app();
     return now < last_moment() ? wait(State::no_owner, last_moment()) : give_up(Failure::handover);
   }
   if (subject_.place == Place::local_only) return give_up(Failure::kept_here);
@@ -62,15 +63,7 @@ Step Routing::try_owner(Instant now, const Cluster& cluster) {
   return to_owner();
 }
 
-std::optional<Peer> Routing::find_owner(const Cluster& cluster) const {
-  if (!cluster.holder.address.empty()) return cluster.holder;
-  const auto id = cluster.ring.owner_of(hash_);
-  if (!id) return std::nullopt;
-  const ring::Server& server = cluster.ring.server(*id);
-  return Peer{server.name, server.address};
-}
-
-// Used when the ring is empty, or when the owner refuses the request because its ring differs.
+// Sends the request to this node's app: the ring is empty, or the owner has refused because its ring differs.
 Step Routing::serve_here() {
   state_ = State::trying;
   owner_address_ = self_address_;
@@ -97,12 +90,12 @@ Step Routing::on_failure(Instant now, Outcome outcome, bool replayable, const Cl
   return refused(now, differs, cluster);
 }
 
-// The attempt has surely reached no app.
+// Decides the next step after an attempt that has certainly not reached an app.
 Step Routing::refused(Instant now, bool differs, const Cluster& cluster) {
   if (subject_.sticky && (differs || subject_.pinned)) return unstick(now, cluster);
   split_ = differs;
-  const bool owner_is_other = preferred_ || (substitutes_ && cluster.app_away);
-  if (cluster.ring.version() != ring_version_ || owner_is_other || has_moved(cluster))
+  const bool owner_is_other = preferred_ || (substitutes_ && cluster.app_unavailable);
+  if (cluster.ring_version != ring_version_ || owner_is_other || has_moved(cluster))
     return try_owner(now, cluster);
   if (differs && subject_.hops > 0) {
     if (owned_lately(now, cluster)) return substitute();
@@ -123,7 +116,7 @@ Step Routing::wait_for_answer(Instant now, const Cluster& cluster) {
   return give_up(Failure::unreachable);
 }
 
-// The member of a sticky request no longer accepts it.
+// Routes a sticky request by its key from now on, because its member no longer accepts it.
 Step Routing::unstick(Instant now, const Cluster& cluster) {
   subject_.sticky = subject_.pinned = false;
   subject_.named = {};
@@ -153,10 +146,10 @@ Step Routing::back_off(Instant now, const Cluster& cluster) {
   return wait(State::backoff, std::min(resume_at_, subject_.deadline));
 }
 
-// The budget is for an app that is up and loses requests. If the app is gone, requests wait instead. The
-// first repeats find out which case applies, so the others back off once more before they fail.
+// The retry budget applies only while this node's app is up; if it is gone, requests wait instead. The first
+// retries reveal which is the case, so a request that gets no budget backs off once more before it fails.
 Step Routing::try_again(Instant now, const Cluster& cluster) {
-  const bool free = !at_own_app() || cluster.app_away || budget_ == nullptr || budget_->take(now);
+  const bool free = !at_own_app() || cluster.app_unavailable || budget_ == nullptr || budget_->take(now);
   if (!free)
     return std::exchange(deferred_, true) ? give_up(Failure::maybe_executed) : back_off(now, cluster);
   ++repeats_;
@@ -166,8 +159,7 @@ Step Routing::try_again(Instant now, const Cluster& cluster) {
 // The address of the member that try_owner() would choose for the key; empty: none. If the two disagreed, a
 // request would be routed again and again without a pause.
 std::string_view Routing::serving_address(const Cluster& cluster) const {
-  if (const auto owner = find_owner(cluster)) return owner->address;
-  return cluster.stands_in ? self_address_ : std::string_view();
+  return cluster.stands_in ? self_address_ : cluster.owner.address;
 }
 
 bool Routing::is_ours(const Cluster& cluster) const {
@@ -185,7 +177,7 @@ Step Routing::on_wake(Instant now, const Cluster& cluster) {
   if (now >= subject_.deadline && state_ == State::refused) return give_up(Failure::unreachable);
   if (now >= subject_.deadline) {
     if (!cluster.joined) return give_up(Failure::not_joined);
-    return give_up(find_owner(cluster) ? Failure::handover : Failure::no_owner);
+    return give_up(cluster.owner.address.empty() ? Failure::no_owner : Failure::handover);
   }
   if (state_ == State::no_owner) return try_owner(now, cluster);
   if (has_moved(cluster)) {
@@ -193,11 +185,11 @@ Step Routing::on_wake(Instant now, const Cluster& cluster) {
     if (state_ == State::backoff) ++repeats_;
     return try_owner(now, cluster);
   }
-  ring_version_ = cluster.ring.version();  // same owner: its failure is not detected yet
+  ring_version_ = cluster.ring_version;  // same owner: its failure is not detected yet
   if (state_ == State::backoff)
     return now >= resume_at_ ? try_again(now, cluster) : Step(Wait{std::min(resume_at_, subject_.deadline)});
   if (now < resume_at_ || now >= refused_until(cluster)) return wait_for_answer(now, cluster);
-  if (!at_own_app() || !cluster.app_away) return try_owner(now, cluster);
+  if (!at_own_app() || !cluster.app_unavailable) return try_owner(now, cluster);
   resume_at_ = now + policy_.ask_pause;
   return wait_for_answer(now, cluster);
 }

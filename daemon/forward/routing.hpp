@@ -4,7 +4,7 @@
 //
 // The rules (proto/spec/forwarding.md):
 //
-// - The owner is looked up for every attempt.
+// - The key is placed anew for every attempt.
 // - A request that no app can have seen waits for an owner that accepts it: until the ring gives the key to
 //   another member, until the owner answers again, or until a first member owns keys. It waits no longer than
 //   its deadline; the shell bounds how many wait.
@@ -36,7 +36,6 @@
 #include "daemon/forward/past_rings.hpp"
 #include "daemon/forward/retry_budget.hpp"
 #include "daemon/ring/hash.hpp"
-#include "daemon/ring/snapshot.hpp"
 
 namespace ringside::forward {
 
@@ -54,9 +53,9 @@ struct Peer {  // valid until the routing looks up its owner again
 
 struct Policy {
   int retries = 2;                                      // repeats of an attempt that may have been executed
-  int max_hops = 2;                                     // ringsides a request may be sent to
-  Duration ring_wait = std::chrono::seconds(1);         // for an owner whose ring differs, or a named member
-  Duration ask_pause = std::chrono::milliseconds(250);  // before the same owner is asked again
+  int max_hops = 2;                                     // most hops between members per request
+  Duration ring_wait = std::chrono::seconds(1);         // wait for an owner with another ring, or a named one
+  Duration ask_pause = std::chrono::milliseconds(250);  // pause before the same owner is asked again
   Duration margin = limits::wait_margin;                // waits end this early, to report the reason
   Duration backoff{};          // pause before the first repeat, jittered to 50-100%; 0: none
   bool asks_app_again = true;  // a request that this node's app surely has not run waits for the app
@@ -70,32 +69,32 @@ struct Subject {
   bool repeatable = false;  // idempotent method or Idempotency-Key
   Instant deadline;
   bool pinned = false;         // for this node's app, whatever the ring says
-  Peer named = {};             // or for this member's app; must also outlive the routing
+  Peer named = {};             // the only member whose app may serve it; must outlive the routing
   Place place = Place::owner;  // prefer_local only while this node's app is available
   bool sticky = false;  // `pinned` or `named` applies only while that app accepts it; then the key decides
-  bool stays = false;   // the key stays at the member that holds it (Cluster::holder)
+  bool stays = false;   // the key stays at the member that holds it (Cluster::is_holder)
 };
 
 // What this node knows of the cluster when an event is handled.
 struct Cluster {
-  const ring::Snapshot& ring;
-  bool joined = true;     // false: the ring is not valid yet
-  bool app_away = false;  // nobody listens at this node's app
-  bool stands_in =
-      false;  // this node's app serves while the ring is empty: all members leave, but it still runs
-  Instant owner_until{};  // while there is no owner, one is expected until then
-  // For a key that stays: the member that serves it, if that is not its owner in the ring. An empty address
-  // means that none is known. `holder_unknown`: there may be a holder; the other members have not replied
-  // yet.
-  Peer holder{};
-  bool holder_unknown = false;
-  bool host_is_alive =
-      false;  // of a sticky request: its member is alive or suspect, so the request waits for it
+  std::uint64_t ring_version = 0;
+  bool joined = true;            // false: the ring is not valid yet
+  bool app_unavailable = false;  // nobody listens at this node's app
+
+  // The place of the request's key (keys/placement.hpp).
+  Peer owner{};                  // the member that serves it; an empty address: there is none
+  bool is_holder = false;        // `owner` is the key's holder, not its owner in the ring
+  bool awaits_handover = false;  // `owner` is this node, but another member may still use the key
+  bool stands_in = false;        // there is no owner, and this node's app serves
+
+  Instant owner_until{};  // with an empty ring, requests wait for an owner until this time
+  // A sticky request's member is alive or suspect, so the request waits for that member.
+  bool host_is_alive = false;
 };
 
 struct SendToPeer {  // send to this server's ringside
   Peer to;
-  int number;  // 1, 2, ...
+  int number;  // the attempt's number, from 1
   friend bool operator==(const SendToPeer&, const SendToPeer&) = default;
 };
 struct SendToApp {  // give to this node's app
@@ -126,7 +125,7 @@ enum class Failure : std::uint8_t {
   app_refused,    // the app refused the request on two connections
   no_connection,  // the receiver accepted no connection in time
   no_answer,      // an attempt is in flight, and the deadline has passed
-  delayed,        // by an injected fault, beyond the deadline
+  delayed,        // an injected fault has delayed the attempt beyond the deadline
   leaving,        // this node has to leave before the request's turn came
   leaving_busy,   // this node has to leave, and the app has not answered
 };
@@ -179,7 +178,7 @@ class Routing {
     return replayable && subject_.repeatable && repeats_left() > 0;
   }
 
-  // A sticky request is still for the member that it began with.
+  // Whether a sticky request is still bound to the member that it began with.
   [[nodiscard]] bool sticks() const { return subject_.sticky; }
 
   // Whether a SendToApp that had to wait is still valid.
@@ -187,7 +186,7 @@ class Routing {
 
   // Whether this node owned the key recently and its app is available.
   [[nodiscard]] bool owned_lately(Instant now, const Cluster& cluster) const {
-    return past_ != nullptr && !cluster.app_away && follows_ring() && !subject_.stays &&
+    return past_ != nullptr && !cluster.app_unavailable && follows_ring() && !subject_.stays &&
            past_->owned(now, subject_.key, self_address_);
   }
 
@@ -200,7 +199,8 @@ class Routing {
   [[nodiscard]] bool local() const { return local_; }
   // The current attempt runs on this node although another member owns the key, as the caller prefers.
   [[nodiscard]] bool preferred() const { return preferred_; }
-  // Likewise, but because this node owned the key recently and the members do not agree yet.
+  // The attempt runs here despite another owner: this node owned the key recently, and the rings still
+  // differ.
   [[nodiscard]] bool substitutes() const { return substitutes_; }
   // The last attempt was for the key's holder, which is not its owner in the ring.
   [[nodiscard]] bool to_holder() const { return to_holder_; }
@@ -213,9 +213,9 @@ class Routing {
   [[nodiscard]] bool has_waited() const { return has_waited_; }
   // Some attempt went to another owner than the one before.
   [[nodiscard]] bool rerouted() const { return rerouted_; }
-  // Name of the last owner tried; may be empty.
+  // The name of the last owner tried; may be empty.
   [[nodiscard]] const std::string& owner() const { return owner_; }
-  [[nodiscard]] const std::string& owner_address() const { return owner_address_; }  // likewise
+  [[nodiscard]] const std::string& owner_address() const { return owner_address_; }  // that owner's address
 
  private:
   enum class State : std::uint8_t {
@@ -257,12 +257,11 @@ class Routing {
     state_ = State::over;
     return GiveUp{why, executed_maybe_};
   }
-  [[nodiscard]] std::optional<Peer> find_owner(const Cluster&) const;
   [[nodiscard]] std::string_view serving_address(const Cluster&) const;
   [[nodiscard]] bool has_moved(const Cluster&) const;
   // Whether the result of the last lookup is still valid.
   [[nodiscard]] bool is_as_before(const Cluster& cluster) const {
-    return cluster.ring.version() == ring_version_ && !subject_.stays;
+    return cluster.ring_version == ring_version_ && !subject_.stays;
   }
   [[nodiscard]] bool follows_ring() const { return !subject_.pinned && subject_.named.address.empty(); }
   [[nodiscard]] bool at_own_app() const { return subject_.pinned || owner_address_ == self_address_; }
@@ -281,11 +280,11 @@ class Routing {
   std::string owner_;
   std::string owner_address_;
   std::uint32_t hash_ = 0;
-  std::uint64_t ring_version_ = 0;  // of the last look-up
+  std::uint64_t ring_version_ = 0;  // the ring's version at the last lookup
   Duration margin_{};
   State state_ = State::idle;
   Instant resume_at_ = never;   // refused: time of the next attempt; backoff: end of the pause
-  Instant ring_until_ = never;  // how long an owner whose ring differs, or a named member, is asked
+  Instant ring_until_ = never;  // until when an owner whose ring differs, or a named member, is asked
   int attempts_ = 0;
   int repeats_ = 0;
   bool executed_maybe_ = false;

@@ -19,8 +19,6 @@ class BlockingWork {
   explicit BlockingWork(boost::asio::io_context& io) : io_(io) {}
   // Waits for the running job. Its result and the queued jobs are dropped.
   ~BlockingWork() { thread_.join(); }
-  BlockingWork(const BlockingWork&) = delete;
-  BlockingWork& operator=(const BlockingWork&) = delete;
 
   // `input()` is called on the io_context's thread when the job starts, possibly at once. `work` receives its
   // value on another thread. `done` receives the result of `work` on the io_context's thread. All three must
@@ -47,7 +45,7 @@ class BlockingWork {
   }
 
   boost::asio::io_context& io_;
-  std::deque<std::function<void()>> waiting_;  // the first one is in progress
+  std::deque<std::function<void()>> waiting_;  // queued jobs; the first one is running
   boost::asio::thread_pool thread_{1};
 };
 

@@ -10,7 +10,6 @@
 #include <boost/asio/post.hpp>
 #include <boost/system/errc.hpp>
 #include <cerrno>
-#include <optional>
 #include <utility>
 
 #include "daemon/base/limits.hpp"
@@ -24,8 +23,7 @@ bool nobody_listens(boost::system::error_code error) noexcept {
 }
 
 void end_when_silent(int fd) noexcept {
-  constexpr int silence_ms = std::chrono::milliseconds(limits::silent_peer_time).count();
-  ::setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &silence_ms, sizeof silence_ms);
+  set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, static_cast<int>(Millis(limits::silent_peer_time).count()));
 }
 
 struct Connector::State : std::enable_shared_from_this<State> {
@@ -53,12 +51,6 @@ struct Connector::State : std::enable_shared_from_this<State> {
     return not_literal ? Endpoint() : Endpoint(boost::asio::ip::tcp::endpoint(ip, address.port));
   }
 
-  void start() {
-    if (endpoints.empty()) return fail(boost::asio::error::host_not_found);
-    over.after(timeout);
-    dial_next();
-  }
-
   void dial_next() {
     const std::size_t index = sockets.size();
     sockets.emplace_back(io.get_executor());
@@ -81,10 +73,7 @@ struct Connector::State : std::enable_shared_from_this<State> {
   void on_result(std::size_t index, boost::system::error_code error) {
     if (!on_done) return;
     --pending;
-    if (!error) {
-      accepted = index;
-      return finish({});
-    }
+    if (!error) return succeed(index);
     close(sockets[index]);
     if (!failure || !nobody_listens(failure)) failure = error;
     if (sockets.size() < endpoints.size()) return dial_next();
@@ -113,16 +102,19 @@ struct Connector::State : std::enable_shared_from_this<State> {
     on_result(index, {errno, boost::system::system_category()});
   }
 
-  void finish(boost::system::error_code error) {
+  void succeed(std::size_t index) {
+    accepted = index;
+    Socket connected = std::move(sockets[index]);
+    tune(connected);
+    boost::system::error_code ignored;
+    connected.non_blocking(true, ignored);
+    finish(std::move(connected));
+  }
+
+  void finish(Result<Socket> result) {
     const auto done = std::exchange(on_done, nullptr);
-    if (!done) return;
-    std::optional<Socket> connected;
-    if (!error) connected = std::move(sockets[accepted]);
     give_up();
-    if (error) return done(error);
-    tune(*connected);
-    connected->non_blocking(true, error);
-    done(std::move(*connected));
+    if (done) done(std::move(result));
   }
 
   void give_up() {
@@ -142,19 +134,22 @@ struct Connector::State : std::enable_shared_from_this<State> {
   OnDone on_done;
   const Duration timeout, error_pause;
   std::vector<Endpoint> endpoints;
-  std::vector<Socket> sockets;  // one for each endpoint that was dialled; never moved
+  std::vector<Socket> sockets;  // one per dialled endpoint; reserved up front, so they never move
   std::size_t pending = 0;      // attempts in progress
   std::size_t accepted = 0;
   boost::system::error_code failure;
   Timer over, next;
-  Timer again;  // while a unix socket's accept queue is full
+  Timer again;  // retries the connect while a unix socket's accept queue is full
 };
 
 Connector::Connector(boost::asio::io_context& io, Timers& timers, const std::vector<Address>& to,
                      Duration timeout, OnDone done, Duration error_pause)
     : state_(std::make_shared<State>(io, timers, to, timeout, std::move(done), error_pause)) {
   boost::asio::post(io, [state = state_] {
-    if (state->on_done) state->start();
+    if (!state->on_done) return;
+    if (state->endpoints.empty()) return state->fail(boost::asio::error::host_not_found);
+    state->over.after(state->timeout);
+    state->dial_next();
   });
 }
 

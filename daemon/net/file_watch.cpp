@@ -1,7 +1,6 @@
 #include "daemon/net/file_watch.hpp"
 
 #include <sys/inotify.h>
-#include <unistd.h>
 
 #include <array>
 #include <boost/asio/buffer.hpp>
@@ -18,27 +17,26 @@ struct FileWatch::State : std::enable_shared_from_this<State> {
       : stream(io, descriptor), changed(std::move(c)) {}
 
   void read() {
-    stream.async_read_some(boost::asio::buffer(buffer),
-                           [self = shared_from_this()](boost::system::error_code error, std::size_t size) {
-                             if (error || !self->changed) return;
-                             const Changed report = self->changed;  // it may end the watch
-                             if (self->concerns_us(size)) report();
-                             if (self->changed) self->read();
-                           });
+    const auto on_read = [this, alive = weak_from_this()](boost::system::error_code error, std::size_t size) {
+      if (error || alive.expired()) return;
+      const Changed report = changed;  // a copy, because the callback may destroy the watch
+      if (concerns_us(size)) report();
+      if (!alive.expired()) read();
+    };
+    stream.async_read_some(boost::asio::buffer(buffer), on_read);
   }
 
   // Whether any event in the buffer concerns a watched file.
   [[nodiscard]] bool concerns_us(std::size_t size) const {
-    bool ours = false;
     for (std::size_t at = 0; at + sizeof(inotify_event) <= size;) {
       inotify_event event{};
       std::memcpy(&event, buffer.data() + at, sizeof event);
       const char* name = buffer.data() + at + sizeof event;
       const bool overflow = (event.mask & IN_Q_OVERFLOW) != 0;
-      ours = ours || overflow || (event.len > 0 && files.contains({event.wd, std::string(name)}));
+      if (overflow || (event.len > 0 && files.contains({event.wd, std::string(name)}))) return true;
       at += sizeof event + event.len;
     }
-    return ours;
+    return false;
   }
 
   boost::asio::posix::stream_descriptor stream;
@@ -58,13 +56,6 @@ FileWatch::FileWatch(boost::asio::io_context& io, std::span<const std::string> p
     if (watch >= 0) state_->files.emplace(watch, path.filename().string());
   }
   if (!state_->files.empty()) state_->read();
-}
-
-FileWatch::~FileWatch() {
-  if (!state_) return;
-  state_->changed = nullptr;
-  boost::system::error_code ignored;
-  state_->stream.close(ignored);
 }
 
 }  // namespace ringside::net

@@ -15,14 +15,12 @@ namespace ringside::net {
 class FileWatch {
  public:
   using Changed = std::function<void()>;
+  // No callback follows the destruction, which may happen inside `changed`.
   FileWatch(boost::asio::io_context&, std::span<const std::string> paths, Changed changed);
-  ~FileWatch();  // no callback follows
-  FileWatch(const FileWatch&) = delete;
-  FileWatch& operator=(const FileWatch&) = delete;
 
  private:
   struct State;
-  std::shared_ptr<State> state_;
+  std::shared_ptr<State> state_;  // a pending read does not keep it alive
 };
 
 }  // namespace ringside::net

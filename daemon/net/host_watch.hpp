@@ -28,14 +28,14 @@ class HostWatch {
   // available at once. An empty address stops the watch.
   void follow(const Address&);
 
-  // Literals and unix sockets, in the order in which they are to be dialled.
+  // The peer's IP addresses or unix socket, in the order in which they are to be dialled.
   [[nodiscard]] const std::vector<Address>& addresses() const { return addresses_; }
   // Why addresses() is empty, in one sentence.
   [[nodiscard]] const std::string& trouble() const { return trouble_; }
 
   void doubt();                    // the peer is unreachable: resolves the name again soon
-  bool put_first(const Address&);  // this address responds; false: it is already first, or unknown
-  void put_last(const Address&);   // this address responds, but is not the expected peer
+  bool put_first(const Address&);  // prefers an address that responds; false if already first or unknown
+  void put_last(const Address&);   // demotes an address at which something other than the peer responds
 
  private:
   void look_up();

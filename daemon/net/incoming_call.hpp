@@ -17,8 +17,8 @@ namespace ringside::net {
 // The service name for calls that only ringsides make to each other, as opposed to Ringpop's service.
 inline constexpr std::string_view ringside_service = "ringside";
 
-// The app lane shares a connection with gossip. Its output is sent after gossip, in chunks, so that no body
-// delays a ping.
+// A lane is one of the two output queues of a connection. App frames are sent after gossip, in chunks, so
+// that no large body delays a ping.
 enum class Lane : std::uint8_t { gossip, app };
 
 // The response to a call.
@@ -56,17 +56,7 @@ struct IncomingCall {
   Instant deadline{};
   bool local = false;                     // came in on listen.tchannel or from the app: not from a peer
   bool secured = false;                   // came over TLS, so the caller is authenticated
-  std::vector<std::string> peer_names{};  // in the caller's certificate; empty without one
+  std::vector<std::string> peer_names{};  // the names in the caller's certificate; empty without one
 };
-
-// The fields that a response copies from its request: checksum type, `as` and tracing (spec A.3, A.4).
-struct AnswerStyle {
-  AnswerStyle() = default;
-  explicit AnswerStyle(const tchannel::CallRequest&);
-  tchannel::ChecksumType checksum = tchannel::ChecksumType::none;
-  tchannel::Tracing tracing{};
-  std::string as = "raw";
-};
-void write_outcome(std::string& out, std::uint32_t id, const AnswerStyle&, CallOutcome);
 
 }  // namespace ringside::net

@@ -11,7 +11,7 @@
 namespace ringside::net {
 
 void run_until_stopped(boost::asio::io_context& context, const char* thread_name) {
-  ::pthread_setname_np(::pthread_self(), thread_name);  // at most 15 characters
+  ::pthread_setname_np(::pthread_self(), thread_name);  // Linux allows at most 15 characters
   try {
     context.run();
   } catch (const std::exception& error) {
@@ -19,12 +19,6 @@ void run_until_stopped(boost::asio::io_context& context, const char* thread_name
     obs::stop_log();
     std::abort();
   }
-}
-
-IoThread::IoThread(std::string name) : name_(std::move(name)), work_(context_.get_executor()) {}
-
-IoThread::~IoThread() {
-  stop_and_join();
 }
 
 void IoThread::start(std::unique_ptr<Uring> uring) {

@@ -18,12 +18,10 @@ void run_until_stopped(boost::asio::io_context&, const char* thread_name);
 
 class IoThread {
  public:
-  explicit IoThread(std::string name);
-  ~IoThread();  // stops and joins
-  IoThread(const IoThread&) = delete;
-  IoThread& operator=(const IoThread&) = delete;
+  explicit IoThread(std::string name) : name_(std::move(name)), work_(context_.get_executor()) {}
+  ~IoThread() { stop_and_join(); }
 
-  void start(std::unique_ptr<Uring> = nullptr);  // without one, its sockets use epoll alone
+  void start(std::unique_ptr<Uring> = nullptr);  // without a Uring, the thread's sockets use only epoll
   void stop_and_join();                          // pending handlers are dropped
   [[nodiscard]] boost::asio::io_context& context() { return context_; }
 

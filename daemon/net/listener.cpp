@@ -5,7 +5,6 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -25,23 +24,27 @@ namespace {
 
 constexpr int backlog = 1024;
 
-std::string cannot_listen(const Address& address, std::string_view option, int error) {
-  std::string text =
-      "cannot listen on " + address.to_string() + " (" + std::string(option) + "): " + std::strerror(error);
+// Returns the text for an errno, followed by a remedy if there is one.
+std::string explain(int error, std::string_view option) {
+  const std::string text = std::strerror(error);
   switch (error) {
     case EADDRINUSE:
-      text +=
-          "; is another ringside running here? stop it or choose another address with " + std::string(option);
-      break;
-    case EADDRNOTAVAIL: text += "; no interface of this host has that address"; break;
+      return text + "; is another ringside running here? stop it or choose another address with " +
+             std::string(option);
+    case EADDRNOTAVAIL: return text + "; no interface of this host has that address";
     case EACCES:
     case EPERM:
-      text += "; ports below 1024 and foreign folders need more rights, choose another address";
-      break;
-    case ENOENT: text += "; the folder of the socket does not exist"; break;
-    default: break;
+      return text + "; ports below 1024 and foreign folders need more rights, choose another address";
+    case ENOENT: return text + "; the folder of the socket does not exist";
+    default: return text;
   }
-  return text;
+}
+
+// Closes the socket after a failed system call, and returns the explanation of errno.
+std::string abandon(int fd, std::string_view option) {
+  const int error = errno;
+  ::close(fd);
+  return explain(error, option);
 }
 
 // A socket file without a listener is what a killed daemon leaves behind; one with a listener is in use.
@@ -61,14 +64,11 @@ Result<int, std::string> open_unix(const Address& address, std::string_view opti
   name.sun_family = AF_UNIX;
   address.unix_path.copy(name.sun_path, sizeof name.sun_path - 1);
   const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0) return cannot_listen(address, option, errno);
+  if (fd < 0) return explain(errno, option);
   if (is_stale_socket(name)) ::unlink(name.sun_path);
   if (::bind(fd, reinterpret_cast<const sockaddr*>(&name), sizeof name) != 0 ||
-      ::chmod(name.sun_path, 0660) != 0 || ::listen(fd, backlog) != 0) {
-    const int error = errno;
-    ::close(fd);
-    return cannot_listen(address, option, error);
-  }
+      ::chmod(name.sun_path, 0660) != 0 || ::listen(fd, backlog) != 0)
+    return abandon(fd, option);
   return fd;
 }
 
@@ -80,17 +80,14 @@ const addrinfo& chosen(const addrinfo& found) {
   return found;
 }
 
-// `::` is all addresses of both families, and 0.0.0.0 where the system has no IPv6.
+// Returns a listening descriptor. `::` means all addresses of both families, or 0.0.0.0 without IPv6.
 Result<int, std::string> open_tcp(Address& address, std::string_view option) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = AI_PASSIVE | AI_NUMERICSERV;
   addrinfo* found = nullptr;
-  if (const int code =
-          ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
-      code != 0)
-    return "cannot listen on " + address.to_string() + " (" + std::string(option) +
-           "): " + ::gai_strerror(code);
+  const int code = ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
+  if (code != 0) return std::string(::gai_strerror(code));
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> guard(found, &::freeaddrinfo);
   const addrinfo& at = chosen(*found);
   const int fd = ::socket(at.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -98,20 +95,15 @@ Result<int, std::string> open_tcp(Address& address, std::string_view option) {
     address.host = "0.0.0.0";
     return open_tcp(address, option);
   }
-  if (fd < 0) return cannot_listen(address, option, errno);
-  const int on = 1;
-  const int v6_only = address.host == "::" ? 0 : 1;
-  ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  if (at.ai_family == AF_INET6) ::setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &v6_only, sizeof v6_only);
+  if (fd < 0) return explain(errno, option);
+  set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+  if (at.ai_family == AF_INET6) set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, address.host == "::" ? 0 : 1);
   tune_for_loopback(fd, at.ai_addr);
   sockaddr_storage bound{};
   socklen_t size = sizeof bound;
   if (::bind(fd, at.ai_addr, at.ai_addrlen) != 0 || ::listen(fd, backlog) != 0 ||
-      ::getsockname(fd, reinterpret_cast<sockaddr*>(&bound), &size) != 0) {
-    const int error = errno;
-    ::close(fd);
-    return cannot_listen(address, option, error);
-  }
+      ::getsockname(fd, reinterpret_cast<sockaddr*>(&bound), &size) != 0)
+    return abandon(fd, option);
   address.port = ntohs(bound.ss_family == AF_INET6 ? reinterpret_cast<const sockaddr_in6&>(bound).sin6_port
                                                    : reinterpret_cast<const sockaddr_in&>(bound).sin_port);
   return fd;
@@ -132,6 +124,10 @@ void drop_syns(int listening) {
 
 }  // namespace
 
+bool set_option(int socket, int level, int option, int value) noexcept {
+  return ::setsockopt(socket, level, option, &value, sizeof value) == 0;
+}
+
 std::string host_of(const sockaddr* address, socklen_t size) {
   constexpr std::string_view mapped = "::ffff:";
   std::array<char, NI_MAXHOST> text{};
@@ -141,7 +137,7 @@ std::string host_of(const sockaddr* address, socklen_t size) {
   return std::string(host.substr(v4 ? mapped.size() : 0));
 }
 
-// Every kernel has Reno and allows it to every user (tcp(7)).
+// Selects Reno, because every kernel has it and allows it to every user (tcp(7)).
 void tune_for_loopback(int socket, const sockaddr* address) {
   constexpr std::string_view reno = "reno";
   const auto* const v4 = reinterpret_cast<const sockaddr_in*>(address);
@@ -153,21 +149,17 @@ void tune_for_loopback(int socket, const sockaddr* address) {
 
 void tune(Socket& socket) {
   const int fd = socket.native_handle();
-  const int on = 1;
-  const int idle_s = 15;
-  const int interval_s = 5;
-  const int probes = 3;
-  ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  ::setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-  ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof idle_s);
-  ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof interval_s);
-  ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
+  set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+  set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+  set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, 15);  // seconds
+  set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, 5);  // seconds
+  set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, 3);
 }
 
 Result<ListeningSocket, std::string> ListeningSocket::open(const Address& wanted, std::string_view option) {
   Address address = wanted;
   auto fd = address.is_unix() ? open_unix(address, option) : open_tcp(address, option);
-  if (!fd) return std::move(fd).error();
+  if (!fd) return "cannot listen on " + address.to_string() + " (" + std::string(option) + "): " + fd.error();
   return ListeningSocket(*fd, std::move(address));
 }
 
@@ -210,7 +202,7 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
       if (!error) error = self->take_one();
       const bool exhausted = error == boost::asio::error::no_descriptors || error.value() == ENFILE ||
                              error.value() == ENOBUFS || error.value() == ENOMEM ||
-                             error.value() == ENOSPC;  // fs.epoll.max_user_watches
+                             error.value() == ENOSPC;  // fs.epoll.max_user_watches is reached
       if (!exhausted) return self->accept();  // also if another worker was faster, or the client gave up
       obs::log(obs::Level::warn, "accept_paused",
                {{"listener", self->address.to_string()}, {"cause", error.message()}});
@@ -224,23 +216,13 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
   boost::system::error_code take_one() {
     boost::system::error_code error;
     Socket socket = acceptor.accept(peer, error);
-    if (!error) hand_over(std::move(socket));
-    return error;
-  }
-
-  void take_waiting() {
-    if (!address.is_unix()) drop_syns(acceptor.native_handle());
-    for (;;)
-      if (const auto error = take_one(); error && error != boost::asio::error::connection_aborted) return;
-  }
-
-  void hand_over(Socket socket) {
+    if (error) return error;
     if (!address.is_unix()) tune(socket);
     std::string remote =
         address.is_unix() ? "unix" : host_of(peer.data(), static_cast<socklen_t>(peer.size()));
-    boost::system::error_code ignored;
-    socket.non_blocking(true, ignored);
+    socket.non_blocking(true, error);
     on_accept(std::move(socket), std::move(remote));
+    return {};
   }
 
   boost::asio::basic_socket_acceptor<boost::asio::generic::stream_protocol,
@@ -258,7 +240,10 @@ Acceptor::Acceptor(boost::asio::io_context& io, const ListeningSocket& listening
 }
 
 void Acceptor::take_waiting() {
-  state_->take_waiting();
+  if (!state_->address.is_unix()) drop_syns(state_->acceptor.native_handle());
+  for (;;)
+    if (const auto error = state_->take_one(); error && error != boost::asio::error::connection_aborted)
+      return;
 }
 
 Acceptor::~Acceptor() {

@@ -20,9 +20,11 @@
 
 namespace ringside::net {
 
-// TCP or unix alike. The executor is named, not type-erased: this is the hot path.
+// A TCP or unix socket. Its executor type is concrete, because type erasure would slow the hot path.
 using Socket = boost::asio::basic_stream_socket<boost::asio::generic::stream_protocol,
                                                 boost::asio::io_context::executor_type>;
+
+bool set_option(int socket, int level, int option, int value) noexcept;  // false: setsockopt(2) has failed
 
 // Sets the options of every TCP connection: no delay for small writes, and keepalive, which detects a peer
 // that lost power after half a minute even on an idle connection. No effect on unix sockets.
@@ -47,7 +49,7 @@ class ListeningSocket {
   ListeningSocket(ListeningSocket&&) noexcept;
   ListeningSocket& operator=(ListeningSocket&&) noexcept;
 
-  [[nodiscard]] const Address& address() const { return address_; }  // with the real port
+  [[nodiscard]] const Address& address() const { return address_; }  // port 0 is resolved
   [[nodiscard]] int duplicate() const;                               // a new descriptor for one acceptor
 
  private:
@@ -62,7 +64,7 @@ class Acceptor {
  public:
   using OnAccept = std::function<void(Socket, std::string remote)>;
   Acceptor(boost::asio::io_context&, const ListeningSocket&, OnAccept);
-  ~Acceptor();  // stops; no callback comes after it
+  ~Acceptor();  // stops accepting; no callback follows
   // Accepts the connections in the kernel's queue, which closing the socket would reset. Afterwards no TCP
   // handshake begins, for any acceptor of this socket. A handshake in progress can still be reset.
   void take_waiting();

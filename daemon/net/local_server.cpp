@@ -18,32 +18,30 @@ template <class Take>
 void for_each_socket(std::uint16_t port, std::uint32_t states, Take take) {
   const int netlink = ::socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
   if (netlink < 0) return;
-  constexpr timeval patience{0, 100'000};  // the kernel responds at once
-  ::setsockopt(netlink, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+  constexpr timeval timeout{0, 100'000};  // only a safeguard: the kernel responds at once
+  ::setsockopt(netlink, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
   for (const int family : {AF_INET, AF_INET6}) {
     struct {
       nlmsghdr head;
       inet_diag_req_v2 body;
-    } question{};
-    question.head = {.nlmsg_len = sizeof question,
-                     .nlmsg_type = SOCK_DIAG_BY_FAMILY,
-                     .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP,
-                     .nlmsg_seq = 0,
-                     .nlmsg_pid = 0};
-    question.body.sdiag_family = static_cast<std::uint8_t>(family);
-    question.body.sdiag_protocol = IPPROTO_TCP;
-    question.body.idiag_states = states;
-    question.body.id.idiag_sport = htons(port);
-    if (::send(netlink, &question, sizeof question, 0) < 0) break;
+    } request{};
+    request.head.nlmsg_len = sizeof request;
+    request.head.nlmsg_type = SOCK_DIAG_BY_FAMILY;
+    request.head.nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
+    request.body.sdiag_family = static_cast<std::uint8_t>(family);
+    request.body.sdiag_protocol = IPPROTO_TCP;
+    request.body.idiag_states = states;
+    request.body.id.idiag_sport = htons(port);
+    if (::send(netlink, &request, sizeof request, 0) < 0) break;
 
-    alignas(nlmsghdr) std::array<char, 32 * 1024> answer;
+    alignas(nlmsghdr) std::array<char, 32 * 1024> response;
     for (bool more = true; more;) {
-      const ssize_t size = ::recv(netlink, answer.data(), answer.size(), 0);
+      const ssize_t size = ::recv(netlink, response.data(), response.size(), 0);
       more = size > 0;
       for (std::size_t at = 0; more && at + sizeof(nlmsghdr) <= static_cast<std::size_t>(size);) {
-        const auto* head = reinterpret_cast<const nlmsghdr*>(answer.data() + at);
-        more = head->nlmsg_type == SOCK_DIAG_BY_FAMILY;  // else this is the end
-        if (more) take(*reinterpret_cast<const inet_diag_msg*>(answer.data() + at + sizeof(nlmsghdr)));
+        const auto* head = reinterpret_cast<const nlmsghdr*>(response.data() + at);
+        more = head->nlmsg_type == SOCK_DIAG_BY_FAMILY;  // any other type ends the list
+        if (more) take(*reinterpret_cast<const inet_diag_msg*>(response.data() + at + sizeof(nlmsghdr)));
         at += NLMSG_ALIGN(head->nlmsg_len);
       }
     }

@@ -9,11 +9,6 @@
 #include <system_error>
 
 namespace ringside::net {
-namespace {
-
-constexpr int bytes_at_once = 256 * 1024;
-
-}  // namespace
 
 Pipe::~Pipe() {
   if (out_ < 0) return;
@@ -23,9 +18,10 @@ Pipe::~Pipe() {
 
 bool Pipe::open() {
   if (out_ >= 0 || refused_) return !refused_;
+  constexpr int bytes_at_once = 256 * 1024;
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) return false;
-  ::fcntl(ends[1], F_SETPIPE_SZ, bytes_at_once);  // the default holds 16 buffers, each as short as a packet
+  ::fcntl(ends[1], F_SETPIPE_SZ, bytes_at_once);  // the default size may hold only 16 packets
   out_ = ends[0];
   in_ = ends[1];
   return true;
@@ -34,8 +30,8 @@ bool Pipe::open() {
 ssize_t Pipe::fill(int socket, std::size_t most) {
   const auto count = ::splice(socket, nullptr, in_, nullptr, most, SPLICE_F_MOVE | SPLICE_F_NONBLOCK);
   if (count > 0) size_ += static_cast<std::size_t>(count);
-  refused_ =
-      count < 0 && (errno == EINVAL || errno == ENOSYS || errno == EPERM || errno == EACCES);  // sandboxes
+  // These errors mean that splice(2) is not available, as in some sandboxes.
+  refused_ = count < 0 && (errno == EINVAL || errno == ENOSYS || errno == EPERM || errno == EACCES);
   if (refused_) errno = EINTR;
   return count;
 }

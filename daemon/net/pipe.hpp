@@ -16,13 +16,13 @@ class Pipe {
   Pipe(const Pipe&) = delete;
   Pipe& operator=(const Pipe&) = delete;
 
-  // False: the process has no descriptors left, or the kernel refuses to splice between sockets.
+  // Creates the pipe if necessary. Returns false if no descriptors are left or the kernel refuses to splice.
   [[nodiscard]] bool open();
   [[nodiscard]] std::size_t size() const { return size_; }
   // Like non-blocking recv() and send(), for at most `most` bytes. After EINTR, open() may return false.
   ssize_t fill(int socket, std::size_t most);
   ssize_t drain(int socket, std::size_t most);
-  void read(std::size_t bytes, std::string& into);  // appends a copy; at most size()
+  void read(std::size_t bytes, std::string& into);  // moves `bytes` (at most size()) to the end of `into`
 
  private:
   int out_ = -1, in_ = -1;

@@ -1,21 +1,24 @@
 #include "daemon/net/poller.hpp"
 
 #include <sys/epoll.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <boost/asio/post.hpp>
 #include <cassert>
+#include <cerrno>
 #include <system_error>
-#include <utility>
+
+#include "daemon/base/limits.hpp"
 
 namespace ringside::net {
 namespace {
 
 constexpr std::size_t events_at_once = 256;
-constexpr int rounds_at_once = 8;  // then timers and posted handlers run
-constexpr int busy_round = 2;      // in events; after fewer, an immediate poll would rarely find more
+constexpr int rounds_at_once = 8;  // most polls in a row before timers and posted handlers get a turn
+constexpr int busy_round = 2;      // fewest events that justify polling again at once
 
 thread_local Poller* poller_with_uring = nullptr;
 
@@ -57,43 +60,16 @@ int Poller::wait_for_asio(int epoll, epoll_event* events, int room, int timeout_
   return asio_has_events ? ::epoll_wait(epoll, events, room, 0) : 0;
 }
 
-boost::system::error_code Poller::add(WatchedSocket& socket, std::uint32_t events) {
-  epoll_event event{events, {.ptr = &socket}};
-  if (::epoll_ctl(epoll_, EPOLL_CTL_ADD, socket.descriptor(), &event) != 0)
-    return {errno, boost::system::system_category()};
-  if (++watched_ == 1) work_.emplace(in_asio_.get_executor());
-  arm();
-  return {};
-}
-
-// Cannot fail for a socket that has been added: the kernel allocates nothing.
-void Poller::change(WatchedSocket& socket, std::uint32_t events) {
-  epoll_event event{events, {.ptr = &socket}};
-  ::epoll_ctl(epoll_, events == 0 ? EPOLL_CTL_DEL : EPOLL_CTL_MOD, socket.descriptor(), &event);
-}
-
-void Poller::remove(std::shared_ptr<void> owner) {
-  if (dispatching_) removed_.push_back(std::move(owner));
-  if (--watched_ > 0) return;
-  work_.reset();  // nothing to wait for: an io_context may run out of work
-  if (in_asio_.is_open()) in_asio_.cancel();
-}
-
 void Poller::arm() {
   if (watched_ == 0 || !in_asio_.is_open() || std::exchange(armed_, true)) return;
   in_asio_.async_wait(Descriptor::wait_read, [this](boost::system::error_code error) {
     armed_ = false;
-    if (!error) dispatch();
+    // Under load, new events have arrived by the time the previous ones are handled. Polling again at once
+    // bypasses Asio, which costs two system calls and a lock.
+    for (int rounds = 0; !error && rounds < rounds_at_once; ++rounds)
+      if (poll_round() < busy_round) break;
     arm();
   });
-}
-
-// Under load, new events have arrived by the time the previous ones are handled. Polling again at once
-// bypasses Asio, which costs two system calls and a lock.
-void Poller::dispatch() {
-  int rounds = 0;
-  while (poll_round() >= busy_round && ++rounds < rounds_at_once) {
-  }
 }
 
 int Poller::poll_round() {
@@ -103,7 +79,7 @@ int Poller::poll_round() {
   return count;
 }
 
-// Events of epoll that this round leaves out are reported again by the next wait.
+// Schedules a round of event dispatch. Epoll events that the round skips are reported by the next wait.
 void Poller::post_round(bool with_epoll) {
   if (std::exchange(round_posted_, true)) return;
   boost::asio::post(in_asio_.get_executor(), [this, with_epoll] {
@@ -124,6 +100,129 @@ void Poller::run_round(std::span<const epoll_event> events) {
   dispatching_ = false;
   removed_.clear();
   if (after_round_) after_round_();
+}
+
+boost::system::error_code WatchedSocket::watch() {
+  Uring* const uring = poller.uring();
+  if (uring != nullptr) uring->receive(socket_, *this);
+  if (control(EPOLL_CTL_ADD, wanted_events()) != 0) {
+    const boost::system::error_code refused(errno, boost::system::system_category());
+    if (uring != nullptr) {
+      uring->forget(*this);
+      keep();
+    }
+    return refused;
+  }
+  events_ = wanted_events();
+  if (++poller.watched_ == 1) poller.work_.emplace(poller.in_asio_.get_executor());
+  poller.arm();
+  return {};
+}
+
+// Cannot fail for a socket that has been added: the kernel allocates nothing.
+int WatchedSocket::control(int operation, std::uint32_t events) {
+  epoll_event event{events, {.ptr = this}};
+  return ::epoll_ctl(poller.epoll_, operation, socket_, &event);
+}
+
+// epoll always watches for EOF, because a multishot receive can miss an EOF that comes with the last bytes.
+std::uint32_t WatchedSocket::wanted_events() const {
+  std::uint32_t events = EPOLLRDHUP | EPOLLET;
+  if (!receiving() && !ended) events |= EPOLLIN;
+  if (was_full_) events |= EPOLLOUT;
+  return events;
+}
+
+void WatchedSocket::update_events() {
+  if (events_ != 0 && events_ != wanted_events()) control(EPOLL_CTL_MOD, events_ = wanted_events());
+}
+
+void WatchedSocket::await_writable() {
+  was_full_ = true;
+  update_events();
+}
+
+void WatchedSocket::stay_on_epoll() {
+  stays_on_epoll_ = true;
+  if (receiving()) poller.uring()->stop(*this);
+  update_events();
+}
+
+void WatchedSocket::on_polled(std::uint32_t events) {
+  if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) {
+    if (receiving()) poller.uring()->stop(*this);
+    ended = true;
+  }
+  on_ready(events);
+}
+
+void WatchedSocket::on_received() {
+  if (bytes().size() > limits::uring_message_bytes) poller.uring()->stop(*this);
+  on_ready(EPOLLIN | (ended ? EPOLLRDHUP : 0U) | (error != 0 ? EPOLLERR : 0U));
+  if (socket_ < 0) return;
+  if (!bytes().empty()) {
+    poller.uring()->stop(*this);
+    keep();
+  }
+  update_events();
+}
+
+ssize_t WatchedSocket::receive(char* to, std::size_t room) {
+#ifdef __SANITIZE_THREAD__
+  // ThreadSanitizer infers from system calls that a send precedes its receive. It cannot see io_uring.
+  [[maybe_unused]] const auto nothing = ::read(socket_, to, 0);
+#endif
+  std::size_t count = bytes().copy(to, room);
+  consume(count);
+  if (count < room && may_splice()) {
+    const ssize_t more = ::recv(socket_, to + count, room - count, MSG_DONTWAIT);
+    if (more <= 0 && count == 0) return more;
+    if (more > 0) {
+      count += static_cast<std::size_t>(more);
+      count_read(count < room && count <= limits::uring_message_bytes);
+    } else if (more < 0 && errno != EAGAIN) {
+      ended = true;
+      error = errno;
+    }
+  }
+  if (count > 0) return static_cast<ssize_t>(count);
+  errno = error != 0 ? std::exchange(error, 0) : EAGAIN;
+  return -1;
+}
+
+bool WatchedSocket::may_splice() const {
+  return !receiving() && bytes().empty() && error == 0;
+}
+
+void WatchedSocket::count_read(bool is_short) {
+  if (poller.uring() == nullptr || ended || stays_on_epoll_) return;
+  short_reads_ = is_short ? short_reads_ + 1 : 0;
+  if (short_reads_ < limits::uring_short_reads) return;
+  short_reads_ = 0;
+  poller.uring()->receive(socket_, *this);
+  update_events();
+}
+
+void WatchedSocket::close(std::shared_ptr<void> owner) {
+  if (socket_ < 0) return;
+  unwatch(std::move(owner));
+  ::close(std::exchange(socket_, -1));
+}
+
+std::string WatchedSocket::release(std::shared_ptr<void> owner) {
+  if (events_ != 0) control(EPOLL_CTL_DEL, 0);
+  unwatch(std::move(owner));
+  socket_ = -1;
+  return std::string(bytes());
+}
+
+void WatchedSocket::unwatch(std::shared_ptr<void> owner) {
+  if (poller.uring() != nullptr) poller.uring()->forget(*this);
+  if (std::exchange(events_, 0) == 0) return;
+  if (poller.dispatching_) poller.removed_.push_back(std::move(owner));
+  if (--poller.watched_ > 0) return;
+  poller.work_.reset();  // no socket is left, so io_context::run() may return
+  if (poller.in_asio_.is_open()) poller.in_asio_.cancel();
 }
 
 }  // namespace ringside::net

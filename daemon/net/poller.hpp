@@ -9,21 +9,25 @@
 // descriptor in place of Asio.
 #pragma once
 
+#include <sys/types.h>
+
 #include <boost/asio/execution_context.hpp>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/posix/basic_stream_descriptor.hpp>
+#include <boost/system/error_code.hpp>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "daemon/net/pipe.hpp"
-#include "daemon/net/watched_socket.hpp"
+#include "daemon/net/uring.hpp"
 
 struct epoll_event;
 
@@ -54,13 +58,9 @@ class Poller final : public boost::asio::execution_context::service {
 
  private:
   friend class WatchedSocket;
-  [[nodiscard]] boost::system::error_code add(WatchedSocket&, std::uint32_t events);
-  void change(WatchedSocket&, std::uint32_t events);  // 0: removes it from epoll
-  void remove(std::shared_ptr<void> owner);
 
   void shutdown() override;
   void arm();
-  void dispatch();
   int poll_round();  // returns the number of events
   void post_round(bool with_epoll);
   void run_round(std::span<const epoll_event>);
@@ -68,8 +68,8 @@ class Poller final : public boost::asio::execution_context::service {
   using Executor = boost::asio::io_context::executor_type;
   using Descriptor = boost::asio::posix::basic_stream_descriptor<Executor>;
   int epoll_;
-  Descriptor in_asio_;                                              // epoll_, unless a Uring watches it
-  std::optional<boost::asio::executor_work_guard<Executor>> work_;  // while sockets are watched
+  Descriptor in_asio_;  // lets Asio watch epoll_, unless a Uring watches it
+  std::optional<boost::asio::executor_work_guard<Executor>> work_;  // held while any socket is watched
   std::size_t watched_ = 0;
   std::unique_ptr<Uring> uring_;
   bool armed_ = false, round_posted_ = false;
@@ -78,6 +78,58 @@ class Poller final : public boost::asio::execution_context::service {
   std::function<void()> after_round_;
   Pipe pipe_;
   std::vector<char> spare_buffer_;
+};
+
+// A connected socket whose events the thread's Poller reports. It behaves the same with and without io_uring.
+//
+// With io_uring the kernel receives short messages into the socket's inbox, and reading needs no system call.
+// The socket switches to epoll and recv(2) when its reader falls behind or a long body arrives. Bytes then
+// stay in the kernel, which slows the sender and allows splice(2). It switches back after a series of short
+// messages.
+class WatchedSocket : private Uring::Inbox {
+ public:
+  WatchedSocket(const WatchedSocket&) = delete;
+  WatchedSocket& operator=(const WatchedSocket&) = delete;
+
+  // Registers the socket for events; after an error none will come. The kernel limits the watched sockets
+  // of each user (fs.epoll.max_user_watches).
+  [[nodiscard]] boost::system::error_code watch();
+  [[nodiscard]] int descriptor() const { return socket_; }  // -1 after close() and release()
+
+  // Like non-blocking recv(2). After a read of fewer than `room` bytes, further bytes raise an event.
+  ssize_t receive(char* to, std::size_t room);
+  [[nodiscard]] bool may_splice() const;  // the next bytes come from the descriptor, not the inbox
+  void await_writable();                  // requests EPOLLOUT; call it when a send would block
+  void stay_on_epoll();                   // stops using io_uring for this socket for good; no byte is lost
+
+  // Closes the socket. `owner` keeps this object alive until the current events have been dispatched.
+  void close(std::shared_ptr<void> owner);
+  // Like close(), but leaves the descriptor open for the caller. Returns the unread bytes of the inbox.
+  [[nodiscard]] std::string release(std::shared_ptr<void> owner);
+
+ protected:
+  WatchedSocket(Poller& thread_poller, int socket) : poller(thread_poller), socket_(socket) {}
+  virtual ~WatchedSocket() = default;
+  // `events` is an epoll event mask. Edge-triggered: called again only after a new event.
+  virtual void on_ready(std::uint32_t events) = 0;
+
+  Poller& poller;
+
+ private:
+  friend class Poller;
+  void on_polled(std::uint32_t events);
+  void on_received();
+  void count_read(bool is_short);
+  int control(int operation, std::uint32_t events);  // calls epoll_ctl(2) for this socket
+  [[nodiscard]] std::uint32_t wanted_events() const;
+  void update_events();
+  void unwatch(std::shared_ptr<void> owner);
+
+  int socket_;
+  std::uint32_t events_ = 0;  // the mask registered with epoll; 0: not watched
+  int short_reads_ = 0;       // consecutive short reads by recv(2)
+  bool was_full_ = false;     // a send has found the socket's buffer full
+  bool stays_on_epoll_ = false;
 };
 
 }  // namespace ringside::net

@@ -19,7 +19,7 @@ struct ProxyCall {
   std::string address;
   std::string head, body;  // arg2 and arg3
   Instant deadline;
-  CallDone done;  // on the control thread; not called when it is shutting down
+  CallDone done;  // called on the control thread, except while that thread shuts down
 };
 
 struct ProxyAnswer {
@@ -36,7 +36,7 @@ struct ProxiedRequest {
   std::string body;
   std::string peer;  // the sender's announced address
   Instant deadline;
-  std::function<void(ProxyAnswer)> done;  // from any thread, once
+  std::function<void(ProxyAnswer)> done;  // call it once, from any thread
 };
 
 }  // namespace ringside::net

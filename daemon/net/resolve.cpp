@@ -1,5 +1,9 @@
 #include "daemon/net/resolve.hpp"
 
+#include <arpa/nameser.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <resolv.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -14,66 +18,159 @@
 #include <cstring>
 #include <fstream>
 #include <iterator>
-#include <optional>
+#include <list>
 #include <system_error>
 #include <thread>
+#include <variant>
 
-#include "daemon/base/address.hpp"
 #include "daemon/base/limits.hpp"
-#include "daemon/net/resolve_names.hpp"
 
 namespace ringside::net {
 namespace {
 
-// What a seed asks for: addresses that are known at once, or a name to look up.
-struct Plan {
-  std::vector<std::string> addresses;
-  std::optional<NameLookup> lookup;
-  std::string error;
-  bool no_such_name = false;
+// --- the blocking half: a helper thread looks up one name, and owns only one end of a socket pair
+
+struct NameLookup {
+  std::string name;
+  std::uint16_t port = 0;
+  bool srv = false;  // the targets and ports of the name's SRV records are looked up first
 };
 
-std::vector<std::string> to_strings(const std::vector<Address>& addresses) {
-  std::vector<std::string> texts;
-  for (const Address& address : addresses) texts.push_back(address.to_string());
-  return texts;
+// After a timeout the reader has gone and the write fails, which is harmless.
+void write_lines(int fd, std::string_view lines) {
+  while (!lines.empty()) {
+    const auto sent = ::send(fd, lines.data(), lines.size(), MSG_NOSIGNAL);
+    if (sent <= 0) return;
+    lines.remove_prefix(static_cast<std::size_t>(sent));
+  }
 }
+
+// Writes the target's addresses of one family to `fd`. Returns the code of getaddrinfo(): 0 on success.
+int write_addresses(const NameLookup& target, int family, int fd) {
+  addrinfo hints{};
+  hints.ai_family = family;
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  if (const int code = ::getaddrinfo(target.name.c_str(), nullptr, &hints, &found); code != 0) return code;
+  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> guard(found, &::freeaddrinfo);
+  std::string lines;
+  for (const addrinfo* i = found; i != nullptr; i = i->ai_next) {
+    std::array<char, NI_MAXHOST> host{};
+    if (::getnameinfo(i->ai_addr, i->ai_addrlen, host.data(), host.size(), nullptr, 0, NI_NUMERICHOST) == 0)
+      lines += Address{host.data(), target.port, {}}.to_string() + "\n";
+  }
+  write_lines(fd, lines);
+  return 0;
+}
+
+// Each family has its own query. Many name servers never answer the IPv6 query, and the IPv4 results must not
+// wait for it.
+void write_addresses(const std::vector<NameLookup>& targets, int fd) {
+  std::vector<int> v4_codes;
+  for (const NameLookup& target : targets) v4_codes.push_back(write_addresses(target, AF_INET, fd));
+  for (std::size_t i = 0; i < targets.size(); ++i) {
+    const int v6_code = write_addresses(targets[i], AF_INET6, fd);
+    if (v4_codes[i] == 0 || v6_code == 0) continue;
+    const auto no_such_name = [](int code) { return code == EAI_NONAME || code == EAI_NODATA; };
+    const bool unknown = no_such_name(v4_codes[i]) && no_such_name(v6_code);
+    const int telling = no_such_name(v4_codes[i]) ? v6_code : v4_codes[i];
+    write_lines(fd, (unknown ? "-" : "!") + ("cannot look up " + targets[i].name) + ": " +
+                        ::gai_strerror(telling) + "\n");
+  }
+}
+
+void write_targets(const std::string& name, int fd) {
+  struct __res_state state{};
+  if (::res_ninit(&state) != 0) return write_lines(fd, "!the resolver cannot be set up\n");
+  const std::unique_ptr<struct __res_state, decltype(&::res_nclose)> guard(&state, &::res_nclose);
+  state.retrans = 1;
+  state.retry = 2;
+  std::array<unsigned char, 16384> reply{};
+  const int size =
+      ::res_nquery(&state, name.c_str(), ns_c_in, ns_t_srv, reply.data(), static_cast<int>(reply.size()));
+  ns_msg message;
+  if (size < 0 || ::ns_initparse(reply.data(), std::min(size, static_cast<int>(reply.size())), &message) != 0)
+    return write_lines(fd, "!no SRV records for " + name + "\n");
+  std::vector<NameLookup> targets;
+  const std::size_t count = std::min<std::size_t>(ns_msg_count(message, ns_s_an), limits::srv_targets);
+  for (std::size_t i = 0; i < count; ++i) {
+    ns_rr record;
+    if (::ns_parserr(&message, ns_s_an, static_cast<int>(i), &record) != 0 || ns_rr_type(record) != ns_t_srv)
+      continue;
+    const unsigned char* data = ns_rr_rdata(record);  // priority:2 weight:2 port:2 target
+    std::array<char, NS_MAXDNAME> target{};
+    if (ns_rr_rdlen(record) < 7 || ::dn_expand(ns_msg_base(message), ns_msg_end(message), data + 6,
+                                               target.data(), static_cast<int>(target.size())) < 0)
+      continue;
+    targets.push_back({target.data(), static_cast<std::uint16_t>(ns_get16(data + 4))});
+  }
+  write_addresses(targets, fd);
+}
+
+// Runs in the helper thread; writes the answer to `fd` and closes it.
+void look_up_name(const NameLookup& lookup, int fd) {
+  if (lookup.srv)
+    write_targets(lookup.name, fd);
+  else
+    write_addresses({lookup}, fd);
+  ::close(fd);
+}
+
+// --- seeds
+
+// What a seed asks for: addresses that are known at once, or a name to look up.
+using Plan = std::variant<NameAnswer, NameLookup>;
 
 Plan plan_host(std::string_view text) {
   const auto address = parse_address(text, default_peer_port);
-  if (!address) return {{}, {}, std::move(address).error()};
-  if (address->is_unix()) return {{}, {}, "a seed is a peer's TCP address"};
-  if (const auto known = known_addresses(*address); !known.empty()) return {to_strings(known), {}, {}};
-  return {{}, NameLookup{NameLookup::Kind::host, address->host, address->port}, {}};
+  if (!address) return NameAnswer{{}, address.error()};
+  if (address->is_unix()) return NameAnswer{{}, "a seed is a peer's TCP address"};
+  NameAnswer answer;
+  for (const Address& known : known_addresses(*address)) answer.addresses.push_back(known.to_string());
+  if (answer.addresses.empty()) return NameLookup{address->host, address->port};
+  return answer;
 }
 
-Plan plan_file(const std::string& path) {
+NameAnswer read_seed_file(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
-  if (!file) return {{}, {}, "cannot read " + path + ": " + std::strerror(errno)};
+  if (!file) return {{}, "cannot read " + path + ": " + std::strerror(errno)};
   std::string text(std::istreambuf_iterator<char>(file), {});
-  if (text.size() > limits::seed_file_bytes) return {{}, {}, path + " is over 1 MiB"};
-  Plan plan;
+  if (text.size() > limits::seed_file_bytes) return {{}, path + " is over 1 MiB"};
+  NameAnswer answer;
   for (const auto& entry : seeds_in_file(text)) {
     const auto address = parse_address(entry, default_peer_port);
     const auto known = address && !address->is_unix() ? known_addresses(*address) : std::vector<Address>();
-    if (!known.empty())
-      std::ranges::copy(to_strings(known), std::back_inserter(plan.addresses));
-    else
-      plan.error = path + ": '" + entry + "' is not an ip:port";
+    for (const Address& each : known) answer.addresses.push_back(each.to_string());
+    if (known.empty()) answer.error = path + ": '" + entry + "' is not an ip:port";
   }
-  if (plan.addresses.empty() && plan.error.empty()) plan.error = path + " lists no address";
-  return plan;
+  if (answer.addresses.empty() && answer.error.empty()) answer.error = path + " lists no address";
+  return answer;
 }
 
 Plan plan_seed(const std::string& seed) {
   if (seed.starts_with("dns://")) return plan_host(std::string_view(seed).substr(6));
-  if (seed.starts_with("file:")) return plan_file(seed.substr(5));
+  if (seed.starts_with("file:")) return read_seed_file(seed.substr(5));
   if (!seed.starts_with("srv://")) return plan_host(seed);
-  if (seed.size() == 6) return {{}, {}, "a name is missing behind srv://"};
-  return {{}, NameLookup{NameLookup::Kind::srv, seed.substr(6), 0}, {}};
+  if (seed.size() == 6) return NameAnswer{{}, "a name is missing behind srv://"};
+  return NameLookup{.name = seed.substr(6), .srv = true};
 }
 
 }  // namespace
+
+NameAnswer read_name_answer(std::string_view text) {
+  NameAnswer answer;
+  for (auto end = text.find('\n'); end != text.npos; end = text.find('\n')) {
+    const auto line = text.substr(0, end);
+    text.remove_prefix(end + 1);
+    if (line.starts_with('!') || line.starts_with('-')) {
+      answer.error = line.substr(1);
+      answer.no_such_name = line.front() == '-';
+    } else if (!line.empty()) {
+      answer.addresses.emplace_back(line);
+    }
+  }
+  return answer;
+}
 
 std::vector<Address> known_addresses(const Address& address) {
   if (address.is_unix()) return {address};
@@ -91,7 +188,7 @@ std::vector<std::string> seeds_in_file(std::string_view text) {
     text.remove_prefix(std::min(line.size() + 1, text.size()));
     auto rest = line.substr(0, line.find('#'));
     for (;;) {
-      // A bracket belongs to an IPv6 address when a ':' follows soon; JSON's stand alone or next to a quote.
+      // Brackets are kept in an IPv6 address ("[...]:port"). Those of a JSON array are stripped.
       const auto start = rest.find_first_not_of(" \t\r,\"");
       if (start == std::string_view::npos) break;
       rest.remove_prefix(start);
@@ -111,26 +208,24 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
   Round(boost::asio::io_context& context, std::string ourselves, Done callback)
       : io(context), timer(context), own(std::move(ourselves)), done(std::move(callback)) {}
 
-  struct Pending {
-    explicit Pending(boost::asio::io_context& context) : from_helper(context) {}
-    boost::asio::local::stream_protocol::socket from_helper;
-    std::string text;
-    std::array<char, 1024> piece{};
-    bool ended = false;
-  };
   struct Slot {
     std::string seed;
-    Plan plan;
-    std::unique_ptr<Pending> pending;
+    boost::asio::local::stream_protocol::socket from_helper;  // open if the seed is being looked up
+    NameAnswer answer{};
+    std::string text{};
+    std::array<char, 1024> piece{};
+    bool ended = false;
   };
 
   void start(const std::vector<std::string>& seeds, Duration time_limit) {
     for (const auto& seed : seeds) {
-      slots.push_back({seed, plan_seed(seed), nullptr});
-      if (slots.back().plan.lookup) look_up(slots.back());
+      Slot& slot = slots.emplace_back(Slot{seed, boost::asio::local::stream_protocol::socket(io)});
+      Plan plan = plan_seed(seed);
+      if (const auto* lookup = std::get_if<NameLookup>(&plan))
+        look_up(*lookup, slot);
+      else
+        slot.answer = std::get<NameAnswer>(std::move(plan));
     }
-    for (auto& slot : slots)
-      if (slot.pending) read(*slot.pending);
     deadline = Clock::now() + time_limit;
     finish_at(deadline);
     if (waiting == 0) boost::asio::post(io, [self = shared_from_this()] { self->finish(); });
@@ -143,37 +238,37 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
     });
   }
 
-  void look_up(Slot& slot) {
+  void look_up(const NameLookup& lookup, Slot& slot) {
     int ends[2];
     if (waiting >= limits::seed_look_ups || ::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
-      slot.plan.error = "too many names are being looked up";
+      slot.answer.error = "too many names are being looked up";
       return;
     }
-    slot.pending = std::make_unique<Pending>(io);
-    slot.pending->from_helper.assign(boost::asio::local::stream_protocol(), ends[0]);
+    slot.from_helper.assign(boost::asio::local::stream_protocol(), ends[0]);
     ++waiting;
+    read(slot);
     try {
-      std::thread(look_up_name, *slot.plan.lookup, ends[1]).detach();
+      std::thread(look_up_name, lookup, ends[1]).detach();
     } catch (const std::system_error&) {  // no more threads: the closed end reads as an empty answer
       ::close(ends[1]);
     }
   }
 
-  void read(Pending& pending) {
-    pending.from_helper.async_read_some(
-        boost::asio::buffer(pending.piece),
-        [self = shared_from_this(), &pending](boost::system::error_code end, std::size_t size) {
-          if (self->done) self->on_read(pending, end.failed(), {pending.piece.data(), size});
+  void read(Slot& slot) {
+    slot.from_helper.async_read_some(
+        boost::asio::buffer(slot.piece),
+        [self = shared_from_this(), &slot](boost::system::error_code end, std::size_t size) {
+          if (self->done) self->on_read(slot, end.failed(), {slot.piece.data(), size});
         });
   }
 
-  void on_read(Pending& pending, bool ended, std::string_view piece) {
-    pending.text += piece;
-    pending.ended = ended;
+  void on_read(Slot& slot, bool ended, std::string_view piece) {
+    slot.text += piece;
+    slot.ended = ended;
     if (ended && --waiting == 0) return finish();
-    if (!ended) read(pending);
-    const bool found = std::ranges::all_of(slots, [](const Slot& slot) {
-      return !slot.pending || slot.pending->ended || slot.pending->text.ends_with('\n');
+    if (!ended) read(slot);
+    const bool found = std::ranges::all_of(slots, [](const Slot& each) {
+      return !each.from_helper.is_open() || each.ended || each.text.ends_with('\n');
     });
     if (found && !std::exchange(hurried, true))
       finish_at(std::min<Instant>(deadline, Clock::now() + limits::late_address_time));
@@ -182,17 +277,14 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
   void finish() {
     const auto callback = std::exchange(done, nullptr);
     if (!callback) return;
-    timer.cancel();
     Resolved resolved;
     for (auto& slot : slots) {
-      if (slot.pending) collect(slot);
-      leave_out_ourselves(slot.plan.addresses);
-      for (auto& address : slot.plan.addresses)
-        if (std::find(resolved.addresses.begin(), resolved.addresses.end(), address) ==
-            resolved.addresses.end())
-          resolved.addresses.push_back(address);
-      if (!slot.plan.error.empty())
-        resolved.failures.push_back({slot.seed, slot.plan.error, slot.plan.no_such_name});
+      if (slot.from_helper.is_open()) collect(slot);
+      leave_out_ourselves(slot.answer.addresses);
+      for (auto& address : slot.answer.addresses)
+        if (std::ranges::count(resolved.addresses, address) == 0) resolved.addresses.push_back(address);
+      if (!slot.answer.error.empty())
+        resolved.failures.push_back({slot.seed, slot.answer.error, slot.answer.no_such_name});
     }
     stop();
     callback(std::move(resolved));
@@ -207,35 +299,27 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
   }
 
   static void collect(Slot& slot) {
-    auto answer = read_name_answer(slot.pending->text);
-    slot.plan.addresses = std::move(answer.addresses);
-    slot.plan.error = std::move(answer.error);
-    slot.plan.no_such_name = answer.no_such_name;
-    if (slot.plan.addresses.empty() && slot.plan.error.empty())
-      slot.plan.error =
-          slot.pending->ended ? "the name has no address" : "the name server did not answer in time";
+    slot.answer = read_name_answer(slot.text);
+    if (slot.answer.addresses.empty() && slot.answer.error.empty())
+      slot.answer.error = slot.ended ? "the name has no address" : "the name server did not answer in time";
   }
 
   void stop() {
     done = nullptr;
     timer.cancel();
     boost::system::error_code ignored;
-    for (auto& slot : slots)
-      if (slot.pending) slot.pending->from_helper.close(ignored);
+    for (auto& slot : slots) slot.from_helper.close(ignored);
   }
 
   boost::asio::io_context& io;
   boost::asio::steady_timer timer;
   const std::string own;
   Done done;
-  std::vector<Slot> slots;
+  std::list<Slot> slots;  // a list, because pending reads hold references to the slots
   std::size_t waiting = 0;
   Instant deadline{};
   bool hurried = false;
 };
-
-SeedResolver::SeedResolver(boost::asio::io_context& io, Duration time_limit, std::string own)
-    : io_(io), time_limit_(time_limit), own_(std::move(own)) {}
 
 SeedResolver::~SeedResolver() {
   if (round_) round_->stop();

@@ -47,7 +47,8 @@ class SeedResolver {
   using Done = std::function<void(Resolved)>;
   // `own`: the ip:port that this node advertises, if any. Members use one address family, so if a name also
   // resolves to this node, its addresses of the other family are omitted.
-  SeedResolver(boost::asio::io_context&, Duration time_limit, std::string own = {});
+  SeedResolver(boost::asio::io_context& io, Duration time_limit, std::string own = {})
+      : io_(io), time_limit_(time_limit), own_(std::move(own)) {}
   ~SeedResolver();  // no callback follows
   SeedResolver(const SeedResolver&) = delete;
   SeedResolver& operator=(const SeedResolver&) = delete;
@@ -66,5 +67,16 @@ class SeedResolver {
 // Returns the addresses in the text of a seed file. Ringpop's hosts contain no JSON syntax characters, so
 // these are skipped like white space and one parser reads both formats. '#' starts a comment.
 std::vector<std::string> seeds_in_file(std::string_view text);
+
+// What a lookup has found. Its helper thread writes each result as one line, as soon as it is known: an
+// address; "!" followed by the cause of a failure; or "-" followed by the cause if the name servers report
+// that there is no such name.
+struct NameAnswer {
+  std::vector<std::string> addresses;  // ip:port
+  std::string error;                   // why there are none, or not all; one sentence
+  bool no_such_name = false;           // the name servers reported the error; it is not a timeout
+};
+// Parses a helper thread's output. An incomplete last line is ignored, since its end has not arrived yet.
+NameAnswer read_name_answer(std::string_view text);
 
 }  // namespace ringside::net

@@ -21,31 +21,41 @@
 
 namespace ringside::net {
 
+// The fields that a response copies from its request: checksum type, `as` and tracing (spec A.3, A.4).
+struct AnswerStyle {
+  AnswerStyle() = default;
+  explicit AnswerStyle(const tchannel::CallRequest&);
+  tchannel::ChecksumType checksum = tchannel::ChecksumType::none;
+  tchannel::Tracing tracing{};
+  std::string as = "raw";
+};
+void write_outcome(std::string& out, std::uint32_t id, const AnswerStyle&, CallOutcome);
+
 struct CallLimits {
   tchannel::Assembler::Limits assembler{.message_bytes = limits::tchannel_message_bytes,
                                         .half_built = limits::tchannel_half_built};
-  std::size_t in_flight = limits::tchannel_in_flight;   // open calls, per direction
-  Duration fragment_time = limits::tchannel_init_time;  // from a call's first frame to its last
+  std::size_t in_flight = limits::tchannel_in_flight;   // most open calls in each direction
+  Duration fragment_time = limits::tchannel_init_time;  // most time from a call's first frame to its last
 };
 
 class ServedCalls {
  public:
-  class Owner {  // the connection
+  class Owner {  // implemented by the connection that receives the calls
    public:
-    virtual void on_call(IncomingCall&&) = 0;  // has request, responder and deadline
+    virtual void on_call(IncomingCall&&) = 0;  // only request, responder and deadline are filled in
     virtual void write_answer(std::uint32_t id, const AnswerStyle&, CallOutcome) = 0;
     virtual void break_off(std::uint32_t id, const std::string& why) = 0;  // the peer broke the protocol
-    virtual void on_misbehaved(const std::string& /*what*/) {}             // it broke a rule of one call
+    virtual void on_misbehaved(const std::string& /*what*/) {}  // the peer broke a rule in one call
 
    protected:
     ~Owner() = default;
   };
   ServedCalls(boost::asio::io_context&, Timers&, Owner&, const CallLimits& = {});
 
-  // A call req whose id is not open, or a continuation.
+  // Accepts a frame: either the first of a call, whose id must not be open, or a continuation.
   void take(const tchannel::FrameView&);
   void cancel(std::uint32_t id);
-  void drop_all() { open_.clear(); }  // their responses are no longer needed
+  void drop_all() { open_.clear(); }  // forgets all open calls; they get no response
   [[nodiscard]] bool contains(std::uint32_t id) const { return open_.contains(id); }
   [[nodiscard]] std::size_t size() const { return open_.size(); }
 
@@ -54,7 +64,7 @@ class ServedCalls {
     Open(Timers& timers, std::function<void()> late, std::uint64_t number)
         : serial(number), timer(timers, std::move(late)) {}
     std::uint64_t serial;  // ids are reused, serials are not
-    Timer timer;           // for the last frame, then for the response
+    Timer timer;           // timeout for the call's last frame, then for its response
     bool whole = false;
     AnswerStyle style{};
   };
@@ -69,7 +79,7 @@ class ServedCalls {
   tchannel::Assembler assembler_;
   std::map<std::uint32_t, Open> open_;
   std::uint64_t next_serial_ = 1;
-  std::shared_ptr<ServedCalls*> self_ = std::make_shared<ServedCalls*>(this);  // responders may outlive this
+  std::shared_ptr<ServedCalls*> self_ = std::make_shared<ServedCalls*>(this);  // responders may outlive *this
 };
 
 }  // namespace ringside::net

@@ -14,18 +14,17 @@
 #include <cerrno>
 #include <cstring>
 #include <utility>
-#include <vector>
 
 #include "daemon/net/poller.hpp"
 
 namespace ringside::net {
 namespace {
 
-constexpr int reads_at_once = 4;                           // of one stream before others get their turn
-constexpr std::size_t bulk_buffer = 64 * 1024;             // the largest single read of a long body
-constexpr std::size_t first_buffer = 2 * 1024;             // most requests fit; grows on demand
-constexpr std::size_t least_piped = 32 * 1024;             // per splice; fewer bytes are faster to copy
-constexpr int reads_between_pipes = 4;                     // small reads that look for a frame header
+constexpr int reads_at_once = 4;                // most reads of one stream before others get their turn
+constexpr std::size_t bulk_buffer = 64 * 1024;  // the largest single read of a long body
+constexpr std::size_t first_buffer = 2 * 1024;  // most requests fit; grows on demand
+constexpr std::size_t least_piped = 32 * 1024;  // smallest splice; fewer bytes are faster to copy
+constexpr int reads_between_pipes = 4;          // small reads after a splice, to find the next header
 constexpr std::size_t record_bytes = 16 * 1024 + 256 + 5;  // the largest TLS record (RFC 8446 5.2)
 
 struct Input {
@@ -33,10 +32,10 @@ struct Input {
   std::size_t begin = 0, end = 0;  // unread bytes in buffer
   std::size_t buffer_max;
   bool wanted = false, eof = false, eof_reported = false;
-  bool filled = false;    // the last read filled all available room
+  bool filled = false;    // the last read filled all the free space in the buffer
   int narrow_reads = 0;   // how many of the next reads are limited to first_buffer
   bool readable = false;  // the kernel may have unread bytes
-  bool ending = false;    // EOF or an error follows those bytes
+  bool ending = false;    // EOF or an error follows the kernel's unread bytes
   bool reset = false;     // the peer accepts no more output
   bool reset_reported = false;
   bool pumping = false, pump_posted = false, report_posted = false;
@@ -44,8 +43,8 @@ struct Input {
 
 struct Output {
   std::string output;
-  std::string sealed;         // output, encrypted
-  std::size_t written = 0;    // bytes sent: of sealed with TLS, else of output
+  std::string sealed;         // with TLS: the encrypted output
+  std::size_t written = 0;    // bytes already sent from `sealed` (with TLS) or `output`
   bool output_ended = false;  // this side has sent FIN
   bool waiting_to_write = false, was_blocked = false, end_when_written = false;
   bool write_failed = false;
@@ -64,6 +63,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
   using WatchedSocket::poller;
 
   [[nodiscard]] std::size_t unread() const { return end - begin; }
+  [[nodiscard]] bool may_send() const { return !waiting_to_write && !broken && !write_failed; }
 
   void on_ready(std::uint32_t ready) override {
     if (!events) return;
@@ -119,11 +119,11 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     }
     pumping = false;
     if (unread() == 0 && buffer.size() == first_buffer) give_buffer_back();
-    if (reset && events && !broken && !may_read()) tell_of_reset();
+    if (reset && events && !broken && !may_read()) report_reset();
   }
 
-  // No read will detect the error: EOF has already been read, or reading is stopped.
-  void tell_of_reset() {
+  // Reports a reset that no read will detect, because EOF has already been read or reading is stopped.
+  void report_reset() {
     if (eof_reported) return fail(boost::asio::error::connection_reset);
     if (!std::exchange(reset_reported, true)) events->on_reset();
   }
@@ -152,7 +152,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     if (count <= 0) return count;
     tls->receive({ciphertext.data(), static_cast<std::size_t>(count)});
     if (shaking) secure();
-    return look_again();
+    return interrupted();
   }
 
   // The handshake has advanced. Sends this side's part and, once it is complete, the output that waited.
@@ -161,16 +161,16 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     if (events != nullptr && tls->state() == security::TlsSession::State::open) events->on_secured();
   }
 
-  static ssize_t look_again() {
+  static ssize_t interrupted() {
     errno = EINTR;
     return -1;
   }
 
-  // Sends the peer an alert, if the kernel accepts it.
+  // Fails the stream after a TLS error. It first tries to send the TLS alert to the peer.
   ssize_t fail_secured(boost::system::error_code why) {
     flush();
     fail(why);
-    return look_again();
+    return interrupted();
   }
 
   // Encrypts the pending output into `sealed`.
@@ -200,7 +200,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
 
   void make_room() {
     if (buffer.empty()) buffer.swap(poller.spare_buffer());
-    if (buffer.size() < first_buffer) buffer.resize(first_buffer);  // feed() may have left less
+    if (buffer.size() < first_buffer) buffer.resize(first_buffer);  // feed() may have left a smaller buffer
     if (begin == end) begin = end = 0;
     if (filled && end == 0 && buffer.size() < bulk_buffer)  // bytes arrive faster than they are read
       buffer.resize(std::min({buffer.size() * 4, bulk_buffer, std::max(buffer_max, first_buffer)}));
@@ -270,7 +270,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
 
   // Sends `data` after the queued output. The part that the kernel accepts is not copied.
   void send_through(std::string_view data) {
-    if (waiting_to_write || broken || write_failed || tls) {
+    if (!may_send() || tls) {
       output.append(data);
       return;
     }
@@ -293,7 +293,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
 
   void send_through(Pipe& pipe, std::size_t bytes) {
     const std::size_t after = pipe.size() - bytes;
-    const bool free = !waiting_to_write && !broken && !write_failed && !tls;
+    const bool free = may_send() && !tls;
     if (free && written < output.size()) {
       const auto count = ::send(descriptor(), output.data() + written, output.size() - written,
                                 MSG_NOSIGNAL | MSG_DONTWAIT | MSG_MORE);
@@ -309,10 +309,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
   }
 
   void wait_writable(std::string& bytes) {
-    if (written > 0) {
-      bytes.erase(0, written);
-      written = 0;
-    }
+    bytes.erase(0, std::exchange(written, 0));
     waiting_to_write = was_blocked = true;
     await_writable();
   }
@@ -324,7 +321,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
 
   boost::asio::io_context& io;
   StreamEvents* events;         // nullptr once the Stream is gone; events that still come do nothing
-  security::TlsSessionPtr tls;  // none: plain
+  security::TlsSessionPtr tls;  // null for a plain connection
   bool local = false;           // a unix socket, which has no acknowledgements
   bool broken = false;
 };
@@ -337,7 +334,7 @@ Stream::Stream(Socket socket, StreamEvents& events, std::size_t buffer_max, secu
 
 Stream::Stream(boost::asio::io_context& io, Released from, StreamEvents& events, std::size_t buffer_max)
     : state_(std::make_shared<State>(io, from.fd, events, buffer_max, std::move(from.tls))) {
-  if (const auto refused = state_->watch())  // only this connection ends; it may be one of many
+  if (const auto refused = state_->watch())  // if epoll refuses the socket, only this connection fails
     boost::asio::post(state_->io, [state = state_, refused] { state->fail(refused); });
   state_->buffer.assign(from.bytes.begin(), from.bytes.end());
   state_->end = from.bytes.size();
@@ -367,9 +364,6 @@ void Stream::read() {
 void Stream::pause() {
   state_->wanted = false;
 }
-bool Stream::reading() const {
-  return state_->wanted;
-}
 
 std::string_view Stream::buffered() const {
   return {state_->buffer.data() + state_->begin, state_->unread()};
@@ -389,12 +383,11 @@ void Stream::shrink(std::size_t above) {
   state_->begin = state_->end = 0;
 }
 
-// The kernel resets the option by itself (tcp(7)). While more bytes are available than were read, it sends
-// acknowledgements anyway.
+// TCP_QUICKACK is set each time, because the kernel resets it (tcp(7)). It is not needed after a read that
+// filled the buffer: while more bytes are waiting, the kernel sends acknowledgements anyway.
 void Stream::expect_more() {
   if (state_->filled || state_->local) return;
-  const int on = 1;
-  state_->local = ::setsockopt(state_->descriptor(), IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on) != 0;
+  state_->local = !set_option(state_->descriptor(), IPPROTO_TCP, TCP_QUICKACK, 1);
 }
 
 void Stream::feed(std::string_view bytes) {
@@ -484,7 +477,7 @@ Stream::Released Stream::release() {
 
 void SendBatch::add(Stream& stream) {
   Stream::State& state = *stream.state_;
-  if (state.poller.uring() == nullptr || state.waiting_to_write || state.broken || state.write_failed) return;
+  if (state.poller.uring() == nullptr || !state.may_send()) return;
   if (state.tls) state.seal();
   const auto bytes = std::string_view(state.tls ? state.sealed : state.output).substr(state.written);
   if (bytes.empty()) return;
@@ -493,7 +486,7 @@ void SendBatch::add(Stream& stream) {
 }
 
 void SendBatch::send() {
-  if (sends_.size() > 1) streams_.front()->poller.uring()->send(sends_);  // for one, send(2) is cheaper
+  if (sends_.size() > 1) streams_.front()->poller.uring()->send(sends_);  // send(2) is cheaper for just one
   for (std::size_t i = 0; i < sends_.size(); ++i) streams_[i]->written += sends_[i].sent;
   streams_.clear();
   sends_.clear();

@@ -62,14 +62,13 @@ class Stream {
   // if everything has been consumed.
   void read();
   void pause();  // bytes stay in the kernel, which applies backpressure to the peer
-  [[nodiscard]] bool reading() const;
 
   [[nodiscard]] std::string_view buffered() const;
   void consume(std::size_t bytes);
   // Acknowledges at once what has been read of an incomplete message. A sender that writes a message in
   // pieces waits for that (Nagle's algorithm), and the kernel would delay it by 40 ms.
   void expect_more();
-  // Frees the buffers that are empty and larger than this. For connections that are idle most of the
+  // Frees the buffers that are empty and larger than `above` bytes. For connections that are idle most of the
   // time.
   void shrink(std::size_t above);
   // Puts bytes that were already read from the socket in front of the unread input.
@@ -86,9 +85,9 @@ class Stream {
   // Sends `data` after what is queued; only what the kernel does not take is copied. For long pieces. Errors
   // of the connection are reported by flush(), which must follow.
   void send_through(std::string_view data);
-  void send_through(Pipe&, std::size_t bytes);  // the same with bytes from a pipe
-  void end_output();                            // FIN when everything has been written
-  void abort();                                 // RST, so the peer cannot mistake its input for complete
+  void send_through(Pipe&, std::size_t bytes);  // like the above, but takes the bytes from a pipe
+  void end_output();                            // sends FIN once all output has been written
+  void abort();                                 // sends RST, so the peer cannot take its input as complete
   [[nodiscard]] bool half_closed() const;       // no input follows what is buffered
 
   [[nodiscard]] std::string local_host() const;           // the address of this end, without the port
@@ -108,7 +107,7 @@ class Stream {
 // must follow: it sends what is left and reports errors.
 class SendBatch {
  public:
-  void add(Stream&);  // once; the stream must not change until send()
+  void add(Stream&);  // add each stream only once, and do not change it until send()
   void send();
 
  private:

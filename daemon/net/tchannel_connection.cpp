@@ -56,7 +56,7 @@ void TchannelConnection::begin(Stage stage) {
   stage_ = stage;
   timer_.after(options_.init_time);
   if (stage == Stage::awaiting_init_req)
-    stream_->close_with_process();  // a caller's next call can go elsewhere
+    stream_->close_with_process();  // if this process is killed, callers notice at once and go elsewhere
   stream_->read();
 }
 
@@ -91,7 +91,7 @@ void TchannelConnection::on_bytes() {
   if (left_ == 0) stream_->shrink(options_.idle_buffer_bytes);
 }
 
-// False: nothing more can be taken now.
+// Handles the next buffered frame. Returns false if no further frame can be handled now.
 bool TchannelConnection::take_frame() {
   const std::string_view bytes = stream_->buffered();
   if (in_handshake() && init_too_large(bytes)) {
@@ -114,7 +114,7 @@ bool TchannelConnection::take_frame() {
   return true;
 }
 
-// False: there is no room for it now.
+// Dispatches a frame by its type. Returns false if the owner cannot take the frame now.
 bool TchannelConnection::on_frame(const FrameView& frame) {
   if (stage_ != Stage::open) {
     if (frame.type == FrameType::error && stage_ == Stage::awaiting_init_res)
@@ -132,7 +132,7 @@ bool TchannelConnection::on_frame(const FrameView& frame) {
     case FrameType::ping_req: return events_.on_frame(frame);
     case FrameType::error: on_error_frame(frame); return true;
     case FrameType::claim:     // a hint that is of no use here (spec A.6)
-    case FrameType::ping_res:  // a ping needs only on_heard(), which has been called
+    case FrameType::ping_res:  // only shows that the peer is alive, which on_heard() has reported
       return true;
     case FrameType::init_req:
     case FrameType::init_res: break_off(frame.id, "a second init frame"); return true;
@@ -162,10 +162,6 @@ void TchannelConnection::resume() {
 }
 
 // --- output
-
-std::size_t TchannelConnection::backlog() const {
-  return out_.size() + (stream_ ? stream_->backlog() : 0);
-}
 
 void TchannelConnection::answer_ping(std::uint32_t id) {
   tchannel::write_ping(out_, FrameType::ping_res, id);
@@ -242,7 +238,7 @@ void TchannelConnection::hang_up(std::uint32_t id, const std::string& why) {
 void TchannelConnection::break_off(std::uint32_t id, const std::string& why) {
   if (stage_ >= Stage::leaving || !stream_) return;
   const CallFailure failure{Errc::connection_lost, "the peer broke the protocol: " + why, is_open()};
-  hang_up(id, why);  // first: the calls must not write any more
+  hang_up(id, why);  // comes first, so that the callbacks below cannot write any more
   events_.on_misbehaved(why);
   events_.on_broken_off(failure);
 }
@@ -275,7 +271,7 @@ void TchannelConnection::on_broken(boost::system::error_code error) {
   using security::TlsErrc;
   if (error.category() != security::tls_category())
     return close({Errc::connection_lost, error.message(), is_open()});
-  // A peer that only closes the connection may be the proxy of a container that is not running yet.
+  // A mere close is no rejection: the peer may be the proxy of a container that is not running yet.
   const bool hung_up = error == TlsErrc::closed || error == TlsErrc::too_slow;
   const Errc code = error == TlsErrc::oneself ? Errc::oneself
                     : hung_up || is_open()    ? Errc::connection_lost
@@ -285,15 +281,11 @@ void TchannelConnection::on_broken(boost::system::error_code error) {
   close({code, why, is_open()});
 }
 
-// --- who is there
+// --- the peer's identity
 
 const std::vector<std::string>& TchannelConnection::peer_names() const {
   static const std::vector<std::string> none;
   return stream_ && stream_->tls() != nullptr ? stream_->tls()->peer_names() : none;
-}
-
-std::string TchannelConnection::local_host() const {
-  return stream_ ? stream_->local_host() : std::string();
 }
 
 }  // namespace ringside::net

@@ -14,7 +14,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "daemon/base/address.hpp"
@@ -38,21 +37,21 @@ struct CallFailure {
 
 class TchannelEvents {
  public:
-  [[nodiscard]] virtual TchannelSelf introduction() const = 0;  // for the init frame
+  [[nodiscard]] virtual TchannelSelf introduction() const = 0;  // what this side's init frame says
   virtual void on_connected(int /*fd*/) {}                      // after dial(): to set socket options
   virtual void on_open(TchannelIdentity&&) = 0;                 // the handshake is complete
-  virtual void on_heard(std::size_t bytes) = 0;                 // that many bytes have been read
-  // Delivers a frame of a call, a cancel or a ping req. Return false if there is no room for it: it is
+  virtual void on_heard(std::size_t bytes) = 0;                 // `bytes` new bytes have been read
+  // Delivers a frame of a call, a cancel or a ping req. Return false if it cannot be taken now: it is
   // delivered again after resume(), and nothing else is read before it.
   [[nodiscard]] virtual bool on_frame(const tchannel::FrameView&) = 0;
-  virtual void on_error(const tchannel::FrameView&, const tchannel::Error&) = 0;  // ends one call
+  virtual void on_error(const tchannel::FrameView&, const tchannel::Error&) = 0;  // one call has failed
   virtual void on_peer_drains() = 0;  // open calls go on, new ones need another connection
   virtual void on_misbehaved(const std::string& /*what*/) {}  // the peer broke a rule
   virtual void wants_flush() = 0;                             // call flush() soon
   virtual void on_written() = 0;                              // nothing is queued any more
   [[nodiscard]] virtual bool unused() const = 0;              // no call is open in either direction
   virtual void on_broken_off(const CallFailure&) = 0;         // no call can continue; on_closed() follows
-  virtual void on_closed(const CallFailure&) = 0;             // once, and no event after it
+  virtual void on_closed(const CallFailure&) = 0;             // called once; no event follows
 
  protected:
   ~TchannelEvents() = default;
@@ -61,7 +60,7 @@ class TchannelEvents {
 class TchannelConnection final : public StreamEvents {
  public:
   struct Options {
-    Duration init_time = limits::tchannel_init_time;  // for the handshake
+    Duration init_time = limits::tchannel_init_time;  // timeout of the handshake
     // A peer that reads none of its queued output for this long is disconnected.
     Duration stall_time = limits::relay_stall_time;
     // A larger input buffer is freed when it is empty: for connections that are idle most of the time.
@@ -77,9 +76,10 @@ class TchannelConnection final : public StreamEvents {
 
   [[nodiscard]] std::string& out() { return out_; }  // append whole frames, then events.wants_flush()
   void flush();
-  [[nodiscard]] std::size_t backlog() const;  // bytes that the kernel has not taken yet
+  // Bytes that the kernel has not taken yet.
+  [[nodiscard]] std::size_t backlog() const { return out_.size() + (stream_ ? stream_->backlog() : 0); }
   void answer_ping(std::uint32_t id);
-  void resume();  // there may be room for the frame that on_frame() refused
+  void resume();  // delivers the frame that on_frame() refused again, and continues reading
   // The next id for a call or a ping. Ids wrap around; one that is in `open` is skipped.
   template <class Calls>
   [[nodiscard]] std::uint32_t take_id(const Calls& open) {
@@ -96,7 +96,7 @@ class TchannelConnection final : public StreamEvents {
   void retire();
   void leave();  // writes the queued output, closes this half and waits briefly for the peer's EOF
   void close(CallFailure);
-  // Sends a fatal error on that id, then leaves.
+  // Sends a fatal error frame with this id, then ends the connection as leave() does.
   void hang_up(std::uint32_t id, const std::string& why);
   // Like hang_up(), for a protocol violation by the peer. on_misbehaved() and on_broken_off() follow.
   void break_off(std::uint32_t id, const std::string& why);
@@ -106,18 +106,19 @@ class TchannelConnection final : public StreamEvents {
   [[nodiscard]] bool in_handshake() const {
     return stage_ == Stage::awaiting_init_req || stage_ == Stage::awaiting_init_res;
   }
-  [[nodiscard]] bool ending() const { return ending_; }  // by drain() or retire()
+  [[nodiscard]] bool ending() const { return ending_; }  // drain() or retire() was called
   [[nodiscard]] bool takes_calls() const { return stage_ <= Stage::open && !ending_; }
   [[nodiscard]] bool secured() const { return tls_ != nullptr || (stream_ && stream_->tls() != nullptr); }
   // The names in the peer's certificate; empty without one.
   [[nodiscard]] const std::vector<std::string>& peer_names() const;
-  [[nodiscard]] std::string local_host() const;  // this end's address, without the port; empty: not connected
+  // This end's address, without the port; empty: not connected.
+  [[nodiscard]] std::string local_host() const { return stream_ ? stream_->local_host() : std::string(); }
 
  private:
   enum class Stage : std::uint8_t {
     connecting,
     awaiting_init_res,  // dialled; init req has been sent
-    awaiting_init_req,  // accepted
+    awaiting_init_req,  // accepted; the peer's init req has not arrived yet
     open,
     leaving,  // input is dropped; closes when the peer has closed its half
     closed,
@@ -147,13 +148,13 @@ class TchannelConnection final : public StreamEvents {
   std::uint32_t next_id_ = 1;
 
   std::optional<Connector> connector_;
-  security::TlsSessionPtr tls_;  // until the connection is established
+  security::TlsSessionPtr tls_;  // held here until stream_ is created and takes it
   std::optional<Stream> stream_;
   std::string out_;
   std::size_t left_ = 0;      // unconsumed input at the end of the last on_bytes()
   std::uint64_t passed_ = 0;  // output given to the stream so far
   std::uint64_t taken_ = 0;   // the part of passed_ that the kernel had taken when the stall timer was set
-  Timer timer_;               // for the handshake, then for leaving
+  Timer timer_;               // timeout for the handshake, later for the peer's EOF after leave()
   Timer stall_timer_;         // runs while output is queued
 };
 

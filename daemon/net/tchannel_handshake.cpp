@@ -12,9 +12,9 @@ constexpr std::string_view cluster_header = "ringside_cluster";
 constexpr std::string_view app_header = "ringside_app";
 constexpr std::string_view member_header = "ringside_member";
 constexpr std::string_view instance_header = "ringside_instance";
-constexpr int hops_max = 8;  // the range of forward.max_hops
+constexpr int hops_max = 8;  // the highest value that forward.max_hops allows
 
-// Peers that do not listen say 0.0.0.0:0; whatever is not ip:port cannot be dialled either.
+// Returns `host_port` if it can be dialled, else an empty string. Peers that do not listen say 0.0.0.0:0.
 std::string dialable(std::string_view host_port) {
   const auto address = parse_address(host_port);
   if (!address || address->is_unix() || address->port == 0 || address->is_wildcard()) return {};
@@ -50,18 +50,16 @@ Result<TchannelIdentity, std::string> judge_init(std::span<const std::uint8_t> p
   if (!init) return "malformed init: " + text_of(init.error());
   if (init->version < oldest_version)
     return "unsupported protocol version " + std::to_string(init->version) + ", expected 2";
-  const auto host_port = tchannel::find(init->headers, "host_port");
-  if (host_port.empty()) return std::string("header host_port is required");
+  const auto header = [&](std::string_view name) { return std::string(tchannel::find(init->headers, name)); };
+  if (header("host_port").empty()) return std::string("header host_port is required");
   TchannelIdentity identity;
-  identity.host_port = dialable(host_port);
-  identity.process_name = tchannel::find(init->headers, "process_name");
-  identity.language = tchannel::find(init->headers, "tchannel_language");
-  identity.ringside_version = tchannel::find(init->headers, "ringside_version");
-  identity.cluster = {std::string(tchannel::find(init->headers, cluster_header)),
-                      std::string(tchannel::find(init->headers, app_header)),
-                      std::string(tchannel::find(init->headers, member_header))};
-  identity.instance = tchannel::find(init->headers, instance_header);
-  if (const auto hop = tchannel::find(init->headers, hop_header); !hop.empty()) {
+  identity.host_port = dialable(header("host_port"));
+  identity.process_name = header("process_name");
+  identity.language = header("tchannel_language");
+  identity.ringside_version = header("ringside_version");
+  identity.cluster = {header(cluster_header), header(app_header), header(member_header)};
+  identity.instance = header(instance_header);
+  if (const auto hop = header(hop_header); !hop.empty()) {
     const auto number = parse_integer(hop);
     if (!number || *number < 1 || *number > hops_max)
       return "header " + std::string(hop_header) + " is not a number from 1 to " + std::to_string(hops_max);

@@ -23,7 +23,7 @@ struct TchannelSelf {
   std::string process_name;  // ringside[pid]
   std::string version;       // this node's version
   int hop = 0;
-  ClusterId cluster{};     // this node's cluster; sent only to members, like the next field
+  ClusterId cluster{};     // this node's cluster; `cluster` and `instance` are sent only to members
   std::string instance{};  // distinguishes this process from any other that announces the same address
 };
 [[nodiscard]] tchannel::Init make_init(const TchannelSelf&);
@@ -35,16 +35,16 @@ struct TchannelIdentity {
   std::string language;
   std::string ringside_version;  // only a ringside announces one
   int hop = 0;
-  ClusterId cluster{};   // likewise
-  std::string instance;  // likewise; empty: an older ringside, or not a ringside
+  ClusterId cluster{};   // the peer's cluster; only a ringside announces one
+  std::string instance;  // identifies the peer's process; empty: an older ringside, or not a ringside
   // Not from the init message: whether this node dialled, and the connection's remote address.
   bool dialled = false;
   std::string remote;
 };
-// The error is what to tell the peer before hanging up.
+// Validates an init message and returns the peer's identity, or the error to send before disconnecting.
 [[nodiscard]] Result<TchannelIdentity, std::string> judge_init(std::span<const std::uint8_t> payload);
 
-// "bad value at byte 12"
+// Describes a parse error, for example "bad value at byte 12".
 [[nodiscard]] std::string text_of(const wire::WireError&);
 
 // True if the first two bytes of a connection announce a frame that is too long for an init frame, so the

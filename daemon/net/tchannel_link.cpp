@@ -1,10 +1,9 @@
-// Calls of this process and their responses, and the output with its two lanes. Calls for other services are
-// in tchannel_link_foreign.cpp.
+// Calls of this process and their responses, and the output queues for gossip and app frames. Calls for other
+// services are passed on.
 #include "daemon/net/tchannel_link.hpp"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <sys/socket.h>
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
@@ -12,6 +11,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "proto/ringpop/codec.hpp"
 #include "proto/tchannel/call_frames.hpp"
 
 namespace ringside::net {
@@ -22,22 +22,14 @@ using tchannel::ErrorCode;
 using tchannel::FrameType;
 using tchannel::FrameView;
 
-constexpr std::size_t idle_buffer_bytes = 4 * 1024;  // thousands of links wait for the next ping
+constexpr std::size_t idle_buffer_bytes = 4 * 1024;  // small, because thousands of links are idle
 constexpr int unacknowledged_ms = 10'000;
 constexpr int unsent_bytes = 128 * 1024;
-constexpr std::size_t app_piece_bytes = 64 * 1024;  // at least one frame
+constexpr std::size_t app_piece_bytes = 64 * 1024;  // most app bytes per flush, but at least one frame
 
-// The peer refused the call before it ran anything (spec A.6).
+// Whether the error code means that the peer refused the call before it ran anything (spec A.6).
 bool is_surely_not_executed(ErrorCode code) {
   return code == ErrorCode::busy || code == ErrorCode::declined || code == ErrorCode::bad_request;
-}
-
-void tune_for_gossip(int fd) {
-  // A host that vanished acknowledges nothing. Without a limit the kernel would go on for a quarter of an
-  // hour, and calls would still be put on this connection after the host is back.
-  ::setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &unacknowledged_ms, sizeof unacknowledged_ms);
-  // Bytes in the kernel cannot be overtaken, so a ping behind a large body would wait for all of it.
-  ::setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof unsent_bytes);
 }
 
 }  // namespace
@@ -68,11 +60,15 @@ void TchannelLink::dial(const Address& to, security::TlsSessionPtr tls) {
 }
 
 void TchannelLink::on_connected(int fd) {
-  tune_for_gossip(fd);
+  // A host that vanished acknowledges nothing. Without a limit the kernel would go on for a quarter of an
+  // hour, and calls would still be put on this connection after the host is back.
+  set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, unacknowledged_ms);
+  // Keeps few unsent bytes in the kernel: a ping cannot overtake them and would wait behind a large body.
+  set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, unsent_bytes);
 }
 
 void TchannelLink::adopt(Stream::Released accepted) {
-  tune_for_gossip(accepted.fd);
+  on_connected(accepted.fd);
   connection_.adopt(std::move(accepted));
 }
 
@@ -119,7 +115,8 @@ void TchannelLink::turn_away(const std::string& why) {
 void TchannelLink::on_broken_off(const CallFailure& failure) {
   idle_timer_.cancel();
   served_.drop_all();
-  fail_all(failure);
+  for (auto& [id, call] : std::exchange(outbound_, {}))
+    call.done(CallFailure{failure.code, failure.message, !call.unsent});
 }
 
 void TchannelLink::on_closed(const CallFailure& failure) {
@@ -145,8 +142,8 @@ bool TchannelLink::on_frame(const FrameView& frame) {
     case FrameType::ping_res:
     case FrameType::error: break;  // handled by the connection
   }
-  return true;  // gossip must not wait: a peer that sends too fast is refused, its frames are never left
-                // unread
+  // Gossip must not wait: a peer that sends too fast is refused, its frames are never left unread.
+  return true;
 }
 
 // --- the peer's calls
@@ -182,16 +179,96 @@ void TchannelLink::write_answer(std::uint32_t id, const AnswerStyle& style, Call
   wants_flush();
 }
 
+// --- foreign calls
+//
+// Calls on a link that are for this node's app. A Ringpop peer that considers this node the owner sends them
+// over its gossip connection. Their frames are passed to a worker unchanged, and the response frames return
+// the same way. Gossip must not wait for them, so a peer that sends too fast is refused; its frames are never
+// left unread.
+
+bool TchannelLink::is_foreign(const FrameView& frame) const {
+  if (frame.type != FrameType::call_req) return foreign_.contains(frame.id);
+  if (!events_.takes_foreign()) return false;
+  const auto head = tchannel::parse_request_head(frame.payload);
+  return head && head->service != ringpop::service &&
+         head->service != ringside_service;  // the assembler reports a malformed head
+}
+
+void TchannelLink::on_foreign(const FrameView& frame) {
+  if (frame.type == FrameType::cancel) {
+    if (!foreign_.at(frame.id).answered) hand_on(tchannel::bytes_of(frame));
+    foreign_.erase(frame.id);
+    return flush_if_ending();
+  }
+  const auto more = tchannel::parse_more(frame.payload);
+  if (!more) return break_off(frame.id, "malformed call: " + text_of(more.error()));
+  auto& call = foreign_[frame.id];
+  call.asked = !*more;
+  if (call.answered) {
+    if (call.asked) foreign_.erase(frame.id);
+    return flush_if_ending();
+  }
+  if (frame.type == FrameType::call_req && connection_.ending())
+    return refuse_foreign(frame.id, ErrorCode::declined, "the connection is draining");
+  if (foreign_.size() > 2 * options_->in_flight)  // the peer keeps starting calls despite refusals
+    return break_off(frame.id, "too many half-sent calls");
+  if (foreign_.size() > options_->in_flight)
+    return refuse_foreign(frame.id, ErrorCode::busy, "too many open calls");
+  if (foreign_held_ + frame.size > limits::tchannel_foreign_bytes)
+    return refuse_foreign(frame.id, ErrorCode::busy, "too much of the calls on this connection is under way");
+  hand_on(tchannel::bytes_of(frame));
+}
+
+void TchannelLink::hand_on(std::string_view frame) {
+  foreign_held_ += frame.size();
+  events_.on_foreign_frame(*this, frame);
+}
+
+// The worker may already have frames of the call, so it gets a cancel, as if the caller had given up.
+void TchannelLink::refuse_foreign(std::uint32_t id, ErrorCode code, const std::string& message) {
+  tchannel::write(connection_.out(), id, tchannel::Error{code, {}, message});
+  wants_flush();
+  std::string cancel;
+  tchannel::write(cancel, id, tchannel::Cancel{0, {}, message});
+  hand_on(cancel);
+  auto& call = foreign_.at(id);
+  call.answered = true;
+  if (call.asked) foreign_.erase(id);
+}
+
+void TchannelLink::answer_foreign(std::string_view frames, std::size_t taken) {
+  if (!is_open()) return;
+  foreign_held_ -= std::min(foreign_held_, taken);
+  while (!frames.empty()) {
+    const auto step =
+        tchannel::next_frame({reinterpret_cast<const std::uint8_t*>(frames.data()), frames.size()});
+    const auto& frame = std::get<FrameView>(step);  // cannot fail: a worker of this process wrote the frame
+    const auto found = foreign_.find(frame.id);
+    if (found != foreign_.end() && !found->second.answered) {
+      app_out_.append(frames.substr(0, frame.size));
+      foreign_unwritten_ += frame.size;
+      found->second.answered = frame.type == FrameType::error || !*tchannel::parse_more(frame.payload);
+      if (found->second.answered && found->second.asked) foreign_.erase(found);
+    } else {
+      events_.on_foreign_written(*this, frame.size);  // the call has already ended
+    }
+    frames.remove_prefix(frame.size);
+  }
+  wants_flush();
+}
+
 // --- calls of this process
 
 void TchannelLink::call(tchannel::CallRequest request, Instant deadline, CallDone done, Lane lane) {
-  if (!takes_calls())
-    return fail_later(std::move(done), {Errc::connection_lost, "the connection takes no more calls"});
+  const auto fail = [&](Errc code, const char* why) {
+    boost::asio::post(io_, [done = std::move(done), code, why] { done(CallFailure{code, why}); });
+  };
+  if (!takes_calls()) return fail(Errc::connection_lost, "the connection takes no more calls");
   if (outbound_.size() >= options_->in_flight)
-    return fail_later(std::move(done), {Errc::too_large, "too many open calls on one connection"});
+    return fail(Errc::too_large, "too many open calls on one connection");
   if (connection_.backlog() + app_bytes() > options_->write_bytes ||
       (lane == Lane::app && app_bytes() + request.arg3.size() > options_->app_bytes))
-    return fail_later(std::move(done), {Errc::too_large, "the peer does not read: too much is queued"});
+    return fail(Errc::too_large, "the peer does not read: too much is queued");
   const std::uint32_t id = connection_.take_id(outbound_);
   Outbound& call =
       outbound_.try_emplace(id, timers_, [this, id] { on_late(id); }, std::move(done), lane).first->second;
@@ -241,15 +318,6 @@ void TchannelLink::finish(std::uint32_t id, CallResult result) {
   call.mapped().done(std::move(result));
 }
 
-void TchannelLink::fail_all(const CallFailure& failure) {
-  for (auto& [id, call] : std::exchange(outbound_, {}))
-    call.done(CallFailure{failure.code, failure.message, !call.unsent});
-}
-
-void TchannelLink::fail_later(CallDone done, CallFailure failure) {
-  boost::asio::post(io_, [done = std::move(done), failure = std::move(failure)] { done(failure); });
-}
-
 // --- output
 
 void TchannelLink::wants_flush() {
@@ -259,7 +327,7 @@ void TchannelLink::wants_flush() {
   });
 }
 
-// A draining connection closes when its last call ends.
+// Call when a call ends: a draining connection closes in the flush after its last call.
 void TchannelLink::flush_if_ending() {
   if (connection_.ending()) wants_flush();
 }

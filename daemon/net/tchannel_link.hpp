@@ -29,7 +29,7 @@ using CallDone = std::function<void(CallResult)>;  // called exactly once
 
 struct TchannelOptions : TchannelSelf, CallLimits {
   std::size_t write_bytes = limits::tchannel_write_bytes;
-  std::size_t app_bytes = limits::tchannel_app_bytes;  // for the app lane alone
+  std::size_t app_bytes = limits::tchannel_app_bytes;  // most queued bytes of app frames
   Duration connect_time = limits::peer_connect_time;
   Duration init_time = limits::tchannel_init_time;
   Duration idle_time = limits::idle_time;
@@ -40,14 +40,14 @@ class TchannelLink;
 class TchannelLinkEvents {
  public:
   virtual void on_opened(TchannelLink&) = 0;  // the handshake is complete: identity() is known
-  virtual void on_closed(TchannelLink&) = 0;  // once, and no event after it
+  virtual void on_closed(TchannelLink&) = 0;  // called once; no event follows
   virtual void on_call(IncomingCall&&) = 0;
   virtual void on_misbehaved(TchannelLink&, const std::string& what) = 0;  // the peer broke a rule
   // True: a call for a service other than this process's own is not assembled. Its frames are passed on, and
   // answer_foreign() sends the response. False: every call is for this process.
   [[nodiscard]] virtual bool takes_foreign() const { return false; }
   virtual void on_foreign_frame(TchannelLink&, std::string_view /*frame*/) {}
-  virtual void on_foreign_written(TchannelLink&, std::size_t /*bytes*/) {}  // of responses to foreign calls
+  virtual void on_foreign_written(TchannelLink&, std::size_t /*bytes*/) {}  // response bytes written
 
  protected:
   ~TchannelLinkEvents() = default;
@@ -69,7 +69,7 @@ class TchannelLink final : public TchannelEvents,
   void call(tchannel::CallRequest, Instant deadline, CallDone, Lane = Lane::gossip);
   void drain(const std::string& why);  // no new calls in either direction; closes when the open ones are done
   void turn_away(const std::string& why);  // tells the peer, then disconnects
-  void close(CallFailure failure) { connection_.close(std::move(failure)); }  // open calls fail with it
+  void close(CallFailure failure) { connection_.close(std::move(failure)); }  // fails the open calls
   // Sends the response frames of foreign calls. `taken`: bytes of foreign frames that were passed on and are
   // no longer held.
   void answer_foreign(std::string_view frames, std::size_t taken);
@@ -97,12 +97,12 @@ class TchannelLink final : public TchannelEvents,
     Outbound(Timers& timers, std::function<void()> late, CallDone on_done, Lane which)
         : done(std::move(on_done)), timer(timers, std::move(late)), lane(which) {}
     CallDone done;
-    Timer timer;  // until its deadline
+    Timer timer;  // fires at the call's deadline
     Instant sent = Clock::now();
     Lane lane;
-    std::optional<tchannel::CallRequest> unsent{};  // until the link is open
+    std::optional<tchannel::CallRequest> unsent{};  // holds the request until the link is open
   };
-  struct Foreign {          // erased when both are true
+  struct Foreign {          // a call that is passed on to a worker; erased when both flags are true
     bool asked = false;     // the last frame of the request has arrived
     bool answered = false;  // the last frame of the response has arrived; further request frames are dropped
   };
@@ -129,8 +129,6 @@ class TchannelLink final : public TchannelEvents,
   void on_cancel(const tchannel::FrameView&);
   void send(std::uint32_t id, Outbound&, tchannel::CallRequest);
   void finish(std::uint32_t id, CallResult);
-  void fail_all(const CallFailure&);
-  void fail_later(CallDone, CallFailure);
   void on_late(std::uint32_t id);
   void on_idle();
   [[nodiscard]] Duration idle_time() const;
@@ -138,7 +136,7 @@ class TchannelLink final : public TchannelEvents,
   [[nodiscard]] bool is_foreign(const tchannel::FrameView&) const;
   void on_foreign(const tchannel::FrameView&);
   void refuse_foreign(std::uint32_t id, tchannel::ErrorCode, const std::string& message);
-  void hand_on(const tchannel::FrameView&);
+  void hand_on(std::string_view frame);
 
   void flush();
   void flush_if_ending();
@@ -164,10 +162,10 @@ class TchannelLink final : public TchannelEvents,
   ServedCalls served_;
   std::map<std::uint32_t, Foreign> foreign_;
   std::size_t foreign_held_ = 0;       // bytes of frames that were handed on and are held by the worker
-  std::size_t foreign_unwritten_ = 0;  // bytes of responses to them in app_out_
-  std::size_t foreign_writing_ = 0;    // bytes of such responses on their way to the kernel
-  std::string
-      app_out_;  // whole frames that wait until nothing else is queued; those before app_taken_ are sent
+  std::size_t foreign_unwritten_ = 0;  // bytes of responses to foreign calls that wait in app_out_
+  std::size_t foreign_writing_ = 0;    // bytes of responses to foreign calls that wait in connection_
+  // App frames, which wait until no other output is queued. The first app_taken_ bytes have been passed on.
+  std::string app_out_;
   std::size_t app_taken_ = 0;
 };
 

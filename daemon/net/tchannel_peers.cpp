@@ -8,7 +8,6 @@
 #include <map>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "daemon/base/address.hpp"
 
@@ -27,7 +26,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   struct Entry {
     LinkPtr link;
     std::uint64_t number;
-    bool tunnelled = false;  // a worker knows of it
+    bool tunnelled = false;  // a worker has got foreign calls from this link and must be told when it closes
   };
 
   [[nodiscard]] TchannelLink* find(const std::string& address, Over over = Over::any,
@@ -44,8 +43,6 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     }
     return opening;
   }
-
-  [[nodiscard]] std::size_t dialled_links() const { return links.size() - accepted_links; }
 
   // Drains the connection that has been idle longest; in a large cluster most wait minutes for the next ping.
   // Returns false if all are in use.
@@ -64,7 +61,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   Result<TchannelLink*, CallFailure> dial(const std::string& address, const security::Tls* tls) {
     const auto to = dialable(address);
     if (!to) return CallFailure{Errc::bad_message, "'" + address + "' is not an ip:port that can be dialled"};
-    if (dialled_links() >= connections_max && !make_room())
+    if (links.size() - accepted_links >= connections_max && !make_room())
       return CallFailure{Errc::too_large,
                          "too many open connections (" + std::to_string(connections_max) + ")"};
     TchannelLink& link = add(address, address);
@@ -88,7 +85,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     return *link;
   }
 
-  // The link may still be in use further up the stack.
+  // Destroys the link from the event loop, because it may still be in use further up the stack.
   void destroy_later(LinkPtr link) {
     ended.push_back(std::move(link));
     boost::asio::post(io, [weak = weak_from_this()] {
@@ -96,7 +93,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     });
   }
 
-  // --- what links tell
+  // --- events of the links
 
   void on_call(IncomingCall&& call) override {
     if (!closed) events.call(std::move(call));
@@ -116,7 +113,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
 
   void tunnel(TchannelLink& link, TunnelNews news) {
     const auto found = links.find(&link);
-    if (found == links.end()) return;  // the link of identify()
+    if (found == links.end()) return;  // the link of identify() is not in `links`
     found->second.tunnelled = true;
     news.connection = found->second.number;
     news.answer = [&context = io, weak = link.weak_from_this()](std::string frames, std::size_t taken) {
@@ -163,16 +160,6 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
 
   // --- who a peer is
 
-  // Uses a separate connection, only for the handshake.
-  void identify(const std::string& address, const Identified& done) {
-    const auto to = dialable(address);
-    if (!to || identifying) return;
-    identified = done;
-    identifying = std::make_shared<TchannelLink>(io, timers, *this, options, address, address);
-    const auto* tls = security.dials_with();
-    identifying->dial(*to, tls == nullptr ? nullptr : tls->dial(security::Protocol::gossip, ""));
-  }
-
   void on_identified(TchannelLink& link) {
     const auto done = std::exchange(identified, nullptr);
     link.close({Errc::cancelled, "only the peer's identity was wanted"});
@@ -213,45 +200,56 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
 
   // --- calls
 
-  void call(const std::string& address, tchannel::CallRequest request, Instant deadline, CallDone done,
-            Lane lane, Over over, bool secured) {
-    if (closed) return;
-    auto guarded = [weak = weak_from_this(), done = std::move(done)](CallResult result) {
+  struct Call {
+    std::string address;
+    tchannel::CallRequest request;
+    Instant deadline;
+    CallDone done;
+    Lane lane = Lane::gossip;
+    Over over = Over::any;
+    bool secured = false;
+  };
+
+  // Wraps `done` so that it is not called after close().
+  CallDone guarded(CallDone done) {
+    return [weak = weak_from_this(), done = std::move(done)](CallResult result) {
       if (const auto self = weak.lock(); self && !self->closed) done(std::move(result));
     };
-    if (const Fault* fault = faults ? faults->of(address) : nullptr) {
-      const Instant arrives = fault->drop ? never : Clock::now() + fault->delay;
-      return call_late(address, std::move(request), arrives, deadline, std::move(guarded), lane, over,
-                       secured);
-    }
-    place(address, std::move(request), deadline, std::move(guarded), lane, over, secured);
   }
 
-  // A call that would arrive after its deadline fails with a timeout at the deadline.
-  void call_late(const std::string& address, tchannel::CallRequest request, Instant arrives, Instant deadline,
-                 CallDone done, Lane lane, Over over, bool secured) {
+  void fail_later(CallDone done, CallFailure failure) {
+    boost::asio::post(io, [done = std::move(done), failure = std::move(failure)] { done(failure); });
+  }
+
+  void start(Call call) {
+    if (closed) return;
+    call.done = guarded(std::move(call.done));
+    const Fault* fault = faults ? faults->of(call.address) : nullptr;
+    if (fault == nullptr) return place(std::move(call));
+    // A call that would arrive after its deadline fails with a timeout at the deadline.
+    const Instant due = std::min(fault->drop ? never : Clock::now() + fault->delay, call.deadline);
     const std::uint64_t number = next_number++;
-    const auto fire = [this, number, address, request = std::move(request), arrives, deadline,
-                       done = std::move(done), lane, over, secured] {
+    const auto fire = [this, number, due, call = std::move(call)] {
       late.erase(number);
       if (closed) return;
-      if (arrives >= deadline) return done(CallFailure{Errc::timed_out, "lost on purpose (/v1/faults)"});
-      place(address, request, deadline, done, lane, over, secured);
+      if (due == call.deadline)
+        return call.done(CallFailure{Errc::timed_out, "lost on purpose (/v1/faults)"});
+      place(call);
     };
-    late.try_emplace(number, timers, fire).first->second.at(std::min(arrives, deadline));
+    late.try_emplace(number, timers, fire).first->second.at(due);
   }
 
-  void place(const std::string& address, tchannel::CallRequest request, Instant deadline, CallDone done,
-             Lane lane, Over over, bool secured) {
-    if (auto* const link = find(address, over, secured))
-      return link->call(std::move(request), deadline, std::move(done), lane);
-    const auto* tls = secured ? security.tls.get() : security.dials_with();
-    auto dialled =
-        secured && tls == nullptr
-            ? Result<TchannelLink*, CallFailure>(CallFailure{Errc::refused, "this member has no TLS"})
-            : dial(address, tls);
-    if (dialled) return (*dialled)->call(std::move(request), deadline, std::move(done), lane);
-    boost::asio::post(io, [done = std::move(done), failure = std::move(dialled).error()] { done(failure); });
+  void place(Call call) {
+    TchannelLink* link = find(call.address, call.over, call.secured);
+    if (link == nullptr) {
+      const auto* tls = call.secured ? security.tls.get() : security.dials_with();
+      if (call.secured && tls == nullptr)
+        return fail_later(call.done, {Errc::refused, "this member has no TLS"});
+      const auto dialled = dial(call.address, tls);
+      if (!dialled) return fail_later(call.done, dialled.error());
+      link = *dialled;
+    }
+    link->call(std::move(call.request), call.deadline, std::move(call.done), call.lane);
   }
 
   boost::asio::io_context& io;
@@ -269,31 +267,25 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   std::multimap<std::string, TchannelLink*> by_address;
   LinkPtr identifying;  // null: no identify() is in progress
   Identified identified;
-  std::vector<LinkPtr> ended;  // until nothing on the stack can use them
+  std::vector<LinkPtr> ended;  // closed links, kept until nothing on the stack can use them
 };
 
 TchannelPeers::TchannelPeers(boost::asio::io_context& io, TchannelOptions options,
                              std::size_t connections_max, Events events)
     : state_(std::make_shared<State>(io, std::move(options), connections_max, std::move(events))) {}
 
-TchannelPeers::~TchannelPeers() {
-  close();
-}
-
 void TchannelPeers::call(const std::string& address, tchannel::CallRequest request, Instant deadline,
                          CallDone done, Lane lane, Over over) {
-  state_->call(address, std::move(request), deadline, std::move(done), lane, over, false);
+  state_->start({address, std::move(request), deadline, std::move(done), lane, over});
 }
 
 void TchannelPeers::call_secured(const std::string& address, tchannel::CallRequest request, Instant deadline,
                                  CallDone done) {
-  state_->call(address, std::move(request), deadline, std::move(done), Lane::gossip, Over::any, true);
+  state_->start({address, std::move(request), deadline, std::move(done), Lane::gossip, Over::any, true});
 }
 
 void TchannelPeers::fail_later(CallDone done) {
-  boost::asio::post(state_->io, [weak = std::weak_ptr(state_), done = std::move(done)] {
-    if (const auto self = weak.lock(); self && !self->closed) done(CallFailure{Errc::cancelled, "not sent"});
-  });
+  state_->fail_later(state_->guarded(std::move(done)), {Errc::cancelled, "not sent"});
 }
 
 std::vector<std::string> TchannelPeers::peer_names(const std::string& address) const {
@@ -311,7 +303,7 @@ void TchannelPeers::meet(const std::string& address) {
   static_cast<void>(state_->dial(address, state_->security.dials_with()));
 }
 
-// Peers read the new identity when they connect again.
+// Drains all links, because peers learn the new identity only from the handshake of a new connection.
 void TchannelPeers::introduce(const std::string& host_port, const ClusterId& cluster) {
   auto options = *state_->options;
   if (options.host_port == host_port && options.cluster == cluster) return;
@@ -321,8 +313,15 @@ void TchannelPeers::introduce(const std::string& host_port, const ClusterId& clu
   for (const auto& [key, entry] : state_->links) entry.link->drain("this member has introduced itself anew");
 }
 
+// Uses a separate connection, only for the handshake.
 void TchannelPeers::identify(const std::string& address, const Identified& done) {
-  if (!state_->closed) state_->identify(address, done);
+  State& s = *state_;
+  const auto to = State::dialable(address);
+  if (s.closed || !to || s.identifying) return;
+  s.identified = done;
+  s.identifying = std::make_shared<TchannelLink>(s.io, s.timers, s, s.options, address, address);
+  const auto* tls = s.security.dials_with();
+  s.identifying->dial(*to, tls == nullptr ? nullptr : tls->dial(security::Protocol::gossip, ""));
 }
 
 std::vector<std::string> TchannelPeers::reached_at() const {

@@ -38,7 +38,7 @@ class TchannelPeers {
   // The cap applies separately to accepted and to dialled connections, so that a flood of callers does not
   // prevent this node from calling.
   TchannelPeers(boost::asio::io_context&, TchannelOptions, std::size_t connections_max, Events);
-  ~TchannelPeers();  // as close()
+  ~TchannelPeers() { close(); }
   TchannelPeers(const TchannelPeers&) = delete;
   TchannelPeers& operator=(const TchannelPeers&) = delete;
 

@@ -1,5 +1,5 @@
 // Messages between the control thread and a worker about a connection of the control thread whose app calls
-// the worker relays (tchannel_link_foreign.cpp). They are posted as values.
+// the worker relays (tchannel_link.cpp). They are posted as values.
 #pragma once
 
 #include <cstdint>

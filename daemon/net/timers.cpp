@@ -19,7 +19,7 @@ void Timers::arm() {
 
 void Timers::fire() {
   const Instant now = Clock::now();
-  armed_for_ = Instant::min();  // a timer set by a callback must not arm: that is done once, below
+  armed_for_ = Instant::min();  // keeps callbacks from arming the system timer; arm() below does it once
   while (DeadlineQueue::Entry* due = queue_.pop_due(now)) {
     const auto callback = static_cast<Timer*>(due)->fire_;  // a copy: the callback may destroy its timer
     callback();

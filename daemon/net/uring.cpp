@@ -27,7 +27,7 @@ constexpr std::size_t buffer_memory_bytes =
     buffer_list_bytes + limits::uring_buffers * limits::uring_buffer_bytes;
 // From Linux 6.13 on, one system call may serve only this many sockets.
 constexpr std::size_t served_at_once = 20;
-// A round begins when this many buffers are filled. Longer rounds would leave the next process idle.
+// Input is handled once this many buffers are filled. Larger batches would leave the next process idle.
 constexpr std::size_t round_buffers = 64;
 // IORING_FEAT_NO_IOWAIT and IORING_ENTER_NO_IOWAIT of Linux 6.15, which liburing 2.3 does not know.
 constexpr unsigned feature_no_iowait = 1U << 17;
@@ -138,13 +138,13 @@ Result<std::unique_ptr<Uring>, std::string> Uring::open(Sleep sleep) {
   return made;
 }
 
-// liburing 2.3 declares io_uring_enable_rings(), but does not export it.
+// Uses the raw system call: liburing 2.3 declares io_uring_enable_rings(), but does not export it.
 void Uring::enable() {
   if (::syscall(SYS_io_uring_register, queues_->uring.ring_fd, IORING_REGISTER_ENABLE_RINGS, nullptr, 0) != 0)
     throw std::system_error(errno, std::system_category(), "io_uring_register");
 }
 
-// The kernel would end the operations by itself, but later, and their sockets would stay open until then.
+// Cancels all receives now. The kernel would do so only later, and their sockets would stay open until then.
 Uring::~Uring() {
   while (receives_ > 0) {
     io_uring_sqe& entry = prepare();
@@ -252,7 +252,7 @@ io_uring_sqe& Uring::prepare() {
 // Submits what is prepared, lets the kernel work, and returns the number of completions.
 std::size_t Uring::enter(unsigned wait_for, int timeout_ms) {
   io_uring& uring = queues_->uring;
-  // io_uring_submit() cannot pass IORING_ENTER_NO_IOWAIT.
+  // Submits by hand, because io_uring_submit() cannot pass IORING_ENTER_NO_IOWAIT.
   io_uring_smp_store_release(uring.sq.ktail, uring.sq.sqe_head = uring.sq.sqe_tail);
   const unsigned flags =
       IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG | (queues_->sleeps_in_poll() ? 0 : enter_no_iowait);

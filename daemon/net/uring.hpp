@@ -31,7 +31,7 @@ class Uring {
     void keep();  // copies bytes() out of the shared buffers
 
     bool ended = false;  // the end of the stream or an error follows bytes()
-    int error = 0;       // as errno; the socket does not report it again
+    int error = 0;       // the errno that ended the stream; the socket does not report it again
 
    private:
     friend class Uring;
@@ -39,7 +39,7 @@ class Uring {
 
     int socket_ = -1;          // the socket being received from
     std::uint32_t place_ = 0;  // 1-based position in filled_; 0: not in it
-    std::string_view bytes_;   // in the shared buffers, or the end of kept_
+    std::string_view bytes_;   // unread bytes; points into the shared buffers or at the tail of kept_
     std::string kept_;
   };
 
@@ -55,7 +55,7 @@ class Uring {
 
   // May be called on any thread. Needs Linux 6.1. The error says why the kernel refuses and what to change.
   static Result<std::unique_ptr<Uring>, std::string> open(Sleep = Sleep::as_kernel_allows);
-  // The calling thread is the only one that may use or destroy it from now on.
+  // Binds the Uring to the calling thread: from now on no other thread may use or destroy it.
   void enable();
   ~Uring();  // stops all inboxes; they keep their bytes
   Uring(const Uring&) = delete;
@@ -64,8 +64,8 @@ class Uring {
   // Fills the inbox until stop(), until the stream ends, or until the buffers run out. It does not begin if
   // the kernel can watch no more sockets.
   void receive(int socket, Inbox&);
-  void stop(Inbox&);    // what has arrived until now stays in it
-  void forget(Inbox&);  // stops it, and next() does not return it
+  void stop(Inbox&);    // stops receiving; the bytes received so far stay in the inbox
+  void forget(Inbox&);  // like stop(), and next() no longer returns the inbox
   void send(std::span<Send>);
 
   // Waits until an inbox has an update or one of `descriptors` is readable, and returns which are readable.

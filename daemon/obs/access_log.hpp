@@ -15,9 +15,9 @@ namespace ringside::obs {
 // sentence.
 Result<void, std::string> start_access_log(const std::string& path);
 void stop_access_log();    // writes what is queued
-void reopen_access_log();  // after the file was renamed: starts a new one
+void reopen_access_log();  // starts a new file; call it after the old one was renamed
 
-void write_access_log(std::string_view lines);                     // one or more, without the last line end
-[[nodiscard]] std::uint64_t access_log_writes_dropped() noexcept;  // lost calls of write_access_log
+void write_access_log(std::string_view lines);                     // `lines` lacks the final newline
+[[nodiscard]] std::uint64_t access_log_writes_dropped() noexcept;  // writes whose lines were lost
 
 }  // namespace ringside::obs

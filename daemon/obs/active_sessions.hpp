@@ -21,7 +21,7 @@ class ActiveSessions {
     slots_.store(memory_.get(), std::memory_order_release);
   }
 
-  // `session`: a hash of its id. If too many sessions share slots, the oldest one is forgotten.
+  // Marks a session as active. `session`: a hash of its id. If its slots are full, the oldest is replaced.
   void touch(std::uint32_t session, Instant now) const noexcept {
     Slot* const slots = slots_.load(std::memory_order_acquire);
     if (slots == nullptr) return;

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <array>
-#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -15,120 +14,104 @@
 
 namespace ringside::obs {
 
-// Requests, by outcome.
-struct RequestMetrics {
+// Written by one worker.
+struct WorkerMetrics {
+  // Requests, by outcome.
   Counter requests_local;      // answered by this node's app: ringside_requests_total{path="local"}
   Counter requests_forwarded;  // sent to another node's ringside: {path="forwarded"}
   Counter requests_received;   // arrived from another node's ringside: {path="received"}
   Counter errors_executed_no;  // error responses from ringside, by whether an app may have run the request
   Counter errors_executed_maybe;
-  Counter requests_abandoned;  // their client disconnected before the end of the response
+  Counter requests_abandoned;  // requests whose client disconnected before the end of the response
   Counter retries;
   Counter replays;   // served from the stored response to an earlier request
   Counter reroutes;  // forwarded again because the ring had changed
   Counter breakers_opened;
   Gauge breakers_open;
   Histogram request_seconds;  // request head to response head, measured at the entry node
-};
 
-// Connections of clients and members.
-struct ConnectionMetrics {
+  // Connections of clients and members.
   Counter tls_accepted, tls_refused, tls_too_many;  // handshakes of members that dialled this node
   Counter links_other_cluster;  // connections for requests from members of another cluster
-  Counter client_tls_refused, proxy_headers_refused;  // of clients
+  Counter client_tls_refused, proxy_headers_refused;  // clients refused for bad TLS or a bad PROXY header
   Counter bad_requests;                               // refused by the parser or the API's own checks
   Counter connections_accepted;
-  Counter clients_refused;       // connections above the cap
-  Counter member_calls_refused;  // the same, of members that dialled for TChannel calls
+  Counter clients_refused;       // client connections refused because of the connection limit
+  Counter member_calls_refused;  // members' connections for TChannel calls refused because of that limit
   Gauge connections_open;
-  Counter bytes_in;   // from clients
-  Counter bytes_out;  // to clients
+  Counter bytes_in;   // bytes received from clients
+  Counter bytes_out;  // bytes sent to clients
   Gauge peer_links;   // open HTTP/2 links, dialled and accepted
   Gauge app_connections;
-};
 
-// Requests in flight, by the limit that counts them, and rejections by these limits.
-struct LoadMetrics {
+  // Requests in flight, by the limit that counts them, and rejections by these limits.
   Gauge in_flight;       // active requests; a reply counts until a second after its head
-  Gauge streams;         // replies that last longer
-  Gauge at_app;          // with app.max_concurrency: requests at the app,
-  Gauge app_queue;       // and requests that wait for it
+  Gauge streams;         // replies that last longer than a second
+  Gauge at_app;          // requests at the app; counted only with app.max_concurrency
+  Gauge app_queue;       // requests that wait because app.max_concurrency is reached
   Gauge app_open;        // requests and calls at this node's app or queued for it, until the response ends
-  Gauge app_streams;     // of these, responses that last longer than a second
+  Gauge app_streams;     // the part of app_open whose responses last longer than a second
   Counter app_reads;     // reads from connections to the app
   Counter app_timeouts;  // requests that timed out at the app
-  Counter drain_cut;     // aborted because drain.timeout was over
-  Counter alarms_sent, alarms_failed;  // of keys, to the app
+  Counter drain_cut;     // requests aborted because drain.timeout was over
+  Counter alarms_sent, alarms_failed;  // deliveries of keys' alarms to the app, by result
   // Refused because of overload, by the limit that was reached
   Counter full_in_flight, full_owner, full_key, full_queue, full_queue_wait;
-  Histogram refusal_seconds;  // request head to refusal, except full_queue_wait
-  std::array<Gauge, limits::routes>
-      route_requests;  // active requests of routes with a cap, by index in `routes`
-  Counter full_route;  // refused because of that cap
-};
+  Histogram refusal_seconds;  // time from request head to refusal; omits full_queue_wait refusals
+  // Active requests of routes with a cap, by index in `routes`.
+  std::array<Gauge, limits::routes> route_requests;
+  Counter full_route;  // requests refused because their route had reached its cap
 
-// Requests that wait, take a detour or become tunnels.
-struct WaitingMetrics {
+  // Requests that wait, take a detour or become tunnels.
   Gauge app_waiting;           // requests that wait for the app to come back
-  Counter app_wait_refused;    // the queue was full
+  Counter app_wait_refused;    // requests refused because too many waited for the app
   Gauge owner_waiting;         // requests and calls that wait for an owner of their key
-  Counter owner_wait_refused;  // the queue was full
+  Counter owner_wait_refused;  // requests refused because too many waited for an owner
   Counter detours;             // requests sent through another member
   Counter proxy_egress;        // sent to a ringpop-node as /proxy/req
   Counter proxy_send_success, proxy_send_error;
   Counter upgrades;                          // requests that became a tunnel
-  Gauge upgrades_open;                       // of these
-  Counter upgrades_moved, upgrades_drained;  // closed by this node
-};
+  Gauge upgrades_open;                       // tunnels that are open now
+  Counter upgrades_moved, upgrades_drained;  // tunnels closed because the key moved, or this node drains
 
-// TChannel calls relayed, by how they ended.
-struct CallMetrics {
+  // TChannel calls relayed, by how they ended.
   Counter calls_ok, calls_app_error, calls_error, calls_refused, calls_cancelled;
-  Counter call_request_bytes, call_response_bytes;  // forwarded frames
-  Gauge calls_in_flight;                            // their response has not ended yet
-  Gauge tchannel_links;                             // with other members, dialled and accepted
-};
+  Counter call_request_bytes, call_response_bytes;  // bytes of the relayed frames
+  Gauge calls_in_flight;                            // calls whose response has not ended yet
+  Gauge tchannel_links;                             // connections with members, dialled and accepted
 
-// Long-lived API requests.
-struct ApiMetrics {
+  // Long-lived API requests.
   Gauge event_streams;         // open subscriptions to GET /v1/events
-  Counter event_resets;        // of these, got the whole state because missed events were no longer stored
-  Counter event_streams_slow;  // closed: the client read nothing for too long
+  Counter event_resets;        // subscribers sent the whole state because missed events were gone
+  Counter event_streams_slow;  // subscriptions closed because the client read nothing for too long
   Gauge log_streams;           // open readers of GET /v1/logs
-  Counter log_stream_lost;     // lines lost because they were too slow
+  Counter log_stream_lost;     // log lines lost because a reader was too slow
   Gauge long_polls;            // reads that wait for a change
-  Counter full_event_streams, full_log_streams, full_long_polls;  // refused: there are too many
+  Counter full_event_streams, full_log_streams, full_long_polls;  // requests refused at each limit
 };
 
 // The state of keys. Written under the table's lock.
 struct StateMetrics {
   Gauge store_up;
-  Gauge keys, bytes;  // in memory
+  Gauge keys, bytes;  // keys in memory, and their size
   Gauge unstored;     // keys whose last change the store has not confirmed yet
   Counter reads;      // rows read from the store
   Counter writes, writes_refused, writes_locked, writes_rejected;
   Counter store_failures;
-  Histogram write_seconds;  // per transaction, which batches all pending changes
+  Histogram write_seconds;  // duration of a transaction, which batches all pending changes
 };
 
-// Written by one worker.
-struct WorkerMetrics : RequestMetrics,
-                       ConnectionMetrics,
-                       LoadMetrics,
-                       WaitingMetrics,
-                       CallMetrics,
-                       ApiMetrics {};
-
-// Messages and records of gossip.
-struct GossipMetrics {
+// Written by the control thread.
+struct ControlMetrics {
+  // Messages and records of gossip.
   Counter pings_sent, pings_received, ping_reqs_sent, ping_reqs_received, joins_received;
   Counter ping_failures;  // a direct ping without a valid response
   Counter full_syncs, reverse_full_syncs;
   Counter refutations;
   Counter deaths_proved;
-  Counter dampings;   // of this node
-  Counter overslept;  // this process was not scheduled in time
-  // gossip records
+  Counter dampings;   // times this node left the ring for a while because it was flapping
+  Counter overslept;  // times this process was not scheduled in time
+  // Gossip records that were refused, by reason.
   Counter refused_above_cap, refused_ahead_of_time, refused_bad_address, refused_too_many_new,
       refused_malformed;
   Gauge other_dialect_peers;
@@ -136,67 +119,56 @@ struct GossipMetrics {
   Counter ring_changes;
   Counter gossip_errors;  // malformed or refused frames and bodies
   Counter name_conflicts;
-};
 
-// Connections closed on the peer port, and what protects it.
-struct PeerPortMetrics {
+  // Security of the peer port.
   Gauge certificates_end;
-  // Closed on the peer port.
+  // Connections closed on the peer port, by reason.
   Counter connections_strangers, connections_too_many, connections_silent, connections_plain, connections_tls,
       connections_other_cluster;
-  Gauge cluster_keys;  // accepted
-};
+  Gauge cluster_keys;  // number of cluster keys that this node accepts
 
-// Members and the ring.
-struct MemberMetrics {
+  // Members and the ring.
   Gauge ready;
   Gauge address_unreachable;  // others cannot connect to the advertised address
   Gauge insecure;             // listeners may be off the loopback without protection
   Gauge members_alive, members_suspect, members_faulty, members_leave, members_tombstone;
   Gauge members_unverified;                           // known from gossip, but not reached by a ping yet
-  Counter members_file_written, members_file_failed;  // of node.data_dir
+  Counter members_file_written, members_file_failed;  // writes of the member list to node.data_dir
   Gauge ring_servers;
   Gauge tchannel_connections;
-};
 
-// Requests that Ringpop nodes send in TChannel calls.
-struct ProxyMetrics {
+  // Requests that Ringpop nodes send in TChannel calls.
   Counter proxy_ingress;  // received from a ringpop-node as /proxy/req
   Counter proxy_checksums_differ, proxy_keys_differ;
-  Counter proxy_refused;  // too many active requests
-  Gauge proxy_in_flight;  // received and not answered
-};
+  Counter proxy_refused;  // requests refused because too many were active
+  Gauge proxy_in_flight;  // requests received and not yet answered
 
-// The app, and the delivery of events.
-struct AppMetrics {
+  // The app, and the delivery of events.
   Counter app_probes_passed, app_probes_failed;
-  Counter app_changes;  // up, restarting, down
+  Counter app_changes;  // changes of the app's state: up, restarting, down
   Gauge app_up;
-  Gauge draining;  // 1 from the announcement on
+  Gauge draining;  // 1 once this node has announced that it leaves
   Counter statsd_dropped;
-  Counter events;                                               // sent by GET /v1/events and webhooks
+  Counter events;                                               // events for GET /v1/events and webhooks
   Counter webhook_delivered, webhook_retried, webhook_refused;  // POSTs, by result
-  Counter webhook_resets;                                       // too many events waited
+  Counter webhook_resets;      // times a webhook got the whole state because its queue was full
   Gauge ringpop_node_misfits;  // ringpop-node members while this node uses names or labels
 };
-
-// Written by the control thread.
-struct ControlMetrics : GossipMetrics, PeerPortMetrics, MemberMetrics, ProxyMetrics, AppMetrics {};
 
 struct Metrics {
   std::vector<std::unique_ptr<WorkerMetrics>> workers;  // fixed before the threads start
   ControlMetrics control;
   StateMetrics state;
   ActiveSessions sessions;  // counted by all workers
-};
 
-struct MetricRow {
-  std::string_view name;
-  std::string_view type;  // counter, gauge, histogram
-  std::string_view help;
+  // The sum of a counter or gauge over all workers.
+  template <class Metric>
+  [[nodiscard]] auto sum(Metric WorkerMetrics::* field) const {
+    decltype(Metric().value()) total = 0;
+    for (const auto& worker : workers) total += ((*worker).*field).value();
+    return total;
+  }
 };
-// All metrics, to check documents and dashboards.
-std::vector<MetricRow> metric_rows();
 
 // Prometheus' text format, with sums over all workers. Thread-safe.
 std::string render_prometheus(const Metrics&, std::string_view version);

@@ -1,10 +1,11 @@
 // spdlog transports the finished lines: it has a bounded queue, and one thread that writes them to stderr and
 // passes them to readers (log_tap.hpp). Lines are formatted before, so each has the time of its event, not of
-// the write.
+// the write. The access log (access_log.hpp) has a queue and a thread of its own.
 #include "daemon/obs/log.hpp"
 
 #include <spdlog/async.h>
 #include <spdlog/async_logger.h>
+#include <spdlog/details/file_helper.h>
 #include <spdlog/sinks/base_sink.h>
 #include <spdlog/sinks/stdout_sinks.h>
 
@@ -14,9 +15,11 @@
 #include <deque>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <utility>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/obs/access_log.hpp"
 #include "daemon/obs/log_line.hpp"
 #include "daemon/obs/log_tap.hpp"
 
@@ -41,7 +44,7 @@ struct LogQueue {
 
 namespace {
 
-constexpr std::size_t queue_lines = 1024;
+constexpr std::size_t queue_writes = 1024;
 constexpr int off = static_cast<int>(Level::error) + 1;
 
 spdlog::level::level_enum spd(Level level) {
@@ -51,8 +54,8 @@ static_assert(static_cast<int>(spdlog::level::trace) == static_cast<int>(Level::
               static_cast<int>(spdlog::level::err) == static_cast<int>(Level::error));
 
 // Lines below the log's own level are written only for readers; stderr leaves them out.
-std::atomic<int> least{off};      // level of written lines
-std::atomic<int> own_level{off};  // level of the log
+std::atomic<int> least{off};      // lowest level that stderr or any reader wants
+std::atomic<int> own_level{off};  // lowest level that goes to stderr
 
 // Keeps the last lines, and a queue for each reader.
 class TapSink final : public spdlog::sinks::base_sink<std::mutex> {
@@ -60,7 +63,7 @@ class TapSink final : public spdlog::sinks::base_sink<std::mutex> {
   void add(const std::shared_ptr<LogQueue>& tap) {
     const std::lock_guard lock(mutex_);
     taps_.push_back(tap);
-    settle_level();
+    update_level();
     for (const auto& [level, line] : kept_)
       if (level >= tap->least) tap->add(line);
   }
@@ -69,7 +72,7 @@ class TapSink final : public spdlog::sinks::base_sink<std::mutex> {
     const std::lock_guard lock(mutex_);
     std::erase(taps_, tap);
     tap->wake = nullptr;
-    settle_level();
+    update_level();
   }
 
   LogTap::Taken take(LogQueue& tap, std::size_t room) {
@@ -93,11 +96,11 @@ class TapSink final : public spdlog::sinks::base_sink<std::mutex> {
   void set_level(Level level) {
     const std::lock_guard lock(mutex_);
     own_level.store(static_cast<int>(level), std::memory_order_relaxed);
-    settle_level();
+    update_level();
   }
 
  private:
-  void settle_level() {
+  void update_level() {
     int wanted = own_level.load(std::memory_order_relaxed);
     for (const auto& tap : taps_) wanted = std::min(wanted, static_cast<int>(tap->least));
     least.store(wanted, std::memory_order_relaxed);
@@ -118,27 +121,83 @@ class TapSink final : public spdlog::sinks::base_sink<std::mutex> {
   std::vector<std::shared_ptr<LogQueue>> taps_;
 };
 
+class FileSink final : public spdlog::sinks::base_sink<std::mutex> {
+ public:
+  explicit FileSink(const std::string& path) { file_.open(path); }
+  void reopen() { reopen_ = true; }
+
+ private:
+  void sink_it_(const spdlog::details::log_msg& message) override {
+    if (reopen_.exchange(false)) file_.reopen(false);
+    spdlog::memory_buf_t lines;
+    formatter_->format(message, lines);
+    file_.write(lines);
+    file_.flush();  // cheap enough: one write has all lines of a loop iteration
+  }
+  void flush_() override { file_.flush(); }
+
+  spdlog::details::file_helper file_;
+  std::atomic<bool> reopen_{false};
+};
+
+// Counts failed writes. Logs at once, then at most once a minute: a full disk often holds the log, too.
+class Failures {
+ public:
+  void add(const std::string& cause) {  // on the pool's thread
+    ++count_;
+    const auto now = std::chrono::steady_clock::now();
+    if (logged_ && now - *logged_ < std::chrono::minutes(1)) return;
+    logged_ = now;
+    log(Level::error, "access_log_not_written",
+        {{"cause", cause}, {"writes", static_cast<std::int64_t>(count_.load())}});
+  }
+  [[nodiscard]] std::uint64_t count() const noexcept { return count_; }  // since process start
+
+ private:
+  std::atomic<std::uint64_t> count_{0};
+  std::optional<std::chrono::steady_clock::time_point> logged_;
+};
+Failures failures;
+
+// A bounded queue, and the thread that writes it to the sinks. Destruction writes what is queued.
+class AsyncWriter {
+ public:
+  AsyncWriter(const char* name, spdlog::sinks_init_list sinks)
+      : logger_(std::make_shared<spdlog::async_logger>(name, sinks, pool_,
+                                                       spdlog::async_overflow_policy::overrun_oldest)) {
+    logger_->set_pattern("%v");
+    logger_->set_level(spdlog::level::trace);  // each sink filters by its own level
+  }
+  void on_error(spdlog::err_handler handler) { logger_->set_error_handler(std::move(handler)); }
+  void write(Level level, std::string_view text) { logger_->log(spd(level), spdlog::string_view_t(text)); }
+  [[nodiscard]] std::uint64_t dropped() const { return pool_->overrun_counter(); }
+
+ private:
+  std::shared_ptr<spdlog::details::thread_pool> pool_ =
+      std::make_shared<spdlog::details::thread_pool>(queue_writes, 1);
+  std::shared_ptr<spdlog::async_logger> logger_;
+};
+
 struct Log {
   LineFormat format;
-  std::shared_ptr<spdlog::details::thread_pool> pool =
-      std::make_shared<spdlog::details::thread_pool>(queue_lines, 1);
   std::shared_ptr<spdlog::sinks::stderr_sink_mt> errors = std::make_shared<spdlog::sinks::stderr_sink_mt>();
   std::shared_ptr<TapSink> taps = std::make_shared<TapSink>();
-  std::shared_ptr<spdlog::async_logger> logger = std::make_shared<spdlog::async_logger>(
-      "ringside", spdlog::sinks_init_list{errors, taps}, pool, spdlog::async_overflow_policy::overrun_oldest);
+  AsyncWriter writer{"ringside", {errors, taps}};
 };
 
 // Set before the threads start and reset after they ended; in between only read.
 std::unique_ptr<Log> the_log;
-std::uint64_t dropped_before = 0;  // by logs that were stopped
+std::unique_ptr<AsyncWriter> access_log;
+std::shared_ptr<FileSink> access_file;  // null: standard output
+// Dropped lines of logs that were stopped since, so that the totals do not restart.
+std::uint64_t dropped_before = 0;
+std::uint64_t access_dropped_before = 0;
 
 }  // namespace
 
 void start_log(Level level, bool json) {
   stop_log();
   the_log = std::make_unique<Log>(Log{json ? LineFormat::json : LineFormat::text});
-  the_log->logger->set_pattern("%v");
-  the_log->logger->set_level(spdlog::level::trace);  // each sink has its own
   set_log_level(level);
 }
 
@@ -146,9 +205,7 @@ void stop_log() {
   if (!the_log) return;
   least.store(off, std::memory_order_relaxed);
   own_level.store(off, std::memory_order_relaxed);
-  the_log->logger.reset();
-  dropped_before += the_log->pool->overrun_counter();
-  the_log->pool.reset();  // writes what is queued and joins its thread, before the sinks end
+  dropped_before += the_log->writer.dropped();
   the_log.reset();
 }
 
@@ -170,14 +227,13 @@ bool log_enabled(Level level) noexcept {
 }
 
 std::uint64_t log_lines_dropped() noexcept {
-  return dropped_before + (the_log ? the_log->pool->overrun_counter() : 0);
+  return dropped_before + (the_log ? the_log->writer.dropped() : 0);
 }
 
 void log(Level level, std::string_view event, std::initializer_list<KeyValue> pairs) {
   if (!log_enabled(level) || !the_log) return;
   const auto now = std::chrono::floor<Millis>(std::chrono::system_clock::now());
-  the_log->logger->log(spd(level),
-                       spdlog::string_view_t(format_line(the_log->format, now, level, event, pairs)));
+  the_log->writer.write(level, format_line(the_log->format, now, level, event, pairs));
 }
 
 LogTap::LogTap(Level from, std::function<void()> wake) {
@@ -209,6 +265,38 @@ std::string lost_line(std::uint64_t lines) {
   const std::initializer_list<KeyValue> pairs{{"lines", lines},
                                               {"cause", "this reader of /v1/logs is too slow"}};
   return format_line(format, now, Level::warn, "log_lines_lost", pairs) + "\n";
+}
+
+Result<void, std::string> start_access_log(const std::string& path) {
+  stop_access_log();
+  try {
+    if (path != "-") access_file = std::make_shared<FileSink>(path);
+  } catch (const spdlog::spdlog_ex& error) {
+    return "observability.access_log.file: " + std::string(error.what());
+  }
+  spdlog::sink_ptr sink = access_file;
+  if (!sink) sink = std::make_shared<spdlog::sinks::stdout_sink_mt>();
+  access_log = std::make_unique<AsyncWriter>("access", spdlog::sinks_init_list{sink});
+  access_log->on_error([](const std::string& cause) { failures.add(cause); });
+  return {};
+}
+
+void stop_access_log() {
+  if (access_log) access_dropped_before += access_log->dropped();
+  access_log.reset();
+  access_file.reset();
+}
+
+void reopen_access_log() {
+  if (access_file) access_file->reopen();
+}
+
+void write_access_log(std::string_view lines) {
+  if (access_log) access_log->write(Level::info, lines);
+}
+
+std::uint64_t access_log_writes_dropped() noexcept {
+  return failures.count() + access_dropped_before + (access_log ? access_log->dropped() : 0);
 }
 
 }  // namespace ringside::obs

@@ -37,7 +37,7 @@ void set_log_level(Level);
 [[nodiscard]] bool log_enabled(Level) noexcept;
 [[nodiscard]] std::uint64_t log_lines_dropped() noexcept;
 
-// `event` is a snake_case constant. Values are quoted and escaped as needed.
+// Logs one line. `event` is a snake_case constant. Values are quoted and escaped as needed.
 void log(Level, std::string_view event, std::initializer_list<KeyValue> = {});
 
 }  // namespace ringside::obs

@@ -1,26 +1,16 @@
 #include "daemon/obs/log_line.hpp"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cmath>
+#include <type_traits>
 
 #include "daemon/base/hex.hpp"
+#include "daemon/base/text.hpp"
 
 namespace ringside::obs {
 namespace {
-
-template <class Number>
-void append_number(std::string& out, Number value) {
-  std::array<char, 32> text{};
-  const auto [end, ec] = std::to_chars(text.data(), text.data() + text.size(), value);
-  out.append(text.data(), end);
-}
-
-void append_padded(std::string& out, std::int64_t value, int width) {
-  const auto digits = std::to_string(value);
-  for (auto n = static_cast<int>(digits.size()); n < width; ++n) out += '0';
-  out += digits;
-}
 
 struct Character {
   std::size_t bytes = 0;  // 0: not UTF-8
@@ -45,8 +35,8 @@ Character first_character(std::string_view text) {
   return {bytes, code};
 }
 
-// Control characters (C0, DEL, C1), line and paragraph separators, and marks that change the direction of
-// text.
+// True for control characters (C0, DEL, C1), line and paragraph separators, and marks that change the
+// direction of text.
 bool controls_terminal(char32_t code) {
   return code < 0x20 || (code >= 0x7f && code < 0xa0) || (code >= 0x2028 && code <= 0x202e) ||
          (code >= 0x2066 && code <= 0x2069) || code == 0xfeff;
@@ -64,37 +54,27 @@ bool needs_quotes(std::string_view text) {
   return false;
 }
 
-struct AppendValue {
-  std::string& out;
-  LineFormat format;
-  void operator()(std::string_view v) const {
-    if (format == LineFormat::json || needs_quotes(v))
-      append_quoted(out, v);
-    else
-      out += v;
+template <class Value>
+void append_value(std::string& out, Value value, bool json) {
+  if constexpr (std::is_same_v<Value, std::string_view>) {
+    if (json || needs_quotes(value)) return append_quoted(out, value);
+    out += value;
+  } else if constexpr (std::is_same_v<Value, bool>) {
+    out += value ? "true" : "false";
+  } else if (json && !std::isfinite(value)) {
+    out += "null";  // JSON has no NaN or infinity
+  } else {
+    std::array<char, 32> text{};
+    out.append(text.data(), std::to_chars(text.data(), text.data() + text.size(), value).ptr);
   }
-  void operator()(std::int64_t v) const { append_number(out, v); }
-  void operator()(std::uint64_t v) const { append_number(out, v); }
-  void operator()(double v) const {
-    if (std::isfinite(v) || format == LineFormat::text)
-      append_number(out, v);
-    else
-      out += "null";  // not possible in JSON
-  }
-  void operator()(bool v) const { out += v ? "true" : "false"; }
-};
+}
 
 }  // namespace
 
 std::string_view to_string(Level level) noexcept {
-  switch (level) {
-    case Level::trace: return "trace";
-    case Level::debug: return "debug";
-    case Level::info: return "info";
-    case Level::warn: return "warn";
-    case Level::error: return "error";
-  }
-  return "error";
+  constexpr std::array names{"trace", "debug", "info", "warn", "error"};
+  // The index is clamped, because log_level() returns a value beyond the last level if the log is off.
+  return names[std::min(static_cast<std::size_t>(level), names.size() - 1)];
 }
 
 std::optional<Level> parse_level(std::string_view word) noexcept {
@@ -127,17 +107,8 @@ void append_quoted(std::string& out, std::string_view text) {
 }
 
 void append_time(std::string& out, WallTime time) {
-  const auto day = std::chrono::floor<std::chrono::days>(time);
-  const std::chrono::year_month_day date(day);
-  const std::chrono::hh_mm_ss clock(time - day);
-  append_padded(out, int{date.year()}, 4);
-  append_padded(out += '-', static_cast<unsigned>(date.month()), 2);
-  append_padded(out += '-', static_cast<unsigned>(date.day()), 2);
-  append_padded(out += 'T', clock.hours().count(), 2);
-  append_padded(out += ':', clock.minutes().count(), 2);
-  append_padded(out += ':', clock.seconds().count(), 2);
-  append_padded(out += '.', clock.subseconds().count(), 3);
-  out += 'Z';
+  const TimeText text = rfc3339_text(time);
+  out.append(text.data(), text.size());
 }
 
 std::string format_line(LineFormat format, WallTime time, Level level, std::string_view event,
@@ -154,7 +125,7 @@ std::string format_line(LineFormat format, WallTime time, Level level, std::stri
     out += json ? R"(,")" : " ";
     out += key;
     out += json ? R"(":)" : "=";
-    std::visit(AppendValue{out, format}, value);
+    std::visit([&](auto each) { append_value(out, each, json); }, value);
   }
   if (json) out += '}';
   return out;

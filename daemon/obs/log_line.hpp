@@ -17,7 +17,7 @@ void append_quoted(std::string& out, std::string_view text);
 
 enum class LineFormat : std::uint8_t { text, json };
 
-// Without a line end. The result is one line of printable UTF-8 for any values: quotes, control bytes,
+// Returns one line of printable UTF-8, without a line end, whatever the values are: quotes, control bytes,
 // characters that control a terminal and invalid UTF-8 are escaped, so a value cannot forge a line.
 std::string format_line(LineFormat, WallTime, Level, std::string_view event, std::span<const KeyValue>);
 

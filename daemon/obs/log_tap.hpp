@@ -1,4 +1,4 @@
-// Follows the log in addition to stderr (GET /v1/logs): the last lines, then new ones, at a level that the
+// Lets clients of the API follow the log (GET /v1/logs): the last lines, then new ones, at a level that the
 // reader chooses. Each reader has a bounded queue. When it is full, the oldest lines are dropped and their
 // count is reported. Thread-safe; logging never waits for a reader.
 #pragma once
@@ -8,7 +8,6 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "daemon/obs/log.hpp"
 
@@ -19,15 +18,15 @@ struct LogQueue;
 class LogTap {
  public:
   // Starts with the last lines (recent_log()). `wake` is called from the constructor for these, and on the
-  // log thread whenever a line arrives in an empty queue. It must only post.
+  // log thread whenever a line arrives in an empty queue. It must only post work to another thread.
   LogTap(Level least, std::function<void()> wake);
-  ~LogTap();  // no wake() comes after it
+  ~LogTap();  // `wake` is not called after destruction
   LogTap(const LogTap&) = delete;
   LogTap& operator=(const LogTap&) = delete;
 
   struct Taken {
-    std::string text;        // whole lines, each with its end
-    std::uint64_t lost = 0;  // lines lost before them
+    std::string text;        // whole lines, each with its newline
+    std::uint64_t lost = 0;  // number of lines dropped before `text`
   };
   // The lines since the last call, up to about `room` bytes.
   [[nodiscard]] Taken take(std::size_t room);
@@ -42,7 +41,7 @@ class LogTap {
 
 // "application/x-ndjson" or "text/plain; charset=utf-8": the lines are as they are on stderr.
 [[nodiscard]] std::string_view log_content_type() noexcept;
-// A log line for this reader only: how many lines were lost before the next one.
+// Formats a log line that tells one reader how many lines were lost before the next one.
 [[nodiscard]] std::string lost_line(std::uint64_t lines);
 
 }  // namespace ringside::obs

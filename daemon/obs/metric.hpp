@@ -6,6 +6,7 @@
 #include <array>
 #include <atomic>
 #include <bit>
+#include <chrono>
 #include <cstdint>
 
 namespace ringside::obs {
@@ -25,6 +26,8 @@ class Gauge {
  public:
   void set(std::int64_t v) noexcept { value_.store(v, std::memory_order_relaxed); }
   void add(std::int64_t n) noexcept { set(value() + n); }
+  // Like add(), but atomic, for a gauge that has several writers.
+  void add_shared(std::int64_t n) noexcept { value_.fetch_add(n, std::memory_order_relaxed); }
   [[nodiscard]] std::int64_t value() const noexcept { return value_.load(std::memory_order_relaxed); }
 
  private:
@@ -43,6 +46,9 @@ class Histogram {
     const std::size_t i = bits <= first_bit ? 0 : static_cast<std::size_t>(bits - first_bit);
     counts_[i < buckets ? i : buckets - 1].add();
     sum_us_.add(us);
+  }
+  void observe(std::chrono::nanoseconds time) noexcept {
+    observe_us(static_cast<std::uint64_t>(time.count()) / 1000);
   }
   [[nodiscard]] std::uint64_t count(std::size_t bucket) const noexcept { return counts_[bucket].value(); }
   [[nodiscard]] std::uint64_t sum_us() const noexcept { return sum_us_.value(); }

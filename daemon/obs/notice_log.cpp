@@ -10,8 +10,7 @@ namespace {
 
 constexpr std::string_view unreachable_remedy =
     "set advertise (--advertise) to an ip:port that the other members can connect to; publish the port, or "
-    "open "
-    "the firewall for it";
+    "open the firewall for it";
 
 std::string_view status_name(const std::optional<ringpop::Status>& status, std::string_view absent) {
   return status ? to_string(*status) : absent;

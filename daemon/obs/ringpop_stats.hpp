@@ -4,100 +4,108 @@
 #pragma once
 
 #include <cstdint>
-#include <span>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "daemon/swim/node.hpp"
+#include "daemon/swim/node_types.hpp"
 
 namespace ringside::obs {
 
-enum class RingpopStat : std::uint8_t {
-  changes_apply,
-  changes_disseminate,
-  changes_refused,
-  checksum,
-  filtered_change,
-  full_sync,
-  full_sync_redundant_reverse,
-  full_sync_reverse,
-  full_sync_reverse_failed,
-  full_sync_reverse_omitted,
-  heal_attempt,
-  heal_triggered,
-  join,
-  join_complete,
-  join_recv,
-  join_retries,
-  join_succeeded,
-  lookup,
-  make_status,
-  max_piggyback,
-  membership_checksum,
-  membership_checksum_computed,
-  membership_checksum_periodic,
-  membership_set_status,
-  membership_update_status,
-  not_ready_ping,
-  not_ready_ping_req,
-  num_members,
-  ping,
-  ping_recv,
-  ping_req,
-  ping_req_other_members,
-  ping_req_ping,
-  ping_req_recv,
-  ping_req_send,
-  ping_send,
-  protocol_delay,
-  protocol_frequency,
-  refuted_update,
-  request_proxy_checksums_differ,
-  request_proxy_egress,
-  request_proxy_inflight,
-  request_proxy_ingress,
-  request_proxy_keys_differ,
-  request_proxy_refused_inflight,
-  request_proxy_retry_attempted,
-  request_proxy_retry_reroute_remote,
-  request_proxy_send_error,
-  request_proxy_send_success,
-  ring_changed,
-  ring_checksum,
-  ring_checksum_computed,
-  ring_checksum_periodic,
-  ring_checksums_periodic_replica,
-  ring_checksums_replica,
-  ring_server_added,
-  ring_server_removed,
-  self_eviction,
-  updates,
-};
-
 enum class StatType : std::uint8_t { counter, gauge, timer };
 
-struct RingpopStatRow {
-  RingpopStat stat;
+struct RingpopStat {
+  constexpr RingpopStat(std::string_view its_name, StatType its_type) : name(its_name), type(its_type) {}
+  // Looks the name up in ringpop_stat_table. An unknown name does not compile.
+  consteval RingpopStat(const char* known);  // NOLINT(google-explicit-constructor)
+
   std::string_view name;  // if it ends with '.' or '-', a member's status follows
-  StatType type;
+  StatType type{};
 };
-[[nodiscard]] std::span<const RingpopStatRow> ringpop_stat_rows();  // in the order of the enum
+
+// All names are Ringpop's except changes.refused, which counts by a rule that Ringpop does not have.
+inline constexpr RingpopStat ringpop_stat_table[] = {
+    {"changes.apply", StatType::gauge},
+    {"changes.disseminate", StatType::gauge},
+    {"changes.refused", StatType::counter},
+    {"checksum", StatType::gauge},
+    {"filtered-change", StatType::counter},
+    {"full-sync", StatType::counter},
+    {"full-sync.redundant-reverse", StatType::counter},
+    {"full-sync.reverse", StatType::counter},
+    {"full-sync.reverse.failed", StatType::counter},
+    {"full-sync.reverse-omitted", StatType::counter},
+    {"heal.attempt", StatType::counter},
+    {"heal.triggered", StatType::counter},
+    {"join", StatType::timer},
+    {"join.complete", StatType::counter},
+    {"join.recv", StatType::counter},
+    {"join.retries", StatType::gauge},
+    {"join.succeeded", StatType::counter},
+    {"lookup", StatType::timer},
+    {"make-", StatType::counter},
+    {"max-piggyback", StatType::gauge},
+    {"membership.checksum", StatType::gauge},
+    {"membership.checksum-computed", StatType::counter},
+    {"membership.checksum-periodic", StatType::gauge},
+    {"membership-set.", StatType::counter},
+    {"membership-update.", StatType::counter},
+    {"not-ready.ping", StatType::counter},
+    {"not-ready.ping-req", StatType::counter},
+    {"num-members", StatType::gauge},
+    {"ping", StatType::timer},
+    {"ping.recv", StatType::counter},
+    {"ping-req", StatType::timer},
+    {"ping-req.other-members", StatType::counter},
+    {"ping-req-ping", StatType::timer},
+    {"ping-req.recv", StatType::counter},
+    {"ping-req.send", StatType::counter},
+    {"ping.send", StatType::counter},
+    {"protocol.delay", StatType::timer},
+    {"protocol.frequency", StatType::timer},
+    {"refuted-update", StatType::counter},
+    {"requestProxy.checksumsDiffer", StatType::counter},
+    {"requestProxy.egress", StatType::counter},
+    {"requestProxy.inflight", StatType::gauge},
+    {"requestProxy.ingress", StatType::counter},
+    {"requestProxy.keysDiffer", StatType::counter},
+    {"requestProxy.refused.inflight", StatType::counter},
+    {"requestProxy.retry.attempted", StatType::counter},
+    {"requestProxy.retry.reroute.remote", StatType::counter},
+    {"requestProxy.send.error", StatType::counter},
+    {"requestProxy.send.success", StatType::counter},
+    {"ring.changed", StatType::counter},
+    {"ring.checksum", StatType::gauge},
+    {"ring.checksum-computed", StatType::counter},
+    {"ring.checksum-periodic", StatType::gauge},
+    {"ring.checksums-periodic.replica", StatType::gauge},
+    {"ring.checksums.replica", StatType::gauge},
+    {"ring.server-added", StatType::counter},
+    {"ring.server-removed", StatType::counter},
+    {"self-eviction", StatType::timer},
+    {"updates", StatType::counter},
+};
+
+consteval RingpopStat::RingpopStat(const char* known) {
+  for (const RingpopStat& row : ringpop_stat_table)
+    if (row.name == known) *this = row;
+  if (name.empty()) throw std::invalid_argument("not in ringpop_stat_table");
+}
 
 struct StatValue {
   RingpopStat stat;
-  std::int64_t value = 1;  // of a timer: microseconds
+  std::int64_t value = 1;  // in microseconds if the statistic is a timer
   std::string_view status = {};
-  friend bool operator==(const StatValue&, const StatValue&) = default;
 };
 // The statistics of one step of the core.
 [[nodiscard]] std::vector<StatValue> ringpop_stats(const swim::Outbox&);
 // The statistic of one request from a peer.
 [[nodiscard]] StatValue ringpop_stat(const ringpop::Request&);
 
-// "PREFIX.ping.send:1|c": one datagram of StatsD, times in milliseconds.
+// Formats one StatsD datagram, such as "PREFIX.ping.send:1|c". Times are in milliseconds.
 [[nodiscard]] std::string statsd_datagram(std::string_view prefix, const StatValue&);
-// ringpop.10_0_0_1_7601, as in both libraries.
+// Returns the default prefix, such as ringpop.10_0_0_1_7601, as in ringpop-go and ringpop-node.
 [[nodiscard]] std::string ringpop_prefix(std::string_view address);
 
 }  // namespace ringside::obs

@@ -23,23 +23,18 @@ std::string why(int error) {
 
 }  // namespace
 
-StatsdSink::~StatsdSink() {
-  close();
-}
-
 void StatsdSink::close() {
   if (fd_ >= 0) ::close(std::exchange(fd_, -1));
-  kind_ = Kind::none;
+  server_.clear();
 }
 
 Result<void, std::string> StatsdSink::write_to_file(const std::string& path) {
   close();
-  // O_NONBLOCK is for pipes: one without a reader is an error.
+  // With O_NONBLOCK, opening a pipe that has no reader fails instead of blocking.
   fd_ = ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0644);
   if (fd_ < 0) return why(errno);
   struct stat status{};
   if (::fstat(fd_, &status) == 0) file_bytes_ = static_cast<std::uint64_t>(status.st_size);
-  kind_ = Kind::file;
   return {};
 }
 
@@ -57,21 +52,16 @@ Result<void, std::string> StatsdSink::send_to(const Address& server) {
   if (fd_ < 0) return why(errno);
   const auto* bytes = reinterpret_cast<const unsigned char*>(found->ai_addr);
   server_.assign(bytes, bytes + found->ai_addrlen);
-  kind_ = Kind::udp;
   return {};
 }
 
 bool StatsdSink::take(WallTime time, std::string_view datagram) {
-  switch (kind_) {
-    case Kind::none: return false;
-    case Kind::file: return append(time, datagram);
-    case Kind::udp:
-      // Not connected: an error caused by one datagram does not lose the next.
-      return ::sendto(fd_, datagram.data(), datagram.size(), MSG_DONTWAIT | MSG_NOSIGNAL,
-                      reinterpret_cast<const sockaddr*>(server_.data()),
-                      static_cast<socklen_t>(server_.size())) == static_cast<ssize_t>(datagram.size());
-  }
-  return false;
+  if (fd_ < 0) return false;
+  if (server_.empty()) return append(time, datagram);
+  // The socket is not connected, so an ICMP error caused by one datagram does not fail the next send.
+  return ::sendto(fd_, datagram.data(), datagram.size(), MSG_DONTWAIT | MSG_NOSIGNAL,
+                  reinterpret_cast<const sockaddr*>(server_.data()),
+                  static_cast<socklen_t>(server_.size())) == static_cast<ssize_t>(datagram.size());
 }
 
 bool StatsdSink::append(WallTime time, std::string_view datagram) {

@@ -20,25 +20,23 @@ namespace ringside::obs {
 class StatsdSink {
  public:
   StatsdSink() = default;  // without a target everything is lost
-  ~StatsdSink();
+  ~StatsdSink() { close(); }
   StatsdSink(const StatsdSink&) = delete;
   StatsdSink& operator=(const StatsdSink&) = delete;
 
   // Appends lines "<ISO time>: <datagram>". The error is why the file cannot be written.
   [[nodiscard]] Result<void, std::string> write_to_file(const std::string& path);
-  // `server` is a literal ip:port. It replaces the previous target.
+  // Sends future datagrams to `server`, a literal ip:port. This replaces the previous target.
   [[nodiscard]] Result<void, std::string> send_to(const Address& server);
 
-  [[nodiscard]] bool take(WallTime, std::string_view datagram);  // false: it is lost
+  [[nodiscard]] bool take(WallTime, std::string_view datagram);  // sends it; false: it was lost
 
  private:
-  enum class Kind : std::uint8_t { none, file, udp };
   [[nodiscard]] bool append(WallTime, std::string_view datagram);
   void close();
 
-  Kind kind_ = Kind::none;
   int fd_ = -1;
-  std::vector<unsigned char> server_;  // a sockaddr
+  std::vector<unsigned char> server_;  // a sockaddr; empty: the target is a file
   std::uint64_t file_bytes_ = 0;
   bool torn_ = false;  // the last line is incomplete
 };

@@ -16,11 +16,20 @@
 
 namespace ringside::ring {
 
+inline constexpr std::uint64_t hash_space = std::uint64_t{1} << 32;
+
 struct Point {
   std::uint32_t hash;
   MemberId server;
   friend bool operator==(const Point&, const Point&) = default;
 };
+
+// The order of points on a ring whose ids follow the order of addresses: hash, then address. Points of one
+// server with one hash are equal and need no order by index.
+[[nodiscard]] inline bool comes_before(const Point& a, const Point& b) noexcept {
+  const auto rank = [](const Point& point) { return (std::uint64_t{point.hash} << 32) | point.server.value; };
+  return rank(a) < rank(b);
+}
 
 class Points {
  public:
@@ -59,8 +68,8 @@ class Points {
   }
 
   std::vector<Point> points_;  // followed by the padding
-  std::vector<std::uint32_t>
-      slices_;  // by the top bits of a hash: the first point that is not below the slice
+  // For each slice (the top bits of a hash), the index of the first point at or after the slice's start.
+  std::vector<std::uint32_t> slices_;
   std::size_t count_ = 0;
   unsigned shift_ = 0;
 };

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "daemon/base/stable_sort.hpp"
-#include "daemon/ring/build.hpp"
 
 namespace ringside::ring {
 namespace {
@@ -17,8 +16,8 @@ struct Arc {
   std::uint32_t owner;
 };
 
-// The whole space in ascending order. A point owns the hashes after its predecessor, up to and including its
-// own. The first point also owns the hashes after the last point.
+// Divides the hash space by owner, in ascending order. A point owns the hashes after its predecessor, up to
+// and including its own. The first point also owns the hashes after the last point.
 std::vector<Arc> arcs(std::span<const Point> points) {
   std::vector<Arc> result;
   if (points.empty()) return {{{0, last_hash}, nobody}};
@@ -38,10 +37,6 @@ std::vector<Arc> arcs(std::span<const Point> points) {
   return result;
 }
 
-std::uint64_t size_of(const Range& range) noexcept {
-  return std::uint64_t{range.to} - range.from + 1;
-}
-
 std::optional<std::size_t> place(std::uint32_t owner) {
   return owner == nobody ? std::nullopt : std::optional<std::size_t>(owner);
 }
@@ -49,7 +44,7 @@ std::optional<std::size_t> place(std::uint32_t owner) {
 // The servers and points of the planned ring. The points' ids are indexes into `shares`.
 struct Mixture {
   std::vector<Share> shares;
-  std::vector<std::uint32_t> place_of;  // indexed by the id in the old ring
+  std::vector<std::uint32_t> place_of;  // id in the old ring -> index into `shares`
   std::vector<Point> points;
 };
 
@@ -57,7 +52,7 @@ Mixture mix(const Snapshot& ring, std::span<const Server> added, std::span<const
             std::uint32_t points_each) {
   struct Candidate {
     Server server;
-    std::optional<std::uint32_t> id;  // in the old ring
+    std::optional<std::uint32_t> id;  // the id in the old ring; nullopt: an added server
     std::uint32_t points = 0;
   };
   std::vector<Candidate> candidates;
@@ -94,6 +89,12 @@ std::vector<Range> ranges(const Snapshot& ring, MemberId id) {
   return owned;
 }
 
+std::vector<Range> ranges_at(const Snapshot& ring, std::string_view address) {
+  const auto found = std::ranges::find(ring.servers(), address, &Server::address);
+  if (found == ring.servers().end()) return {};
+  return ranges(ring, MemberId{static_cast<std::uint32_t>(found - ring.servers().begin())});
+}
+
 std::vector<Range> difference(std::span<const Range> a, std::span<const Range> b) {
   std::vector<Range> left;
   auto cut = b.begin();
@@ -110,14 +111,9 @@ std::vector<Range> difference(std::span<const Range> a, std::span<const Range> b
 }
 
 std::set<std::string> former_owners(const Snapshot& before, const Snapshot& now, std::string_view address) {
-  const auto of_address = [address](const Snapshot& ring) {
-    const auto found = std::ranges::find(ring.servers(), address, &Server::address);
-    if (found == ring.servers().end()) return std::vector<Range>();
-    return ranges(ring, MemberId{static_cast<std::uint32_t>(found - ring.servers().begin())});
-  };
   std::set<std::string> owners;
   if (before.servers().empty()) return owners;
-  for (const Range& gained : difference(of_address(now), of_address(before))) {
+  for (const Range& gained : difference(ranges_at(now, address), ranges_at(before, address))) {
     for (std::uint64_t hash = gained.from; hash <= gained.to;) {
       const Point& point = before.points()[before.position(static_cast<std::uint32_t>(hash))];
       owners.insert(before.server(point.server).address);
@@ -130,7 +126,7 @@ std::set<std::string> former_owners(const Snapshot& before, const Snapshot& now,
 
 std::uint64_t hashes_in(std::span<const Range> list) noexcept {
   std::uint64_t sum = 0;
-  for (const Range& range : list) sum += size_of(range);
+  for (const Range& range : list) sum += std::uint64_t{range.to} - range.from + 1;
   return sum;
 }
 

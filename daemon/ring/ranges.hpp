@@ -16,7 +16,6 @@
 
 namespace ringside::ring {
 
-inline constexpr std::uint64_t hash_space = std::uint64_t{1} << 32;
 inline constexpr std::uint32_t last_hash = std::numeric_limits<std::uint32_t>::max();
 
 // An inclusive range of hashes. An interval that wraps around is represented as two ranges.
@@ -28,6 +27,8 @@ struct Range {
 
 // The ranges that a server owns, in ascending order. No two are adjacent.
 [[nodiscard]] std::vector<Range> ranges(const Snapshot&, MemberId);
+// Like ranges(), for the server at `address`; empty if it is not in the ring.
+[[nodiscard]] std::vector<Range> ranges_at(const Snapshot&, std::string_view address);
 
 // The hashes in `a` and not in `b`. The arguments and the result have the form that ranges() returns.
 [[nodiscard]] std::vector<Range> difference(std::span<const Range> a, std::span<const Range> b);
@@ -40,7 +41,7 @@ struct Range {
 
 struct Share {
   Server server;
-  std::uint64_t before = 0, after = 0;  // hashes it owns
+  std::uint64_t before = 0, after = 0;  // number of hashes that the server owns without and with the change
 };
 struct Move {
   std::optional<std::size_t> from, to;  // indexes into Plan::shares; nullopt: no owner
@@ -48,7 +49,7 @@ struct Move {
 };
 struct Plan {
   std::vector<Share> shares;  // existing and added servers, sorted by address
-  std::vector<Move> moves;    // by `from`, then `to`; each pair once
+  std::vector<Move> moves;    // sorted by `from`, then `to`; each pair once
 };
 // Computes the effect of removing `removed` and adding `added`, each with `points` times its weight. An added
 // server whose address is unknown (empty) wins all hash collisions with other servers.

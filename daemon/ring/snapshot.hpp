@@ -14,7 +14,6 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/base/ids.hpp"
 #include "daemon/ring/points.hpp"
 
 namespace ringside::ring {
@@ -26,13 +25,16 @@ struct Server {
   friend auto operator<=>(const Server&, const Server&) = default;
 };
 
+// Appends the first `count` points of a server, unsorted. Every node places them by this rule.
+void append_points(const Server&, MemberId id, std::uint32_t count, std::vector<Point>&);
+
 class Snapshot {
  public:
-  // First server at or after the key's hash, wrapping (spec F.5). Empty ring: nullopt.
+  // Returns the first server at or after the key's hash, wrapping (spec F.5). Empty ring: nullopt.
   [[nodiscard]] std::optional<MemberId> owner(std::string_view key) const noexcept;
   // Like owner(), for the hash of a key.
   [[nodiscard]] std::optional<MemberId> owner_of(std::uint32_t hash) const noexcept;
-  // Up to out.size() distinct servers in ring order, the owner first; returns how many.
+  // Fills `out` with up to out.size() distinct servers in ring order, the owner first; returns how many.
   std::size_t owners(std::string_view key, std::span<MemberId> out) const noexcept;
   // The index in points() of the point that owns the hash. The ring must not be empty.
   [[nodiscard]] std::size_t position(std::uint32_t hash) const noexcept { return points_.position(hash); }
@@ -45,8 +47,8 @@ class Snapshot {
 
   // Ringpop's ring checksum: Fingerprint32 of the sorted names joined by ';'.
   [[nodiscard]] std::uint32_t checksum() const noexcept { return checksum_; }
-  // Covers names, weights and points, so equal digests on two nodes mean equal owners of all keys. Ringpop's
-  // checksum covers only the names.
+  // A hash of names, weights and points, so equal digests on two nodes mean equal owners of all keys.
+  // Ringpop's checksum covers only the names.
   [[nodiscard]] std::uint32_t digest() const noexcept { return digest_; }
   // Ringpop-go's `checksums.replica`: Fingerprint32 over "hash-address;" of all points. Computed on demand,
   // because its text has about 27 bytes per point.
@@ -71,8 +73,9 @@ class Snapshot {
 
 using SnapshotPtr = std::shared_ptr<const Snapshot>;
 
-// `points` per server and weight (100 at weight 1 agrees with every Ringpop). Servers may come in any order;
-// if two share an address, the first is kept. Order of points: hash, then address bytewise, then index.
+// Builds a ring in which each server has `points` times its weight (100 at weight 1 agrees with every
+// Ringpop). Servers may come in any order; if two share an address, the first is kept. Points are ordered by
+// hash, then address bytewise, then index.
 SnapshotPtr build(std::vector<Server> servers, std::uint32_t points, std::uint64_t version);
 
 // Builds the ring of `servers`, which is the complete list. The result equals that of build() with the same

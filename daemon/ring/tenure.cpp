@@ -1,22 +1,11 @@
 #include "daemon/ring/tenure.hpp"
 
 #include <algorithm>
-#include <span>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/ring/ranges.hpp"
 
 namespace ringside::ring {
-namespace {
-
-std::vector<Range> owned(const Snapshot& ring, std::string_view self) {
-  const auto servers = ring.servers();
-  const auto at = std::ranges::lower_bound(servers, self, {}, &Server::address);
-  if (at == servers.end() || at->address != self) return {};
-  return ranges(ring, MemberId{static_cast<std::uint32_t>(at - servers.begin())});
-}
-
-}  // namespace
 
 Tenure::Tenure() : pieces_{{last_hash, 0}} {}
 
@@ -26,7 +15,7 @@ Tenure Tenure::after(const Snapshot& ring, std::string_view self, std::int64_t n
   next.pieces_.clear();
   next.highest_ = std::max({now, seen, highest_});
   auto old = pieces_.begin();
-  const auto cover = [&](std::uint32_t last, bool ours) {  // continues from the previous call
+  const auto cover = [&](std::uint32_t last, bool ours) {  // adds pieces up to the hash `last`
     for (;; ++old) {
       const std::uint32_t end = std::min(last, old->last);
       next.add(end, !ours ? 0 : old->since != 0 ? old->since : next.highest_);
@@ -34,7 +23,7 @@ Tenure Tenure::after(const Snapshot& ring, std::string_view self, std::int64_t n
     }
   };
   std::uint64_t covered = 0;  // hashes below this one are done
-  const auto ranges = owned(ring, self);
+  const auto ranges = ranges_at(ring, self);
   for (const Range& range : ranges) {
     if (range.from > covered) cover(range.from - 1, false);
     cover(range.to, true);

@@ -28,7 +28,7 @@ std::string decoded_path(std::string_view path) {
   return out;
 }
 
-// Without the ";name=value" of each segment (RFC 3986 3.3).
+// Returns the path without the ";name=value" of each segment (RFC 3986 3.3).
 std::string without_parameters(std::string_view path) {
   std::string out;
   bool in_parameter = false;
@@ -83,7 +83,8 @@ bool Callback::matches(std::string_view method, std::string_view target) const {
   if (shared_ && is_safe) return false;
   if (!segments_.empty() && path.find('%') == path.npos && !contains_in_any_case(path, segments_.front()))
     return false;
-  // Parameters may be removed after decoding, or before it. A decoded byte may end the path, or not.
+  // Servers remove parameters before or after decoding, and some end the path at a decoded ?, # or NUL. So
+  // every such reading is tried.
   constexpr std::string_view ends("?#\0", 3);
   for (const std::string& decoded : {decoded_path(path), decoded_path(without_parameters(path))})
     if (matches_reading(decoded, is_safe) ||

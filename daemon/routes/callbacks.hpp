@@ -1,5 +1,5 @@
-// The app's callbacks: the paths at which ringside calls the app for an alarm, a drain, an event or an actor
-// of Dapr. The app trusts these requests, so no request of a client may reach such a path.
+// The app's callbacks: the paths at which ringside calls the app for an alarm, a drain, an event or an actor.
+// The app trusts these requests, so no request of a client may reach such a path.
 //
 // Servers and routers map many spellings of a path to one handler. Unlike a route (path.hpp), a callback
 // therefore matches all of them. The rules are in proto/spec/forwarding.md, section "Callbacks". Pure.
@@ -13,19 +13,19 @@
 
 namespace ringside::routes {
 
-inline constexpr std::string_view actors_folder = "/actors/";  // of an app that is written for Dapr
+inline constexpr std::string_view actors_folder = "/actors/";  // path prefix of calls to an app's actors
 
 class Callback {
  public:
-  // `option`: the setting that causes the calls; a literal. `target`: a path, perhaps with a query.
+  // A callback at `target`, a path with an optional query. `option`: a literal that names its setting.
   [[nodiscard]] static Callback at(std::string_view option, std::string_view target);
-  // All paths below `folder`, but not the folder itself.
+  // A callback for all paths below `folder`, but not the folder itself.
   [[nodiscard]] static Callback below(std::string_view option, std::string_view folder);
 
   // Whether the request may reach the callback's handler. `target` is in origin form (RFC 9112 3.2.1).
   [[nodiscard]] bool matches(std::string_view method, std::string_view target) const;
 
-  // "/alarm" or "/actors/". It has no query, because that may hold a secret.
+  // The path, such as "/alarm" or "/actors/". The query is left out, because it may hold a secret.
   [[nodiscard]] const std::string& path() const { return path_; }
   // Why a request is refused, in one sentence that names the option.
   [[nodiscard]] std::string refusal() const;
@@ -44,12 +44,12 @@ class Callback {
 
 using Callbacks = std::vector<Callback>;
 
-// The first one that matches; nullptr: none. Allocates only if the path has a % or contains a callback's
-// name, or for the callback "/".
+// Returns the first callback that matches; nullptr: none. Allocates only if the path has a % or contains a
+// callback's name, or for the callback "/".
 [[nodiscard]] const Callback* find_callback(const Callbacks&, std::string_view method,
                                             std::string_view target);
-// The same, also for the path without the prefix that a field SCRIPT_NAME names (RFC 3875 4.1.13): a server
-// may trust that field because it comes from its own host.
+// Like the overload above, but also tries the path without the prefix in a SCRIPT_NAME field (RFC 3875
+// 4.1.13). The app's server may trust that field, because the request comes from its own host.
 [[nodiscard]] const Callback* find_callback(const Callbacks&, const http::RequestHead&);
 
 }  // namespace ringside::routes

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/base/text.hpp"
 #include "daemon/routes/header_key.hpp"
 #include "daemon/routes/host_names.hpp"
 
@@ -11,7 +12,8 @@ namespace {
 
 using Kind = Decision::Kind;
 
-// HTTP/1.0 has no Host. A client without one is not a browser, so DNS rebinding does not apply.
+// Whether the request's Host is allowed. HTTP/1.0 without a Host passes: such a client is not a browser, so
+// DNS rebinding does not apply.
 bool answers_for(const std::vector<std::string>& hosts, const http::RequestHead& head) {
   if (hosts.empty() || (head.http10 && head.authority.empty())) return true;
   const auto host = host_and_port(head.authority).host;
@@ -47,16 +49,7 @@ void decide_by_route(const http::RequestHead& head, const Values& values, std::s
   out.text.clear();
 }
 
-// Clients learn nothing about the configured routes.
-std::string no_route(const http::RequestHead& head) {
-  return "no route matches " + std::string(head.method) + " " + std::string(path_of(head.target));
-}
-
 }  // namespace
-
-std::string name_of(const Entry& entry) {
-  return "route " + std::to_string(entry.number) + " (" + entry.rule.match + ")";
-}
 
 void decide(const http::RequestHead& head, const std::vector<std::string>& hosts, const Table& table,
             std::string_view client, Decision& out) {
@@ -68,13 +61,12 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
     out.text = std::move(why);
   };
   if (!answers_for(hosts, head))
-    return refuse(Kind::wrong_host,
-                  "'" + std::string(head.authority) + "' is not among ingress.hosts of this node");
+    return refuse(Kind::wrong_host, quote(head.authority) + " is not among ingress.hosts of this node");
   Values values;
   out.entry = table.find(head, values);
   if (out.entry != nullptr && out.entry->key && !table.sessions().empty()) {
-    // A key may be made of a session's id. The app sees the key, and it must not change with the session's
-    // host.
+    // A key may contain a session's id. The marks are removed first, because the app sees the key, and the
+    // key must not change with the session's host.
     http::RequestHead unmarked = head;
     Store store;
     remove_marks(unmarked, table.sessions(), store);
@@ -92,7 +84,9 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
   if (head.target == "*") {
     out.kind = Kind::server;
   } else if (has_routes) {
-    refuse(Kind::no_route, no_route(head));
+    // The message names only the request, so that clients learn nothing about the configured routes.
+    refuse(Kind::no_route,
+           "no route matches " + std::string(head.method) + " " + std::string(path_of(head.target)));
   } else {
     refuse(Kind::missing_key, "the request has no Ringside-Key header");
   }

@@ -22,7 +22,7 @@ struct Decision {
     wrong_host,   // refused, and `text` says why
     no_route,     // refused: there are routes, and none matches; `text` says which request it was
     missing_key,  // refused, and `text` says why
-    bad_key,      // the same
+    bad_key,      // refused: the key is invalid, and `text` says why
   };
   Kind kind = Kind::key;
   const Entry* entry = nullptr;  // the route that matches; nullptr: none
@@ -31,14 +31,11 @@ struct Decision {
   [[nodiscard]] bool is_for_an_app() const { return kind < Kind::server; }
 };
 
-// `hosts`: ingress.hosts. If there are routes, they alone decide which requests are served and what their
-// keys are: a client's Ringside-Key opens no other path and changes no owner, but a route can use it with
-// {header:Ringside-Key}. Without routes the header names the key. Replaces `out` and reuses its memory.
-// `client`: its address, if the table needs it; otherwise it may be empty.
+// Writes the decision for a request to `out`, reusing its memory. If there are routes, they alone decide
+// which requests are served and what their keys are: a client's Ringside-Key opens no other path and changes
+// no owner, but a route can use it with {header:Ringside-Key}. Without routes the header names the key.
+// `hosts`: ingress.hosts. `client`: the client's address; may be empty unless the table needs it.
 void decide(const http::RequestHead&, const std::vector<std::string>& hosts, const Table&,
             std::string_view client, Decision& out);
-
-// "route 2 (/users/{id}/**)"
-std::string name_of(const Entry&);
 
 }  // namespace ringside::routes

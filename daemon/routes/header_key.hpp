@@ -14,11 +14,11 @@ enum class Found : std::uint8_t {
   bad,  // present, but invalid
 };
 
-// `text` becomes the key, or with Found::bad the error; with Found::no it is unchanged. Several keys in one
-// request are an error: another proxy or the app might use a different one.
+// Reads the request's key into `text`. With Found::bad, `text` is the error; with Found::no it is unchanged.
+// Several keys in one request are an error: another proxy or the app might use a different one.
 Found header_key(const http::RequestHead&, std::string& text);
 
-// What is wrong with a key; empty: nothing.
+// Returns why the key is invalid, or an empty string if it is valid.
 std::string key_fault(const std::string& key);
 
 }  // namespace ringside::routes

@@ -12,7 +12,7 @@ struct HostAndPort {
 };
 [[nodiscard]] HostAndPort host_and_port(std::string_view authority) noexcept;
 
-// `known` as in the configuration: a name in any case, or *.example.com for all subdomains.
+// Whether `host` matches `known`, which is a name in any case, or *.example.com for all subdomains.
 [[nodiscard]] bool is_host(std::string_view host, std::string_view known) noexcept;
 
 }  // namespace ringside::routes

@@ -10,19 +10,15 @@
 namespace ringside::routes {
 namespace {
 
-// A name that may have several values in a request: the first one, and whether the others differ.
-class OnlyValue {
- public:
-  void offer(std::string_view value) {
-    if (!value_) value_ = value;
-    differs_ = differs_ || *value_ != value;
-  }
-  [[nodiscard]] std::optional<std::string_view> get() const { return value_; }
-  [[nodiscard]] bool differs() const { return differs_; }
+// The first value of a name that a request may repeat, and whether a later value differs from it.
+struct OnlyValue {
+  std::optional<std::string_view> first;
+  bool differs = false;
 
- private:
-  std::optional<std::string_view> value_;
-  bool differs_ = false;
+  void offer(std::string_view value) {
+    if (!first) first = value;
+    differs = differs || *first != value;
+  }
 };
 
 OnlyValue find_header(const http::RequestHead& head, std::string_view name) {
@@ -32,14 +28,13 @@ OnlyValue find_header(const http::RequestHead& head, std::string_view name) {
   return found;
 }
 
-// RFC 6265 4.2.1: name=value pairs with semicolons, over several fields in HTTP/2 (RFC 9113 8.2.3).
+// Finds a cookie among name=value pairs (RFC 6265 4.2.1), which may span several fields (RFC 9113 8.2.3).
 OnlyValue find_cookie(const http::RequestHead& head, std::string_view name) {
   OnlyValue found;
   for (const auto& field : head.fields) {
     if (!http::equals_ignore_case(field.name, "cookie")) continue;
     for (std::string_view rest = field.value; !rest.empty();) {
-      const auto pair = rest.substr(0, rest.find(';'));
-      rest.remove_prefix(std::min(rest.size(), pair.size() + 1));
+      const auto pair = take_until(rest, ';');
       const auto equals = pair.find('=');
       if (equals != pair.npos && http::trim(pair.substr(0, equals)) == name)
         found.offer(http::trim(pair.substr(equals + 1)));
@@ -57,21 +52,16 @@ std::optional<std::string> form_decode(std::string_view text) {
 
 OnlyValue find_parameter(const http::RequestHead& head, std::string_view name) {
   OnlyValue found;
-  const auto mark = head.target.find('?');
-  if (mark == head.target.npos) return found;
-  for (std::string_view rest = head.target.substr(mark + 1); !rest.empty();) {
-    const auto part = rest.substr(0, rest.find('&'));
-    rest.remove_prefix(std::min(rest.size(), part.size() + 1));
-    const auto equals = part.find('=');
-    const auto raw = part.substr(0, equals);
+  std::string_view query = head.target;
+  take_until(query, '?');
+  while (!query.empty()) {
+    std::string_view parameter = take_until(query, '&');
+    const auto raw = take_until(parameter, '=');
     const bool coded = raw.find_first_of("%+") != raw.npos;
-    if (coded ? form_decode(raw) == name : raw == name)
-      found.offer(equals == part.npos ? std::string_view() : part.substr(equals + 1));
+    if (coded ? form_decode(raw) == name : raw == name) found.offer(parameter);
   }
   return found;
 }
-
-const char percent_fault[] = " holds a % that is not followed by two hex digits";
 
 }  // namespace
 
@@ -92,7 +82,7 @@ Result<Key::Part, std::string> Key::parse_part(std::string_view inside, const Pa
   }
   const auto kind = inside.substr(0, colon);
   const auto name = inside.substr(colon + 1);
-  const bool token = !name.empty() && http::all_of(name, http::token_byte);
+  const bool token = http::all_of(name, http::token_byte);
   if (kind == "header") {
     if (!token) return shown + ": " + quote(name) + " is not the name of a header field";
     if (http::equals_ignore_case(name, "host")) return Part{Source::host, std::string(name)};
@@ -117,7 +107,7 @@ Result<Key, std::string> Key::parse(std::string_view text, const Path& path) {
   if (text.size() > limits::route_text_bytes)
     return "the key has " + std::to_string(text.size()) + " bytes, the limit is " +
            std::to_string(limits::route_text_bytes);
-  // Without braces the key would be the same text for every request.
+  // Catches forgotten braces, which would give every request the same key.
   for (const std::string_view kind : {"header:", "query:", "cookie:"})
     if (text.starts_with(kind)) return quote(text) + " is a text; did you mean {" + std::string(text) + "}?";
   Key key;
@@ -153,29 +143,29 @@ std::string Key::name_of(const Part& part) {
 }
 
 Found Key::add(const Part& part, const http::RequestHead& head, const Values& values, std::string_view client,
-               std::string& key, std::string& why) {
+               std::string& out) {
   const auto bad = [&](const std::string& what) {
-    why = "the " + name_of(part) + what;
+    out = "the " + name_of(part) + what;
     return Found::bad;
   };
   const auto take = [&](std::string_view value) {
     if (value.empty()) return bad(" is empty");
-    key += value;
+    out += value;
     return Found::yes;
   };
   const auto take_decoded = [&](const std::optional<std::string>& value) {
-    return value ? take(*value) : bad(percent_fault);
+    return value ? take(*value) : bad(" holds a % that is not followed by two hex digits");
   };
   const auto take_only = [&](const OnlyValue& found, bool coded) {
-    if (!found.get()) {
-      why = name_of(part);
+    if (!found.first) {
+      out = name_of(part);
       return Found::no;
     }
-    if (found.differs()) return bad(" has several different values");
-    return coded ? take_decoded(form_decode(*found.get())) : take(*found.get());
+    if (found.differs) return bad(" has several different values");
+    return coded ? take_decoded(form_decode(*found.first)) : take(*found.first);
   };
   switch (part.source) {
-    case Source::text: key += part.text; return Found::yes;
+    case Source::text: out += part.text; return Found::yes;
     case Source::variable: {
       const auto value = values[part.variable];
       return value.find('%') == value.npos ? take(value) : take_decoded(http::percent_decode(value));
@@ -185,19 +175,13 @@ Found Key::add(const Part& part, const http::RequestHead& head, const Values& va
       std::string text;
       const Found found = routes::header_key(head, text);
       if (found == Found::yes) return take(text);
-      why = found == Found::no ? name_of(part) : std::move(text);
+      out = found == Found::no ? name_of(part) : std::move(text);
       return found;
     }
-    case Source::host: {
-      const auto at = key.size();
-      OnlyValue host;
-      if (!head.authority.empty()) host.offer(head.authority);
-      const Found found = take_only(host, false);
-      std::transform(key.begin() + static_cast<std::ptrdiff_t>(at), key.end(),
-                     key.begin() + static_cast<std::ptrdiff_t>(at),
-                     [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; });
-      return found;
-    }
+    case Source::host:
+      if (head.authority.empty()) return take_only({}, false);
+      std::ranges::transform(head.authority, std::back_inserter(out), http::lower);
+      return Found::yes;
     case Source::query: return take_only(find_parameter(head, part.text), true);
     case Source::cookie: return take_only(find_cookie(head, part.text), false);
     case Source::client: return take(client);
@@ -212,20 +196,12 @@ bool Key::wants_client() const {
 Found Key::make(const http::RequestHead& head, const Values& values, std::string_view client,
                 std::string& out) const {
   out.clear();
-  std::string why;
-  Found result = Found::yes;
-  for (const Part& part : parts_) {
-    const Found found = add(part, head, values, client, out, why);
-    if (found == Found::yes) continue;
-    result = found;
-    break;
-  }
-  if (result == Found::yes) {
-    why = key_fault(out);
-    if (!why.empty()) result = Found::bad;
-  }
-  if (result != Found::yes) out = std::move(why);
-  return result;
+  for (const Part& part : parts_)
+    if (const Found found = add(part, head, values, client, out); found != Found::yes) return found;
+  std::string fault = key_fault(out);
+  if (fault.empty()) return Found::yes;
+  out = std::move(fault);
+  return Found::bad;
 }
 
 }  // namespace ringside::routes

@@ -24,7 +24,7 @@ namespace ringside::routes {
 
 class Key {
  public:
-  // The error is one sentence. `path` is the route's path, whose variables the text may use.
+  // Parses a template, which may use the variables of the route's `path`. The error is one sentence.
   [[nodiscard]] static Result<Key, std::string> parse(std::string_view text, const Path& path);
 
   // Writes the key to `out`. Found::no: `out` names what is missing ("query parameter user"). Found::bad: it
@@ -37,12 +37,13 @@ class Key {
   enum class Source : std::uint8_t { text, variable, header, header_key, host, query, cookie, client };
   struct Part {
     Source source = Source::text;
-    std::string text;          // or the name of the field, parameter or cookie
-    std::size_t variable = 0;  // its index in the values
+    std::string text;          // the literal text, or the name of the field, parameter or cookie
+    std::size_t variable = 0;  // for a path variable, its index in Values
   };
   static Result<Part, std::string> parse_part(std::string_view inside, const Path& path);
+  // Appends the part to the key in `out`, or replaces `out` as make() does.
   static Found add(const Part&, const http::RequestHead&, const Values&, std::string_view client,
-                   std::string& key, std::string& why);
+                   std::string& out);
   static std::string name_of(const Part&);
   std::vector<Part> parts_;
 };

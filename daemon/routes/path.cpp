@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/base/text.hpp"
+#include "proto/http/syntax.hpp"
 
 namespace ringside::routes {
 namespace {
@@ -15,19 +16,11 @@ std::string_view take_segment(std::string_view& path) noexcept {
   return segment;
 }
 
-// The characters of a target without a query; the parser refuses all others (RFC 9112 3.2).
-bool can_be_in_path(char c) {
-  return c > ' ' && c < '\x7f' && c != '?' && c != '#';
-}
-
 }  // namespace
 
 bool is_variable_name(std::string_view name) {
-  constexpr std::string_view first = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_";
-  constexpr std::string_view digits = "0123456789";
-  if (name.empty() || first.find(name.front()) == first.npos) return false;
-  return std::ranges::all_of(
-      name, [&](char c) { return first.find(c) != first.npos || digits.find(c) != digits.npos; });
+  const auto is_allowed = [](char c) { return http::is_letter_or_digit(c) || c == '_'; };
+  return !name.empty() && !http::is(name.front(), http::digit_byte) && std::ranges::all_of(name, is_allowed);
 }
 
 Result<Path, std::string> Path::parse(std::string_view text) {
@@ -37,7 +30,7 @@ Result<Path, std::string> Path::parse(std::string_view text) {
            std::to_string(limits::route_text_bytes);
   if (text.find('?') != text.npos)
     return quote(text) + " holds a query; only paths are matched, and {query:name} in the key reads it";
-  if (!std::all_of(text.begin(), text.end(), can_be_in_path))
+  if (!http::all_of(text, http::target_byte))  // the parser refuses all others (RFC 9112 3.2)
     return quote(text) + " holds a byte that no request's path can have; write it percent-encoded";
   Path path;
   while (!text.empty()) {

@@ -20,15 +20,15 @@ namespace ringside::routes {
 // The segments that the variables matched, in the order of Path::variables(); views into the path.
 using Values = std::array<std::string_view, limits::route_variables>;
 
-// Letters, digits and _, not starting with a digit.
+// Whether the name consists of letters, digits and _, not starting with a digit.
 [[nodiscard]] bool is_variable_name(std::string_view name);
 
 class Path {
  public:
-  // The error is one sentence.
+  // Parses a template. The error is one sentence.
   [[nodiscard]] static Result<Path, std::string> parse(std::string_view text);
 
-  // `path` is the target without its query.
+  // Whether `path`, a target without its query, matches. Stores the variables' segments in the Values.
   [[nodiscard]] bool match(std::string_view path, Values&) const noexcept;
   // Whether every path that matches `other` matches this one too.
   [[nodiscard]] bool covers(const Path& other) const noexcept;
@@ -38,8 +38,8 @@ class Path {
  private:
   struct Segment {
     bool literal = true;
-    std::string text;   // of a literal
-    int variable = -1;  // its index in the values; -1: a *
+    std::string text;   // the text to match, if `literal`
+    int variable = -1;  // the variable's index in Values; -1: the segment is a *
   };
   std::vector<Segment> segments_;
   bool rest_ = false;

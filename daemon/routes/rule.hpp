@@ -28,11 +28,11 @@ struct Rule {
   std::vector<std::string> methods{};  // empty: any
   std::string key{};                   // key template; empty: no request of this route has a key
   Missing missing = Missing::reject;
-  std::optional<Millis> timeout{};   // instead of forward.timeout; 0: no limit
-  std::optional<int> retry{};        // instead of forward.retry.max
-  std::optional<int> concurrency{};  // active requests that entered at this node
+  std::optional<Millis> timeout{};   // overrides forward.timeout; 0: no limit
+  std::optional<int> retry{};        // overrides forward.retry.max
+  std::optional<int> concurrency{};  // most active requests of this route that entered at this node
   bool upgrade = false;              // connections may switch to another protocol
-  std::string node{};                // the member that serves it, written like a key; instead of `key`
+  std::string node{};                // template for the name of the member that serves; replaces `key`
   std::optional<Session> session{};  // each request goes to the host of its session; instead of `key`
   bool held = false;                 // its GETs are long polls: they wait for updates by design
   bool stay = false;                 // a key stays at its host while it is in use
@@ -45,7 +45,7 @@ using Rules = std::vector<Rule>;
 [[nodiscard]] inline bool have_sessions(const Rules& rules) {
   return std::ranges::any_of(rules, [](const Rule& rule) { return rule.session.has_value(); });
 }
-// A session whose host is dead becomes a key that stays.
+// Whether any route has keys with `stay`. Sessions count too: one whose host is dead becomes such a key.
 [[nodiscard]] inline bool have_keys_that_stay(const Rules& rules) {
   return have_sessions(rules) || std::ranges::any_of(rules, &Rule::stay);
 }

@@ -4,6 +4,7 @@
 #include <array>
 #include <cassert>
 
+#include "daemon/base/text.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::routes {
@@ -12,13 +13,13 @@ namespace {
 using Source = Session::Source;
 
 constexpr char mark_sign = '~';
-constexpr std::size_t cookie_bytes = 4096;  // of name and value that browsers accept (RFC 6265 6.1)
+constexpr std::size_t cookie_bytes = 4096;  // browsers' limit for name plus value (RFC 6265 6.1)
 
-constexpr std::array<std::string_view, 4> sources{"cookie", "header", "query", "own_cookie"};  // as in Source
+constexpr std::array<std::string_view, 4> sources{"cookie", "header", "query", "own_cookie"};  // by Source
 
 struct Attribute {
-  std::string_view name;   // of a Set-Cookie field (RFC 6265 4.1)
-  std::string_view value;  // by default; empty: none
+  std::string_view name;   // the attribute's name in a Set-Cookie field (RFC 6265 4.1)
+  std::string_view value;  // its default value; empty: none
 };
 constexpr std::array attributes{Attribute{"Path", "/"}, Attribute{"Domain", {}}, Attribute{"Max-Age", {}},
                                 Attribute{"SameSite", "Lax"}};
@@ -41,16 +42,6 @@ Pair split_pair(std::string_view text) noexcept {
   return {http::trim(text.substr(0, equals)), http::trim(text.substr(equals + 1))};
 }
 
-// Calls `take` for each part of `text` between two separators.
-template <class Take>
-void for_each_part(std::string_view text, char separator, Take take) {
-  while (!text.empty()) {
-    const auto part = text.substr(0, text.find(separator));
-    text.remove_prefix(std::min(text.size(), part.size() + 1));
-    take(part);
-  }
-}
-
 std::string_view own_cookie_name(const Session& session) {
   if (session.source != Source::own_cookie || session.name.empty()) return own_session_cookie;
   return http::trim(std::string_view(session.name).substr(0, session.name.find(';')));
@@ -59,10 +50,10 @@ std::string_view own_cookie_name(const Session& session) {
 // The value of that attribute in `NAME; ATTRIBUTES`, or its default.
 std::string_view attribute_of(std::string_view cookie, const Attribute& attribute) {
   std::string_view found = attribute.value;
-  for_each_part(cookie, ';', [&](std::string_view part) {
-    const Pair pair = split_pair(part);
+  while (!cookie.empty()) {
+    const Pair pair = split_pair(take_until(cookie, ';'));
     if (http::equals_ignore_case(pair.name, attribute.name)) found = pair.value;
-  });
+  }
   return found;
 }
 
@@ -73,13 +64,13 @@ bool is_flag(std::string_view part, std::string_view flag) {
 
 // Whether `NAME; ATTRIBUTES` contains the attribute `flag`.
 bool has_flag(std::string_view cookie, std::string_view flag) {
-  bool found = false;
-  cookie.remove_prefix(std::min(cookie.find(';'), cookie.size()));
-  for_each_part(cookie, ';', [&](std::string_view part) { found = found || is_flag(part, flag); });
-  return found;
+  take_until(cookie, ';');
+  while (!cookie.empty())
+    if (is_flag(take_until(cookie, ';'), flag)) return true;
+  return false;
 }
 
-// Browsers reject such a cookie without Secure (RFC 6265bis 4.1.3 and 5.7; for Partitioned, CHIPS).
+// Whether browsers reject this cookie without Secure (RFC 6265bis 4.1.3 and 5.7; for Partitioned, CHIPS).
 bool needs_secure(std::string_view cookie) {
   const auto begins = [cookie](std::string_view prefix) {
     return http::equals_ignore_case(cookie.substr(0, prefix.size()), prefix);
@@ -89,18 +80,16 @@ bool needs_secure(std::string_view cookie) {
 }
 
 bool is_own_cookie(std::string_view text) {
-  bool is_name = true, valid = true;
-  for_each_part(text, ';', [&](std::string_view part) {
-    if (!is_name && (is_flag(part, "Secure") || is_flag(part, "Partitioned"))) return;
+  const Pair name = split_pair(take_until(text, ';'));
+  if (!name.name.empty() || !http::all_of(name.value, http::token_byte)) return false;
+  while (!text.empty()) {
+    const auto part = take_until(text, ';');
+    if (is_flag(part, "Secure") || is_flag(part, "Partitioned")) continue;
     const Pair pair = split_pair(part);
-    const bool known = std::ranges::any_of(attributes, [&](const Attribute& attribute) {
-      return http::equals_ignore_case(pair.name, attribute.name);
-    });
-    valid = valid && !pair.value.empty() && http::all_of(pair.value, http::value_byte) &&
-            (is_name ? pair.name.empty() && http::all_of(pair.value, http::token_byte) : known);
-    is_name = false;
-  });
-  return valid && !is_name;
+    const auto is_it = [&](const Attribute& each) { return http::equals_ignore_case(pair.name, each.name); };
+    if (std::ranges::none_of(attributes, is_it) || !http::all_of(pair.value, http::value_byte)) return false;
+  }
+  return true;
 }
 
 std::string with_mark(std::string_view value, std::string_view mark) {
@@ -115,14 +104,17 @@ std::string without_mark(std::string_view value) {
   return is_quoted(value) ? '"' + id + '"' : id;
 }
 
-void find_cookies(const http::RequestHead& head, std::string_view name, std::vector<MarkedId>& found) {
-  for (const auto& field : head.fields) {
-    if (!http::equals_ignore_case(field.name, "cookie")) continue;
-    for_each_part(field.value, ';', [&](std::string_view part) {
-      const Pair cookie = split_pair(part);
-      if (cookie.name == name && !cookie.value.empty()) found.push_back(split_mark(cookie.value));
-    });
+// Appends the values of `name` in a list of name=value pairs.
+void find_ids(std::string_view pairs, char separator, std::string_view name, std::vector<MarkedId>& found) {
+  while (!pairs.empty()) {
+    const Pair pair = split_pair(take_until(pairs, separator));
+    if (pair.name == name && !pair.value.empty()) found.push_back(split_mark(pair.value));
   }
+}
+
+void find_cookies(const http::RequestHead& head, std::string_view name, std::vector<MarkedId>& found) {
+  for (const auto& field : head.fields)
+    if (http::equals_ignore_case(field.name, "cookie")) find_ids(field.value, ';', name, found);
 }
 
 // Replaces each cookie of the request by `rewrite(its text)`, and drops it if that is empty. A field without
@@ -132,12 +124,12 @@ void rewrite_cookies(http::RequestHead& head, Store& store, Rewrite rewrite) {
   for (auto field = head.fields.begin(); field != head.fields.end();) {
     std::string cookies;
     bool changed = false;
-    if (field->known == http::Name::cookie)
-      for_each_part(field->value, ';', [&](std::string_view part) {
-        const std::string cookie = rewrite(http::trim(part));
-        changed = changed || cookie != http::trim(part);
-        if (!cookie.empty()) cookies.append(cookies.empty() ? "" : "; ").append(cookie);
-      });
+    for (auto rest = field->value; field->known == http::Name::cookie && !rest.empty();) {
+      const auto old = http::trim(take_until(rest, ';'));
+      const std::string cookie = rewrite(old);
+      changed = changed || cookie != old;
+      if (!cookie.empty()) cookies.append(cookies.empty() ? "" : "; ").append(cookie);
+    }
     if (changed) field->value = store.emplace_front(std::move(cookies));
     field = changed && field->value.empty() ? head.fields.erase(field) : field + 1;
   }
@@ -184,23 +176,12 @@ std::string join_mark(const MarkedId& marked) {
 
 std::vector<MarkedId> session_ids(const http::RequestHead& head, const Session& session) {
   std::vector<MarkedId> found;
-  switch (session.source) {
-    case Source::cookie: find_cookies(head, session.name, found); break;
-    case Source::header:
-      for (const auto& field : head.fields)
-        if (http::equals_ignore_case(field.name, session.name) && !field.value.empty())
-          found.push_back(split_mark(field.value));
-      break;
-    case Source::query:
-      if (const auto query = head.target.find('?'); query != head.target.npos)
-        for_each_part(head.target.substr(query + 1), '&', [&](std::string_view part) {
-          const Pair parameter = split_pair(part);
-          if (parameter.name == session.name && !parameter.value.empty())
-            found.push_back(split_mark(parameter.value));
-        });
-      break;
-    case Source::own_cookie: break;
-  }
+  if (session.source == Source::cookie) find_cookies(head, session.name, found);
+  if (session.source == Source::header)
+    for (const auto& field : head.fields)
+      if (is_id_header(session, field) && !field.value.empty()) found.push_back(split_mark(field.value));
+  if (const auto query = head.target.find('?'); session.source == Source::query && query != head.target.npos)
+    find_ids(head.target.substr(query + 1), '&', session.name, found);
   find_cookies(head, own_cookie_name(session), found);
   return found;
 }

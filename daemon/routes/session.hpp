@@ -40,12 +40,12 @@ struct Session {
 // Whether both have their ids in the same cookie, header or parameter.
 [[nodiscard]] bool share_ids(const Session&, const Session&);
 
-// As `cookie`, `cookie NAME`, `header NAME`, `query NAME` or `own_cookie NAME; ATTRIBUTES`; nullopt: invalid.
+// Parses `cookie`, `cookie NAME`, `header NAME`, `query NAME`, `own_cookie NAME; ATTRIBUTES`; else nullopt.
 [[nodiscard]] std::optional<Session> parse_session(std::string_view text);
 [[nodiscard]] std::string print_session(const Session&);
 
-inline constexpr std::string_view own_session_cookie = "ringside_session";  // by default
-inline constexpr std::size_t session_mark_length = 8;                       // of a-z and 2-7: 40 bits
+inline constexpr std::string_view own_session_cookie = "ringside_session";  // the cookie's default name
+inline constexpr std::size_t session_mark_length = 8;                       // characters a-z and 2-7: 40 bits
 
 struct MarkedId {
   std::string_view id;    // without the quotes that a cookie may have
@@ -55,13 +55,13 @@ struct MarkedId {
 
 using Store = std::forward_list<std::string>;
 
-// `value` may be in double quotes, which then enclose the mark too.
+// Splits `value` into id and mark. It may be in double quotes, which then enclose the mark too.
 [[nodiscard]] MarkedId split_mark(std::string_view value) noexcept;
 [[nodiscard]] std::string join_mark(const MarkedId&);
 
-// The ids of the session, in the order of the request; there are several if the client sends cookies of the
-// same name for different paths. The last one is that of ringside's own cookie, which also marks ids that are
-// too long for a mark. Views into the head.
+// Returns the session's ids in the order of the request, as views into the head. There are several if the
+// client sends cookies of the same name for different paths. Ringside's own cookie comes last; it also
+// carries the mark for an id that is too long to take one.
 [[nodiscard]] std::vector<MarkedId> session_ids(const http::RequestHead&, const Session&);
 
 // The id that the app sets in a response, without a mark; empty: none.

@@ -19,7 +19,7 @@ Result<Entry, Fault> compile_rule(const Rule& rule, std::size_t number) {
   auto path = Path::parse(rule.match);
   if (!path) return fault("match", path.error());
   for (const auto& method : rule.methods)
-    if (method.empty() || method.size() > limits::method_bytes || !http::all_of(method, http::token_byte))
+    if (method.size() > limits::method_bytes || !http::all_of(method, http::token_byte))
       return fault("methods", quote(method) + " is not a method");
   if (!rule.node.empty() && (!rule.key.empty() || rule.session))
     return fault("node", "excludes key and session: each says who serves a request");
@@ -29,7 +29,7 @@ Result<Entry, Fault> compile_rule(const Rule& rule, std::size_t number) {
   Entry entry{number, rule, std::move(*path), std::nullopt};
   if (rule.session) {
     const bool named = rule.session->source != Session::Source::own_cookie;
-    if (named && (rule.session->name.empty() || !http::all_of(rule.session->name, http::token_byte)))
+    if (named && !http::all_of(rule.session->name, http::token_byte))
       return fault("session",
                    quote(rule.session->name) + " is not the name of a cookie, header or parameter");
     if (!rule.key.empty())
@@ -58,6 +58,10 @@ bool takes_all_methods_of(const Rule& one, const Rule& other) {
 
 }  // namespace
 
+std::string name_of(const Entry& entry) {
+  return "route " + std::to_string(entry.number) + " (" + entry.rule.match + ")";
+}
+
 Entry::Miss Entry::match(std::string_view method, std::string_view wanted, Values& values) const noexcept {
   if (!path.match(wanted, values)) return Miss::path;
   if (!rule.methods.empty() && std::ranges::find(rule.methods, method) == rule.methods.end())
@@ -80,10 +84,10 @@ Result<Table, std::vector<Fault>> Table::compile(const Rules& rules) {
       return earlier.path.covers(entry->path) && takes_all_methods_of(earlier.rule, entry->rule);
     });
     if (shade != table.entries_.end())
-      faults.push_back({i + 1,
-                        {},
-                        "never matches: route " + std::to_string(shade->number) + " (" + shade->rule.match +
-                            ") takes all of its requests; the first match wins"});
+      faults.push_back(
+          {i + 1,
+           {},
+           "never matches: " + name_of(*shade) + " takes all of its requests; the first match wins"});
     table.wants_client_ = table.wants_client_ || (entry->key && entry->key->wants_client());
     const auto& session = rules[i].session;
     if (session && std::ranges::none_of(table.sessions_,

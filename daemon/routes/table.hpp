@@ -18,16 +18,19 @@ struct Entry {
   std::size_t number = 0;  // counted from 1
   Rule rule;
   Path path;
-  std::optional<Key> key;  // or the name of the member, for routes with `node`
+  std::optional<Key> key;  // template of the key; for a route with `node`, of the member's name
 
   enum class Miss : std::uint8_t { none, method, path };
-  // Whether it matches the request, and if not, why.
+  // Whether the route matches the request, and if not, why.
   [[nodiscard]] Miss match(std::string_view method, std::string_view path, Values&) const noexcept;
 };
 
+// Names a route for messages: "route 2 (/users/{id}/**)"
+std::string name_of(const Entry&);
+
 // An error in one rule.
 struct Fault {
-  std::size_t number = 0;    // of the rule, from 1
+  std::size_t number = 0;    // the rule's number, from 1
   std::string_view field{};  // "match", "key", ...; empty: the rule as a whole
   std::string text{};        // one sentence
 };
@@ -39,15 +42,15 @@ struct Fault {
 
 class Table {
  public:
-  // All errors, at most one for each rule.
+  // Compiles the rules, or returns all errors, at most one for each rule.
   [[nodiscard]] static Result<Table, std::vector<Fault>> compile(const Rules&);
 
   // The first route that matches, or nullptr; the values of its path's variables go to `values`.
   [[nodiscard]] const Entry* find(const http::RequestHead&, Values& values) const noexcept;
 
   [[nodiscard]] const std::vector<Entry>& entries() const { return entries_; }
-  [[nodiscard]] bool wants_client() const { return wants_client_; }  // a key has the client's address
-  // The sessions of all routes; no two share their ids. A client sends its cookies on the other routes too.
+  [[nodiscard]] bool wants_client() const { return wants_client_; }  // some key uses {client}
+  // The distinct sessions of all routes. Each route needs them all: clients send their cookies everywhere.
   [[nodiscard]] const std::vector<Session>& sessions() const { return sessions_; }
 
  private:

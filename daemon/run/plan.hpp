@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -14,14 +15,26 @@
 
 namespace ringside::run {
 
+struct Ports {
+  std::function<bool(std::uint16_t)> is_free;
+  std::function<std::uint16_t()> any;
+};
+
 struct Plan {
-  std::string name;  // of the member
+  std::string name;  // the daemon's member name
   std::string api;   // as RINGSIDE_ADDR holds it: http://127.0.0.1:7600 or unix:///path
   std::string peer;  // host:port for other instances on this machine
-  std::string app;   // its address
-  std::string dapr;  // host:port of listen.dapr; empty: none
+  std::string app;   // the app's address
+  std::string note;  // text that an adapter appends to the start message
   std::vector<std::string> daemon_arguments;  // after `ringside agent`
   config::Environment app_environment;
+  std::set<std::uint16_t> spare_ports;  // ports from Ports::any that the plan already uses
+
+  // Adds the flag as one argument, flag=value, since the value may begin with a dash.
+  void add_flag(const std::string& flag, const std::string& value) {
+    daemon_arguments.push_back(flag + "=" + value);
+  }
+  std::uint16_t choose_port(const Ports&, int wanted = 0);  // `wanted` if it is free; 0: any port
 };
 
 struct PlanInput {
@@ -29,29 +42,20 @@ struct PlanInput {
   const config::Loaded& loaded;            // the settings that result from them and the environment
   const config::Environment& environment;
   std::string app_id;
-  std::string group;       // of the instances that find each other: their cluster's name
+  std::string group;       // cluster name of the instances that find each other
   std::string host;        // the host's name
-  int slot = 1;            // from 1
-  std::string seeds_file;  // of the slot; may be empty
-  std::string data_dir{};  // of the slot; may be empty
-};
-
-struct Ports {
-  std::function<bool(std::uint16_t)> is_free;
-  std::function<std::uint16_t()> any;
+  int slot = 1;            // this instance's number (slots.hpp), from 1
+  std::string seeds_file;  // file with the other instances' addresses; may be empty
+  std::string data_dir{};  // this instance's node.data_dir; may be empty
 };
 
 // Settings of the user are kept. The others follow from the slot: slot 2 is HOST-2 with ports 7602 and 7603,
 // or any free ports if these are in use. The error is one sentence.
 [[nodiscard]] Result<Plan, std::string> make_plan(const PlanInput&, const Ports&);
 
-// Whether the other instances on this machine are the seeds. True unless the user has set join.seeds.
-[[nodiscard]] bool uses_local_seeds(const config::Loaded&);
+[[nodiscard]] bool is_set(const config::Loaded&, std::string_view path);  // whether the user set it
 
-// Whether the slot's folder is the data folder. True unless the user has set node.data_dir.
-[[nodiscard]] bool uses_slot_folder(const config::Loaded&);
-
-// The text as a valid member name or app-id: other characters become '-', and at most `most` are kept.
+// Makes a valid member name or app-id: invalid characters become '-', and it is cut to `most` characters.
 [[nodiscard]] std::string as_name(std::string_view text, std::size_t most);
 
 // The app-id for a folder name: without characters outside ASCII and without leading punctuation; "app" if

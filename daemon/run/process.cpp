@@ -1,8 +1,11 @@
 #include "daemon/run/process.hpp"
 
+#include <arpa/inet.h>
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -10,7 +13,9 @@
 #include <array>
 #include <cerrno>
 #include <csignal>
-#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <random>
 
 namespace ringside::run {
 namespace {
@@ -26,65 +31,59 @@ std::vector<char*> pointers(std::vector<std::string>& texts) {
   return all;
 }
 
-// What the child needs, allocated before the fork: nothing may be allocated between fork and exec.
-struct ExecData {
-  std::vector<std::string> words, variables;
-  std::vector<char*> argv, envp;
-  const char* output;
-  int death_signal;
-  pid_t parent;
-
-  explicit ExecData(const Command& command)
-      : words(command.words),
-        output(command.output.empty() ? nullptr : command.output.c_str()),
-        death_signal(command.death_signal),
-        parent(::getpid()) {
-    for (const auto& [name, value] : command.environment) variables.push_back(name + "=" + value);
-    argv = pointers(words);
-    envp = pointers(variables);
-  }
-};
-
-void reset_signals() {
-  sigset_t none;
-  ::sigemptyset(&none);
-  ::sigprocmask(SIG_SETMASK, &none, nullptr);
-  ::signal(SIGPIPE, SIG_DFL);
-}
-
-// A child in its own process group would be stopped when it reads the terminal, so it gets /dev/null.
-bool redirect_streams(const ExecData& data) {
+// Replaces a terminal on stdin with /dev/null: a child in its own process group is stopped if it reads one.
+bool redirect_streams(const std::string& output) {
   if (::isatty(STDIN_FILENO) == 1) {
     const int nothing = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
     if (nothing < 0 || ::dup2(nothing, STDIN_FILENO) < 0) return false;
   }
-  if (data.output == nullptr) return true;
-  const int file = ::open(data.output, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  if (output.empty()) return true;
+  const int file = ::open(output.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
   return file >= 0 && ::dup2(file, STDOUT_FILENO) >= 0 && ::dup2(file, STDERR_FILENO) >= 0;
 }
 
-[[noreturn]] void exec_child(const ExecData& data, int report) {
+[[noreturn]] void exec_child(const Command& command, char** argv, char** envp, pid_t parent, int report) {
   ::setpgid(0, 0);
-  reset_signals();
-  ::prctl(PR_SET_PDEATHSIG, data.death_signal);
-  if (::getppid() != data.parent) ::_exit(code_of(system_error(ECHILD)));  // the parent died before prctl
-  if (redirect_streams(data)) ::execvpe(data.argv[0], data.argv.data(), data.envp.data());
+  sigset_t none;
+  ::sigemptyset(&none);
+  ::sigprocmask(SIG_SETMASK, &none, nullptr);
+  ::signal(SIGPIPE, SIG_DFL);
+  ::prctl(PR_SET_PDEATHSIG, command.death_signal);
+  if (::getppid() != parent) ::_exit(code_of(system_error(ECHILD)));  // the parent died before prctl
+  if (redirect_streams(command.output)) ::execvpe(argv[0], argv, envp);
   const int cause = errno;
   [[maybe_unused]] const auto written = ::write(report, &cause, sizeof cause);
   ::_exit(126);
 }
 
+constexpr int port_tries = 1000;
+
+// Whether the address is free to listen on. On a system without IPv6, every IPv6 address counts as free.
+bool can_listen(int family, const auto& address) {
+  const auto* at = reinterpret_cast<const sockaddr*>(&address);
+  const Descriptor socket(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const int fd = socket.get();
+  if (fd < 0) return errno == EAFNOSUPPORT;
+  const int on = 1;  // like the real listeners, ignore closing connections of an earlier process
+  ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  return (::bind(fd, at, sizeof address) == 0 && ::listen(fd, 1) == 0) || errno == EADDRNOTAVAIL;
+}
+
 }  // namespace
 
 Result<pid_t> start_process(const Command& command) {
-  const ExecData data(command);
+  // What the child needs, allocated before the fork: nothing may be allocated between fork and exec.
+  std::vector<std::string> words = command.words, variables;
+  for (const auto& [name, value] : command.environment) variables.push_back(name + "=" + value);
+  std::vector<char*> argv = pointers(words), envp = pointers(variables);
+  const pid_t parent = ::getpid();
   std::array<int, 2> report{};  // closed by a successful exec; otherwise carries errno
   if (::pipe2(report.data(), O_CLOEXEC) != 0) return system_error(errno);
   const Descriptor from_child(report[0]);
   Descriptor to_parent(report[1]);
   const pid_t child = ::fork();
   if (child < 0) return system_error(errno);
-  if (child == 0) exec_child(data, to_parent.get());
+  if (child == 0) exec_child(command, argv.data(), envp.data(), parent, to_parent.get());
   to_parent = Descriptor();
   int cause = 0;
   ssize_t size = 0;
@@ -112,7 +111,7 @@ Descriptor take_signals(std::span<const int> numbers) {
   ::sigemptyset(&set);
   for (const int number : numbers) ::sigaddset(&set, number);
   ::sigprocmask(SIG_BLOCK, &set, nullptr);
-  ::signal(SIGPIPE, SIG_IGN);  // the terminal may be closed first
+  ::signal(SIGPIPE, SIG_IGN);  // writing to a closed output must not end this process
   return Descriptor(::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
 }
 
@@ -141,11 +140,30 @@ std::string host_name() {
 }
 
 std::string own_program() {
-  std::array<char, 4096> path{};
-  const ssize_t length = ::readlink("/proc/self/exe", path.data(), path.size());
-  const std::string found(path.data(), length > 0 ? static_cast<std::size_t>(length) : 0);
+  std::error_code ignored;
+  const std::string found = std::filesystem::read_symlink("/proc/self/exe", ignored);
   // After an upgrade the file is replaced or missing, but /proc/self/exe is still the running program.
   return ::access(found.c_str(), X_OK) == 0 ? found : "/proc/self/exe";
+}
+
+bool port_is_free(std::uint16_t port) {
+  const sockaddr_in v4{AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
+  const sockaddr_in6 v6{AF_INET6, htons(port), 0, in6addr_loopback, 0};
+  return can_listen(AF_INET, v4) && can_listen(AF_INET6, v6);
+}
+
+std::uint16_t free_port() {
+  int first_outgoing = 32'768;
+  std::ifstream("/proc/sys/net/ipv4/ip_local_port_range") >> first_outgoing;
+  const int low = first_outgoing > 12'000 ? 10'000 : 1'100;
+  const int high = first_outgoing > 12'000 ? first_outgoing - 1 : 65'535;
+  std::random_device device;
+  std::uniform_int_distribution<int> any(low, high);
+  for (int i = 0; i < port_tries; ++i) {
+    const auto port = static_cast<std::uint16_t>(any(device));
+    if (port_is_free(port)) return port;
+  }
+  return 0;
 }
 
 }  // namespace ringside::run

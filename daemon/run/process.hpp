@@ -28,10 +28,10 @@ struct Command {
 
 // Returns the child's process id. The error is that of exec, as errno.
 [[nodiscard]] Result<pid_t> start_process(const Command&);
-// As in a shell: 127 if there is no such program, 126 if it cannot be executed.
+// Returns a shell's exit code for a failed start: 127 if the program is missing, 126 if it cannot be run.
 [[nodiscard]] int code_of(const boost::system::error_code& start_failure);
 
-void signal_group(pid_t leader, int number);  // the child and what it has started
+void signal_group(pid_t leader, int number);  // signals the child and the processes that it has started
 [[nodiscard]] bool group_lives(pid_t leader);
 
 // Blocks these signals and returns a signalfd for them. Works as process 1 too, which would not get signals
@@ -44,6 +44,13 @@ void read_signals(const Descriptor&, const std::function<void(pid_t, End)>& ende
 
 // Returns when a source is ready, at the deadline, or earlier.
 void poll_until(std::span<pollfd> sources, Instant deadline);
+
+// Whether a loopback port is free for a child process to listen on. If another process takes the port in
+// the meantime, the child reports it and ends.
+[[nodiscard]] bool port_is_free(std::uint16_t port);
+// Returns a free port, or 0 if there is none. It is outside the ephemeral range, so that no outgoing
+// connection takes it while the app restarts.
+[[nodiscard]] std::uint16_t free_port();
 
 [[nodiscard]] std::string host_name();  // "node" if it has none
 

@@ -21,6 +21,7 @@ namespace ringside::run {
 namespace {
 
 using Json = nlohmann::ordered_json;
+using Folder = Result<std::string, std::string>;
 
 std::string reason() {
   return std::strerror(errno);
@@ -62,21 +63,18 @@ std::string file_of(const std::string& folder, int slot) {
   return folder + "/" + std::to_string(slot) + ".json";
 }
 
-// A file that is incomplete or of another version counts as missing.
+// Reads a running instance's slot file. nullopt also if the file is incomplete or of another version.
 std::optional<Instance> read_instance(const std::string& folder, int slot) {
   const Descriptor file = open_private(file_of(folder, slot), O_RDONLY);
   std::array<char, limits::slot_bytes> text{};
   const ssize_t size = file && is_locked(file) ? ::pread(file.get(), text.data(), text.size(), 0) : 0;
   if (size <= 0) return std::nullopt;
   const Json json = Json::parse(text.data(), text.data() + size, nullptr, false);
-  if (!json.is_object()) return std::nullopt;
   const auto at = [&json](const char* name) {
     return json.contains(name) && json[name].is_string() ? json[name].get<std::string>() : "";
   };
-  Instance instance{slot, at("name"), at("peer"), at("api"), 0};
-  if (json.contains("pid") && json["pid"].is_number_integer()) instance.pid = json["pid"].get<pid_t>();
-  if (!parse_address(instance.peer)) return std::nullopt;
-  return instance;
+  if (!parse_address(at("peer"))) return std::nullopt;
+  return Instance{slot, at("name"), at("peer")};
 }
 
 // The path in a variable; a relative one counts as missing (XDG Base Directory Specification).
@@ -86,24 +84,12 @@ std::string path_in(const config::Environment& environment, std::string_view var
   return {};
 }
 
-std::string base_folder(const config::Environment& environment) {
-  const std::string runtime = path_in(environment, "XDG_RUNTIME_DIR");
-  return !runtime.empty() && ::access(runtime.c_str(), W_OK) == 0
-             ? runtime + "/ringside"
-             : "/tmp/ringside-" + std::to_string(::geteuid());
-}
-
-int watch_folder(const std::string& folder) {
-  const int watch = ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
-  // inotify has no event for a released lock, but it has one for the close that releases it.
-  if (watch >= 0) ::inotify_add_watch(watch, folder.c_str(), IN_MODIFY | IN_CLOSE_WRITE);
-  return watch;
-}
-
 }  // namespace
 
 Result<Slot, std::string> Slot::take(const config::Environment& environment, const std::string& group) {
-  const std::string base = base_folder(environment);
+  const std::string runtime = path_in(environment, "XDG_RUNTIME_DIR");
+  const bool usable = !runtime.empty() && ::access(runtime.c_str(), W_OK) == 0;
+  const std::string base = usable ? runtime + "/ringside" : "/tmp/ringside-" + std::to_string(::geteuid());
   const std::string folder = base + "/" + group;
   for (const std::string& each : {base, folder})
     if (auto wrong = make_private(each)) return *wrong;
@@ -119,10 +105,16 @@ Result<Slot, std::string> Slot::take(const config::Environment& environment, con
 }
 
 Slot::Slot(std::string folder, int number, Descriptor file)
-    : folder_(std::move(folder)), number_(number), file_(std::move(file)), watch_(watch_folder(folder_)) {}
+    : folder_(std::move(folder)),
+      number_(number),
+      file_(std::move(file)),
+      watch_(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) {
+  // inotify has no event for a released lock, but it has one for the close that releases it.
+  if (watch_) ::inotify_add_watch(watch_.get(), folder_.c_str(), IN_MODIFY | IN_CLOSE_WRITE);
+}
 
 bool Slot::reserve(std::uint16_t port) {
-  // An app's folder beside this file never begins with a dot.
+  // The leading dot avoids a clash with the apps' folders, whose names never begin with one.
   Descriptor file = open_private(folder_ + "/../.port-" + std::to_string(port), O_RDWR | O_CREAT);
   if (!file) return true;  // proceed without the reservation
   if (!try_lock(file)) return false;
@@ -130,10 +122,10 @@ bool Slot::reserve(std::uint16_t port) {
   return true;
 }
 
-void Slot::announce(const Instance& self) {
-  const Json json{{"name", self.name}, {"peer", self.peer}, {"api", self.api}, {"pid", self.pid}};
+void Slot::announce(const std::string& name, const std::string& peer, const std::string& api) {
+  const Json json{{"name", name}, {"peer", peer}, {"api", api}, {"pid", ::getpid()}};
   const std::string text = json.dump() + "\n";
-  // The file is not replaced, since the lock is on it.
+  // The file is rewritten in place: a replacement would not carry the lock.
   if (::ftruncate(file_.get(), 0) != 0) return;
   [[maybe_unused]] const auto written = ::pwrite(file_.get(), text.data(), text.size(), 0);
 }
@@ -145,14 +137,10 @@ std::vector<Instance> Slot::instances() const {
   return all;
 }
 
-std::string Slot::seeds_file() const {
-  return folder_ + "/" + std::to_string(number_) + ".seeds";
-}
-
 // The file is replaced as a whole, since the daemon may read it at any time.
-void Slot::write_seeds(const std::vector<Instance>& instances) {
+void Slot::write_seeds() {
   std::string text;
-  for (const Instance& instance : instances) text += instance.peer + "\n";
+  for (const Instance& instance : instances()) text += instance.peer + "\n";
   if (text == seeds_) return;
   const std::string fresh = seeds_file() + ".new";
   const Descriptor file = open_private(fresh, O_WRONLY | O_CREAT | O_TRUNC);
@@ -166,9 +154,7 @@ void Slot::drain_watch() const {
   }
 }
 
-Result<std::string, std::string> group_folder(const config::Environment& environment,
-                                              const std::string& group) {
-  using Folder = Result<std::string, std::string>;
+Folder group_folder(const config::Environment& environment, const std::string& group) {
   std::string base = path_in(environment, "XDG_STATE_HOME");
   const std::string home = path_in(environment, "HOME");
   if (base.empty() && !home.empty()) base = home + "/.local/state";
@@ -177,9 +163,7 @@ Result<std::string, std::string> group_folder(const config::Environment& environ
   return Folder(Folder::in_place_value, base + "/ringside/" + group);
 }
 
-Result<std::string, std::string> state_folder(const config::Environment& environment,
-                                              const std::string& group, int slot) {
-  using Folder = Result<std::string, std::string>;
+Folder state_folder(const config::Environment& environment, const std::string& group, int slot) {
   const auto shared = group_folder(environment, group);
   if (!shared) return shared;
   const std::string folder = *shared + "/" + std::to_string(slot);

@@ -9,8 +9,6 @@
 // lock that is taken for a moment could make another instance believe that the slot is in use.
 #pragma once
 
-#include <sys/types.h>
-
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -25,8 +23,6 @@ struct Instance {
   int slot = 0;
   std::string name;
   std::string peer;  // host:port for other members; empty: not discoverable
-  std::string api;
-  pid_t pid = 0;
   friend bool operator==(const Instance&, const Instance&) = default;
 };
 
@@ -42,13 +38,13 @@ class Slot {
   // Keeps a port from other instances of this user, of any app, until this one ends: two that start at the
   // same time could otherwise both find it free. False: another instance has it.
   [[nodiscard]] bool reserve(std::uint16_t port);
-  // Writes the file of this instance. Its `slot` is not used.
-  void announce(const Instance&);
-  // All running instances that can be found, by slot; with this one, once announced.
+  // Writes the file of this instance, with the id of this process.
+  void announce(const std::string& name, const std::string& peer, const std::string& api);
+  // Returns the running instances in slot order. This instance is included after announce().
   [[nodiscard]] std::vector<Instance> instances() const;
-  // A file with their addresses, for the daemon's join.seeds; it is only written when they have changed.
-  [[nodiscard]] std::string seeds_file() const;
-  void write_seeds(const std::vector<Instance>&);
+  // The file with the instances' addresses, for join.seeds. write_seeds() rewrites it if they have changed.
+  [[nodiscard]] std::string seeds_file() const { return folder_ + "/" + std::to_string(number_) + ".seeds"; }
+  void write_seeds();
 
   // A descriptor that is readable when the folder has changed; -1 if the system cannot watch it.
   [[nodiscard]] int watch() const { return watch_.get(); }

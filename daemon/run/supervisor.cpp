@@ -2,27 +2,18 @@
 
 #include <algorithm>
 #include <csignal>
-#include <string_view>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 
 namespace ringside::run {
-namespace {
 
-std::string_view name_of(Child child) {
-  return child == Child::daemon ? "the daemon" : "the app";
+std::string describe(Child child, End end) {
+  const std::string name = child == Child::daemon ? "the daemon" : "the app";
+  if (!end.started) return name + " could not be started";
+  if (end.code > 128) return name + " was ended by signal " + std::to_string(end.code - 128);
+  return name + " has ended with exit code " + std::to_string(end.code);
 }
-
-}  // namespace
-
-std::string describe(End end) {
-  if (!end.started) return "could not be started";
-  if (end.code > 128) return "was ended by signal " + std::to_string(end.code - 128);
-  return "has ended with exit code " + std::to_string(end.code);
-}
-
-Supervisor::Supervisor(const Settings& settings) : settings_(settings) {}
 
 void Supervisor::start(Instant now, Outbox& out) {
   for (const Child child : children) begin(now, child, out);
@@ -51,11 +42,7 @@ void Supervisor::on_signal(Instant now, int number, Outbox& out) {
 
 void Supervisor::on_ended(Instant now, Child child, End end, Outbox& out) {
   process(child).up = false;
-  if (phase_ == Phase::over) return;
-  if (child == Child::daemon)
-    daemon_ended(now, end, out);
-  else
-    app_ended(now, end, out);
+  return child == Child::daemon ? daemon_ended(now, end, out) : app_ended(now, end, out);
 }
 
 void Supervisor::daemon_ended(Instant now, End end, Outbox& out) {
@@ -66,11 +53,11 @@ void Supervisor::daemon_ended(Instant now, End end, Outbox& out) {
       if (!process(Child::app).up) return finish(out);
       phase_ = Phase::orphaned;
       deadline_ = now + settings_.grace;
-      out.emplace_back(Say{"the daemon " + describe(end) + "; the app is told to end in " +
+      out.emplace_back(Say{describe(Child::daemon, end) + "; the app is told to end in " +
                            print_duration(settings_.grace) + " (with --restart both would go on)"});
       return;
     case Phase::draining:
-      if (end.code != 0) out.emplace_back(Say{"the daemon " + describe(end) + " instead of leaving"});
+      if (end.code != 0) out.emplace_back(Say{describe(Child::daemon, end) + " instead of leaving"});
       return end_app(now, out);
     case Phase::leaving: return finish(out);
     case Phase::orphaned:
@@ -84,7 +71,7 @@ void Supervisor::app_ended(Instant now, End end, Outbox& out) {
     case Phase::running:
       if (schedule_restart(now, Child::app, end, out)) return;
       code_ = end.code;
-      out.emplace_back(Say{"the app " + describe(end) + "; the daemon leaves the cluster"});
+      out.emplace_back(Say{describe(Child::app, end) + "; the daemon leaves the cluster"});
       return end_daemon(now, Phase::leaving, out);
     case Phase::draining: code_ = end.code; return;
     case Phase::orphaned: return finish(out);
@@ -105,8 +92,7 @@ bool Supervisor::schedule_restart(Instant now, Child child, End end, Outbox& out
                     ? Millis(limits::restart_pause)
                     : std::min<Millis>(2 * which.pause, limits::restart_pause_max);
   which.restart_at = now + which.pause;
-  out.emplace_back(Say{std::string(name_of(child)) + " " + describe(end) + "; it is started again in " +
-                       print_duration(which.pause)});
+  out.emplace_back(Say{describe(child, end) + "; it is started again in " + print_duration(which.pause)});
   return true;
 }
 
@@ -126,7 +112,7 @@ void Supervisor::end_app(Instant now, Outbox& out) {
   out.emplace_back(Signal{Child::app, SIGTERM});
 }
 
-// The current wait has ended, by its deadline or by the user.
+// Ends the current wait, because its deadline has passed or the user has pressed Ctrl-C again.
 void Supervisor::end_wait(Instant now, Outbox& out) {
   deadline_ = never;
   switch (phase_) {
@@ -152,9 +138,7 @@ void Supervisor::on_deadline(Instant now, Outbox& out) {
 }
 
 Instant Supervisor::next_deadline() const {
-  Instant next = deadline_;
-  for (const Process& each : processes_) next = std::min(next, each.restart_at);
-  return next;
+  return std::min({deadline_, processes_[0].restart_at, processes_[1].restart_at});
 }
 
 void Supervisor::finish(Outbox& out) {

@@ -1,6 +1,6 @@
 // The decisions of `ringside run`: a daemon and an app that run and end together. A value: its inputs are
-// signals, ended processes and the time, its outputs are the actions in an outbox. run.cpp has the processes,
-// signals and clock.
+// signals, ended processes and the time, its outputs are the actions in an outbox. cli/run.cpp has the
+// processes, signals and clock.
 //
 //   phase     meaning
 //   running   both run, or one of them waits for its restart (--restart)
@@ -33,11 +33,10 @@ struct End {
   bool started = true;  // false: it could not be started, and code is 126 or 127
 };
 
-[[nodiscard]] std::string describe(End);  // "has ended with exit code 3"
+[[nodiscard]] std::string describe(Child, End);  // "the app has ended with exit code 3"
 
 struct Start {
   Child child;
-  friend bool operator==(const Start&, const Start&) = default;
 };
 struct Signal {
   Child child;
@@ -46,11 +45,9 @@ struct Signal {
 };
 struct Say {  // print on standard error
   std::string text;
-  friend bool operator==(const Say&, const Say&) = default;
 };
 struct Exit {
   int code;
-  friend bool operator==(const Exit&, const Exit&) = default;
 };
 using Action = std::variant<Start, Signal, Say, Exit>;
 using Outbox = std::vector<Action>;
@@ -63,13 +60,13 @@ class Supervisor {
   struct Settings {
     bool restart = false;          // restart a process that ends by itself
     Millis drain_timeout{30'000};  // for the daemon's drain, and once more for the app's end
-    Millis grace{5000};            // of an app whose daemon is dead
+    Millis grace{5000};            // how long the app keeps running after its daemon has failed
   };
-  explicit Supervisor(const Settings&);
+  explicit Supervisor(const Settings& settings) : settings_(settings) {}
 
   void start(Instant now, Outbox&);
-  // SIGTERM and SIGINT end both in order; another SIGINT ends the current wait. Other signals go to the app,
-  // SIGHUP also to the daemon.
+  // SIGTERM and SIGINT stop the daemon, then the app; another SIGINT ends the current wait. Other signals go
+  // to the app, SIGHUP also to the daemon.
   void on_signal(Instant now, int number, Outbox&);
   void on_ended(Instant now, Child, End, Outbox&);
   void on_deadline(Instant now, Outbox&);
@@ -95,7 +92,7 @@ class Supervisor {
 
   Settings settings_;
   Phase phase_ = Phase::running;
-  Instant deadline_ = never;  // of the phase
+  Instant deadline_ = never;  // when the current phase times out
   std::array<Process, 2> processes_;
   std::optional<int> code_;
 };

@@ -1,18 +1,14 @@
 #include "daemon/security/certificate.hpp"
 
 #include <arpa/inet.h>
-#include <openssl/bio.h>
-#include <openssl/evp.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include <cstdlib>
-#include <memory>
 
 #include "daemon/security/openssl_ptr.hpp"
 #include "daemon/security/secret.hpp"
 
-#pragma GCC diagnostic ignored "-Wold-style-cast"  // in OpenSSL's macros
+#pragma GCC diagnostic ignored "-Wold-style-cast"  // OpenSSL's macros use such casts
 
 namespace ringside::security {
 namespace {
@@ -20,30 +16,19 @@ namespace {
 using ExtensionPtr = std::unique_ptr<X509_EXTENSION, Release<X509_EXTENSION_free>>;
 using NumberPtr = std::unique_ptr<BIGNUM, Release<BN_free>>;
 
-constexpr long backdated_s = 3600;  // clocks of members differ
+constexpr long backdated_s = 3600;  // validity starts this early, because members' clocks differ
 constexpr long day_s = 24 * 3600;
 
-// These calls fail only when OpenSSL gets no memory or no random numbers.
+// Aborts if an OpenSSL call has failed, which happens only when OpenSSL gets no memory or no random numbers.
 void must(bool done) {
   if (!done) std::abort();
 }
 
-std::string text_of(BIO* bio) {
-  char* bytes = nullptr;
-  const long size = BIO_get_mem_data(bio, &bytes);
-  return {bytes, static_cast<std::size_t>(size)};
-}
-
-std::string pem_of(X509* certificate) {
-  const BioPtr bio(BIO_new(BIO_s_mem()));
-  must(bio && PEM_write_bio_X509(bio.get(), certificate) == 1);
-  return text_of(bio.get());
-}
-
-std::string pem_of(EVP_PKEY* key) {
-  const BioPtr bio(BIO_new(BIO_s_mem()));
-  must(bio && PEM_write_bio_PrivateKey(bio.get(), key, nullptr, nullptr, 0, nullptr, nullptr) == 1);
-  return text_of(bio.get());
+Identity pem_of(X509* certificate, EVP_PKEY* key) {
+  const BioPtr certificate_text(BIO_new(BIO_s_mem())), key_text(BIO_new(BIO_s_mem()));
+  must(certificate_text && PEM_write_bio_X509(certificate_text.get(), certificate) == 1);
+  must(key_text && PEM_write_bio_PrivateKey(key_text.get(), key, nullptr, nullptr, 0, nullptr, nullptr) == 1);
+  return {std::string(written_to(certificate_text.get())), std::string(written_to(key_text.get()))};
 }
 
 void extend(X509* certificate, X509* issuer, int id, const char* value) {
@@ -53,10 +38,10 @@ void extend(X509* certificate, X509* issuer, int id, const char* value) {
   must(extension && X509_add_ext(certificate, extension.get(), -1) == 1);
 }
 
-// A certificate without extensions and signature.
+// Creates a certificate without extensions and signature.
 CertificatePtr blank(EVP_PKEY* key, const std::string& name, int days) {
   CertificatePtr made(X509_new());
-  must(made != nullptr);
+  must(made != nullptr && key != nullptr);
   auto serial = random_bytes<16>();
   serial[0] &= 0x7f;  // a positive number (RFC 5280 4.1.2.2)
   const NumberPtr number(BN_bin2bn(serial.data(), serial.size(), nullptr));
@@ -80,25 +65,22 @@ bool is_ipv4(const std::string& name) {
 
 Identity make_authority(const std::string& name, int days) {
   const KeyPtr key(EVP_EC_gen("P-256"));
-  must(key != nullptr);
   const auto made = blank(key.get(), name, days);
   must(X509_set_issuer_name(made.get(), X509_get_subject_name(made.get())) == 1);
   extend(made.get(), made.get(), NID_basic_constraints, "critical,CA:TRUE,pathlen:0");
   extend(made.get(), made.get(), NID_key_usage, "critical,keyCertSign,cRLSign");
   extend(made.get(), made.get(), NID_subject_key_identifier, "hash");
   must(X509_sign(made.get(), key.get(), EVP_sha256()) > 0);
-  return {pem_of(made.get()), pem_of(key.get())};
+  return pem_of(made.get(), key.get());
 }
 
 Result<Identity, std::string> make_member(const Identity& authority, const std::string& name, int days) {
-  const auto certificate_text = reader(authority.certificate), key_text = reader(authority.key);
-  const CertificatePtr issuer(PEM_read_bio_X509(certificate_text.get(), nullptr, nullptr, nullptr));
-  const KeyPtr issuer_key = read_private_key(key_text.get());
+  const CertificatePtr issuer = next_certificate(reader(authority.certificate).get());
+  const KeyPtr issuer_key = read_private_key(authority.key);
   if (!issuer) return std::string("the authority's certificate is not in PEM format");
   if (!issuer_key || X509_check_private_key(issuer.get(), issuer_key.get()) != 1)
     return std::string("the authority's key does not belong to its certificate");
   const KeyPtr key(EVP_EC_gen("P-256"));
-  must(key != nullptr);
   const auto made = blank(key.get(), name, days);
   must(X509_set_issuer_name(made.get(), X509_get_subject_name(issuer.get())) == 1);
   extend(made.get(), issuer.get(), NID_basic_constraints, "critical,CA:FALSE");
@@ -109,12 +91,11 @@ Result<Identity, std::string> make_member(const Identity& authority, const std::
   extend(made.get(), issuer.get(), NID_subject_alt_name, names.c_str());
   extend(made.get(), issuer.get(), NID_authority_key_identifier, "keyid");
   must(X509_sign(made.get(), issuer_key.get(), EVP_sha256()) > 0);
-  return Identity{pem_of(made.get()), pem_of(key.get())};
+  return pem_of(made.get(), key.get());
 }
 
 std::optional<std::int64_t> end_of_certificate(const std::string& pem) {
-  const auto text = reader(pem);
-  const CertificatePtr certificate(PEM_read_bio_X509(text.get(), nullptr, nullptr, nullptr));
+  const CertificatePtr certificate = next_certificate(reader(pem).get());
   const std::unique_ptr<ASN1_TIME, Release<ASN1_TIME_free>> epoch(ASN1_TIME_set(nullptr, 0));
   int days = 0, seconds = 0;
   if (!certificate || !epoch ||

@@ -14,7 +14,7 @@ struct Identity {
   std::string certificate, key;  // PEM
 };
 [[nodiscard]] Identity make_authority(const std::string& name, int days);
-// The error is one sentence: the authority's certificate or key is invalid.
+// Creates a member's certificate and key. Fails, with one sentence, if `authority` is invalid.
 [[nodiscard]] Result<Identity, std::string> make_member(const Identity& authority, const std::string& name,
                                                         int days);
 

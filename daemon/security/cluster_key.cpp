@@ -1,28 +1,23 @@
 #include "daemon/security/cluster_key.hpp"
 
 #include <algorithm>
+#include <charconv>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
 #include "daemon/security/secret.hpp"
 
 namespace ringside::security {
 namespace {
 
 constexpr std::size_t id_digits = 8;
-
-int digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
+constexpr std::string_view version_line = "ringside-keyring 1";
 
 bool parse_hex(std::string_view text, std::array<unsigned char, 32>& bytes) {
   if (text.size() != 2 * bytes.size()) return false;
   for (std::size_t i = 0; i < bytes.size(); ++i) {
-    const int high = digit(text[2 * i]), low = digit(text[2 * i + 1]);
-    if (high < 0 || low < 0) return false;
-    bytes[i] = static_cast<unsigned char>(high << 4 | low);
+    const char* const pair = text.data() + 2 * i;
+    if (std::from_chars(pair, pair + 2, bytes[i], 16).ptr != pair + 2) return false;
   }
   return true;
 }
@@ -30,6 +25,16 @@ bool parse_hex(std::string_view text, std::array<unsigned char, 32>& bytes) {
 std::string id_of(const std::array<unsigned char, 32>& bytes) {
   const auto digest = sha256({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
   return hex(digest).substr(0, id_digits);
+}
+
+std::vector<std::string> ids_of(const ClusterKeys& keys) {
+  std::vector<std::string> ids;
+  for (const auto& key : keys) ids.push_back(key.id);
+  return ids;
+}
+
+std::string sum_line(std::string_view lines) {
+  return "sha256 " + hex(sha256(lines)) + "\n";
 }
 
 }  // namespace
@@ -55,6 +60,72 @@ Result<ClusterKeys, std::string> parse_cluster_keys(std::string_view text) {
 
 std::string new_key_text() {
   return hex(random_bytes<32>()) + "\n";
+}
+
+std::vector<std::string> Keyring::ids() const {
+  return ids_of(keys_);
+}
+
+Result<void, std::string> Keyring::install(const ClusterKey& key) {
+  const auto known = std::ranges::find(keys_, key.id, &ClusterKey::id);
+  if (known != keys_.end()) {
+    if (known->bytes == key.bytes) return {};
+    return "another key has the id " + key.id + " already; make a new one";
+  }
+  if (keys_.size() >= limits::cluster_keys)
+    return "it has " + std::to_string(limits::cluster_keys) + " keys, the maximum; remove one first";
+  keys_.push_back(key);
+  return {};
+}
+
+Result<void, std::string> Keyring::use(std::string_view id) {
+  const auto found = std::ranges::find(keys_, id, &ClusterKey::id);
+  if (found == keys_.end()) return "it has no key " + std::string(id) + "; install that first";
+  std::rotate(keys_.begin(), found, found + 1);
+  return {};
+}
+
+Result<void, std::string> Keyring::remove(std::string_view id) {
+  const auto found = std::ranges::find(keys_, id, &ClusterKey::id);
+  if (found == keys_.end()) return {};
+  if (found == keys_.begin()) return "it dials with the key " + std::string(id) + "; use another one first";
+  keys_.erase(found);
+  return {};
+}
+
+std::string to_text(const StoredKeyring& stored) {
+  std::string text = std::string(version_line) + "\n";
+  for (const auto& id : stored.file_ids) text += "file " + id + "\n";
+  for (const auto& key : stored.keys) text += "key " + hex(key.bytes) + "\n";
+  return text + sum_line(text);
+}
+
+Result<StoredKeyring, std::string> parse_stored_keyring(std::string_view text) {
+  const auto last = text.rfind("sha256 ");
+  if (last == std::string_view::npos || text.substr(last) != sum_line(text.substr(0, last)))
+    return std::string("its checksum is wrong, so it was cut or edited");
+  std::string_view rest = text.substr(0, last);
+  if (take_until(rest, '\n') != version_line)
+    return std::string("it was written by another version of ringside");
+  StoredKeyring stored;
+  std::string keys;
+  while (!rest.empty()) {
+    auto line = take_until(rest, '\n');
+    if (take_prefix(line, "file "))
+      stored.file_ids.emplace_back(line);
+    else if (take_prefix(line, "key "))
+      keys += std::string(line) + "\n";
+    else
+      return std::string("it holds a line that this version of ringside does not know");
+  }
+  auto parsed = parse_cluster_keys(keys);
+  if (!parsed) return std::move(parsed).error();
+  stored.keys = std::move(*parsed);
+  return stored;
+}
+
+bool counts(const StoredKeyring& stored, const ClusterKeys& file) {
+  return stored.file_ids == ids_of(file);
 }
 
 }  // namespace ringside::security

@@ -5,7 +5,7 @@
 #pragma once
 
 #include <array>
-#include <cstdint>
+#include <cassert>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,10 +20,42 @@ struct ClusterKey {
 };
 using ClusterKeys = std::vector<ClusterKey>;  // the first one is used to dial
 
-// Empty lines and lines that start with # are ignored. The error is one sentence without any part of a key.
+// Parses a key file, ignoring empty lines and # comments. The error is one sentence with no part of a key.
 [[nodiscard]] Result<ClusterKeys, std::string> parse_cluster_keys(std::string_view text);
 
 // Generates a key as a line of such a file, from the system's random generator.
 [[nodiscard]] std::string new_key_text();
+
+// The cluster keys of one member, and the three operations that change them.
+// Holds 1 to limits::cluster_keys keys with different ids. An operation without effect is no error. A refused
+// one changes nothing; its error is one sentence without any part of a key.
+class Keyring {
+ public:
+  explicit Keyring(ClusterKeys keys) : keys_(std::move(keys)) { assert(!keys_.empty()); }
+
+  [[nodiscard]] Result<void, std::string> install(const ClusterKey&);   // appends the key
+  [[nodiscard]] Result<void, std::string> use(std::string_view id);     // moves the key to the front
+  [[nodiscard]] Result<void, std::string> remove(std::string_view id);  // refuses to remove the first key
+
+  [[nodiscard]] const ClusterKeys& keys() const noexcept { return keys_; }
+  [[nodiscard]] std::vector<std::string> ids() const;
+
+ private:
+  ClusterKeys keys_;
+};
+
+// What a file in node.data_dir keeps over a restart: the keys, and the ids of those in
+// security.cluster_key_file at that time.
+struct StoredKeyring {
+  ClusterKeys keys;
+  std::vector<std::string> file_ids;
+};
+// Write and parse that file. Its text has a version, named lines and a checksum. The error is one sentence.
+[[nodiscard]] std::string to_text(const StoredKeyring&);
+[[nodiscard]] Result<StoredKeyring, std::string> parse_stored_keyring(std::string_view text);
+
+// Whether the stored keys are used: only while the key file holds the same keys as when they were stored.
+// After the file was edited, its own keys are used.
+[[nodiscard]] bool counts(const StoredKeyring&, const ClusterKeys& file);
 
 }  // namespace ringside::security

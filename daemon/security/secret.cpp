@@ -16,6 +16,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/base/time.hpp"
@@ -33,7 +34,8 @@ std::string cannot_read(const std::string& path, const std::string& cause) {
   return "cannot read " + path + ": " + cause;
 }
 
-// In a container the file often belongs to a user of the host. Empty if its folder is inaccessible too.
+// Returns a hint that names the owner of an unreadable file; in a container that is often a user of the host.
+// Empty if the file's folder is inaccessible too.
 std::string owner_hint(const std::string& path) {
   struct stat info{};
   if (::stat(path.c_str(), &info) != 0) return "";
@@ -114,9 +116,7 @@ std::vector<std::pair<std::size_t, std::string_view>> secret_lines(std::string_v
   constexpr std::string_view blanks = " \t\r";
   std::vector<std::pair<std::size_t, std::string_view>> lines;
   for (std::size_t number = 1; !text.empty(); ++number) {
-    const auto end = text.find('\n');
-    auto line = text.substr(0, end);
-    text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
+    const auto line = take_until(text, '\n');
     const auto first = line.find_first_not_of(blanks);
     if (first == std::string_view::npos || line[first] == '#') continue;
     lines.emplace_back(number, line.substr(first, line.find_last_not_of(blanks) + 1 - first));
@@ -130,11 +130,7 @@ Digest sha256(std::string_view bytes) {
   return digest;
 }
 
-void Sha256::Free::operator()(evp_md_ctx_st* state) const {
-  ::EVP_MD_CTX_free(state);
-}
-
-Sha256::Sha256() : state_(::EVP_MD_CTX_new()) {
+Sha256::Sha256() : state_(::EVP_MD_CTX_new(), ::EVP_MD_CTX_free) {
   if (!state_ || ::EVP_DigestInit_ex(state_.get(), ::EVP_sha256(), nullptr) != 1) std::abort();
 }
 
@@ -143,7 +139,7 @@ void Sha256::add(std::string_view bytes) {
 }
 
 Digest Sha256::digest(std::string_view rest) const {
-  const State copy(::EVP_MD_CTX_new());
+  const State copy(::EVP_MD_CTX_new(), ::EVP_MD_CTX_free);
   Digest result;
   if (!copy || ::EVP_MD_CTX_copy_ex(copy.get(), state_.get()) != 1 ||
       ::EVP_DigestUpdate(copy.get(), rest.data(), rest.size()) != 1 ||
@@ -164,13 +160,9 @@ bool equal(const Digest& left, const Digest& right) noexcept {
 }
 
 std::string hex(std::span<const unsigned char> bytes) {
-  static constexpr char digits[] = "0123456789abcdef";
   std::string text;
   text.reserve(2 * bytes.size());
-  for (const unsigned char byte : bytes) {
-    text += digits[byte >> 4];
-    text += digits[byte & 15];
-  }
+  for (const unsigned char byte : bytes) append_hex(text, byte, 2);
   return text;
 }
 

@@ -28,7 +28,7 @@ struct SecretText {
 };
 [[nodiscard]] Result<SecretText, std::string> read_secret_file(const std::string& path);
 
-// The same for a file that is not secret: its permissions do not matter.
+// Like read_secret_file(), for a file that is not secret: its permissions do not matter.
 [[nodiscard]] Result<SecretText, std::string> read_public_file(const std::string& path);
 
 // Returns an error message if this mode is unsafe for a secret file, else an empty string. On a read-only
@@ -36,8 +36,8 @@ struct SecretText {
 // is accepted (decisions/0041).
 [[nodiscard]] std::string mode_fault(mode_t mode, bool read_only_mount, const std::string& path);
 
-// Lines with their numbers from 1, without surrounding blanks. Empty lines and those that start with # are
-// left out. Views into `text`.
+// Returns the lines as views into `text`, without surrounding blanks and numbered from 1. Empty lines and
+// those that start with # are left out.
 [[nodiscard]] std::vector<std::pair<std::size_t, std::string_view>> secret_lines(std::string_view text);
 
 using Digest = std::array<unsigned char, 32>;
@@ -51,13 +51,10 @@ class Sha256 {
  public:
   Sha256();
   void add(std::string_view bytes);
-  [[nodiscard]] Digest digest(std::string_view rest) const;  // of the bytes added so far, followed by `rest`
+  [[nodiscard]] Digest digest(std::string_view rest) const;  // hashes the bytes added so far, then `rest`
 
  private:
-  struct Free {
-    void operator()(evp_md_ctx_st*) const;
-  };
-  using State = std::unique_ptr<evp_md_ctx_st, Free>;
+  using State = std::unique_ptr<evp_md_ctx_st, void (*)(evp_md_ctx_st*)>;
   State state_;
 };
 

@@ -1,8 +1,6 @@
 #include "daemon/security/tls.hpp"
 
-#include <openssl/bio.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
@@ -15,7 +13,7 @@
 #include "daemon/security/openssl_ptr.hpp"
 #include "daemon/security/secret.hpp"
 
-#pragma GCC diagnostic ignored "-Wold-style-cast"  // in OpenSSL's macros
+#pragma GCC diagnostic ignored "-Wold-style-cast"  // OpenSSL's macros use such casts
 
 namespace ringside::security {
 namespace {
@@ -29,15 +27,46 @@ using NamesPtr = std::unique_ptr<GENERAL_NAMES, Release<GENERAL_NAMES_free>>;
 constexpr const char* suite = "TLS_AES_128_GCM_SHA256";
 constexpr std::array<unsigned char, 2> suite_id = {0x13, 0x01};
 
-struct ProtocolRow {
-  Protocol protocol;
-  std::string_view name;
-};
-constexpr std::array protocols{ProtocolRow{Protocol::http2, "h2"},
-                               ProtocolRow{Protocol::gossip, "ringside-tchannel"},
-                               ProtocolRow{Protocol::calls, "ringside-calls"}};
+// The ALPN names, in the order of the enum Protocol.
+constexpr std::array<std::string_view, 3> protocols{"h2", "ringside-tchannel", "ringside-calls"};
 
-// A session that only carries a PSK, without early data.
+// The warning about Boost's base class does not apply: a category is never destroyed through its base.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wnon-virtual-dtor"
+class Category final : public boost::system::error_category {
+ public:
+  const char* name() const noexcept override { return "tls"; }
+  std::string message(int value) const override {
+    switch (static_cast<TlsErrc>(value)) {
+      case TlsErrc::not_tls:
+        return "the other side does not speak TLS; give it the same security.cluster_key_file, or let this "
+               "member dial plain with security.tls.plain: dial while the cluster moves";
+      case TlsErrc::closed:
+        return "the other side closed the connection during the TLS handshake; its log says why, and if it "
+               "has no security.cluster_key_file it speaks no TLS";
+      case TlsErrc::refused:
+        return "the other side refused this member's cluster key or certificate; its log says why, both need "
+               "the same security.cluster_key_file (or security.tls.ca)";
+      case TlsErrc::unknown_key:
+        return "the other side uses a cluster key that this member does not have; give both the same "
+               "security.cluster_key_file";
+      case TlsErrc::unverified:
+        return "the other side has not proved that it belongs to the cluster; both need the same "
+               "security.cluster_key_file, or certificates of the same security.tls.ca that are valid now";
+      case TlsErrc::untrusted: return "the server's certificate is not trusted";
+      case TlsErrc::wrong_name:
+        return "the certificate of the other side is another member's; its names must hold its node.name";
+      case TlsErrc::oneself: return "the other side is this member itself";
+      case TlsErrc::no_protocol: return "the other side supports none of ringside's protocols inside TLS";
+      case TlsErrc::too_slow: return "the TLS handshake timed out";
+      case TlsErrc::broken: return "the other side sent invalid TLS data";
+    }
+    return "unknown error";
+  }
+};
+#pragma GCC diagnostic pop
+
+// Creates a session that only carries a PSK, without early data.
 SSL_SESSION* psk_session(SSL* ssl, const ClusterKey& key) {
   SSL_SESSION* session = SSL_SESSION_new();
   if (session == nullptr) return nullptr;
@@ -74,6 +103,15 @@ bool holds(const std::vector<std::string>& names, const std::string& name) {
 
 }  // namespace
 
+const boost::system::error_category& tls_category() noexcept {
+  static const Category category;
+  return category;
+}
+
+boost::system::error_code make_error_code(TlsErrc code) noexcept {
+  return {static_cast<int>(code), tls_category()};
+}
+
 // How the other side authenticates.
 enum class Proof : std::uint8_t {
   keys,
@@ -83,15 +121,15 @@ enum class Proof : std::uint8_t {
 
 struct Tls::Impl {
   Proof proof = Proof::keys;
-  ContextPtr client, server;
-  ClusterKeys keys;      // empty: certificates
-  std::string instance;  // sent as the server name, to detect a connection to itself (decisions/0040)
-  std::uint64_t records_per_key = 0;
+  ContextPtr client{}, server{};
+  ClusterKeys keys{};      // empty if certificates are used
+  std::string instance{};  // sent as the server name, to detect a connection to itself (decisions/0040)
+  std::uint64_t records_per_key = limits::tls_records_per_key;
 };
 
 struct TlsSession::Impl {
-  Impl(std::shared_ptr<const Tls> owner, const Tls::Impl& of, SSL_CTX* context, std::string wanted)
-      : keep(std::move(owner)), tls(of), ssl(SSL_new(context)), expected(std::move(wanted)) {
+  Impl(std::shared_ptr<const Tls::Impl> owner, SSL_CTX* context, std::string wanted)
+      : tls(std::move(owner)), ssl(SSL_new(context)), expected(std::move(wanted)) {
     if (!ssl) std::abort();  // out of memory
     in = BIO_new(BIO_s_mem());
     out = BIO_new(BIO_s_mem());
@@ -110,11 +148,11 @@ struct TlsSession::Impl {
 
   // Checks the other side after the handshake.
   void finish() {
-    if (tls.proof == Proof::server) {  // OpenSSL has checked everything
+    if (tls->proof == Proof::server) {  // OpenSSL has checked everything
       state = State::open;
       return;
     }
-    if (tls.proof == Proof::keys) {
+    if (tls->proof == Proof::keys) {
       if (SSL_session_reused(ssl.get()) != 1) return fail(TlsErrc::unverified);
     } else {
       const CertificatePtr shown(SSL_get1_peer_certificate(ssl.get()));
@@ -126,19 +164,19 @@ struct TlsSession::Impl {
     unsigned int size = 0;
     SSL_get0_alpn_selected(ssl.get(), &chosen, &size);
     const std::string_view name(reinterpret_cast<const char*>(chosen), size);
-    const auto row = std::ranges::find(protocols, name, &ProtocolRow::name);
-    if (row == protocols.end()) return fail(TlsErrc::no_protocol);
-    protocol = row->protocol;
+    const auto known = std::ranges::find(protocols, name);
+    if (known == protocols.end()) return fail(TlsErrc::no_protocol);
+    protocol = static_cast<Protocol>(known - protocols.begin());
     state = State::open;
   }
 
   // The TlsErrc for the last error of OpenSSL.
   TlsErrc cause() {
     if (fault) return *fault;
-    const auto told = ERR_peek_error();
-    if (ERR_GET_LIB(told) == ERR_LIB_SSL) {
-      const int reason = ERR_GET_REASON(told);
-      // The alert of check_instance(). Only this process knows that name, so it has dialled itself.
+    const auto code = ERR_peek_error();
+    if (ERR_GET_LIB(code) == ERR_LIB_SSL) {
+      const int reason = ERR_GET_REASON(code);
+      // check_instance() sends this alert only for its own process's name, so this node has dialled itself.
       if (reason == SSL_R_TLSV1_UNRECOGNIZED_NAME) return TlsErrc::oneself;
       if (reason >= SSL_AD_REASON_OFFSET) return TlsErrc::refused;  // an alert of the other side
       switch (reason) {
@@ -153,12 +191,12 @@ struct TlsSession::Impl {
         case SSL_R_BINDER_DOES_NOT_VERIFY:
         case SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM:
         case SSL_R_NO_SHARED_CIPHER:
-          return tls.proof == Proof::server ? TlsErrc::untrusted : TlsErrc::unverified;
+          return tls->proof == Proof::server ? TlsErrc::untrusted : TlsErrc::unverified;
         case SSL_R_NO_APPLICATION_PROTOCOL: return TlsErrc::no_protocol;
         default: break;
       }
     }
-    if (const char* text = ERR_reason_error_string(told)) detail = text;
+    if (const char* text = ERR_reason_error_string(code)) detail = text;
     return TlsErrc::broken;
   }
 
@@ -171,15 +209,9 @@ struct TlsSession::Impl {
     state = State::failed;
   }
 
-  [[nodiscard]] static std::uint64_t records(std::size_t bytes) {
-    constexpr std::size_t record = 16 * 1024;
-    return (bytes + record - 1) / record;
-  }
-
-  const TlsPtr keep;  // keeps `tls` alive
-  const Tls::Impl& tls;
+  const std::shared_ptr<const Tls::Impl> tls;
   SslPtr ssl;
-  BIO* in = nullptr;  // both belong to ssl
+  BIO* in = nullptr;  // `ssl` owns `in` and `out`
   BIO* out = nullptr;
   std::string expected;
   State state = State::handshake;
@@ -187,9 +219,9 @@ struct TlsSession::Impl {
   boost::system::error_code error;
   std::optional<TlsErrc> fault;  // found by a callback; more precise than OpenSSL's error
   std::string detail;
-  std::string peers_key;  // the id that the other side sent
+  std::string peers_key;  // id of the cluster key that the other side offered
   std::vector<std::string> names;
-  std::uint64_t written = 0;  // records with the current key
+  std::uint64_t written = 0;  // records sent with the current traffic key
 };
 
 namespace {
@@ -201,7 +233,7 @@ TlsSession::Impl& session_of(SSL* ssl) {
 // Client: returns the key to dial with. `digest` is set when the server has asked for a second hello. The
 // handshake fails if its suite has another hash, which the key does not support.
 int use_key(SSL* ssl, const EVP_MD* digest, const unsigned char** id, std::size_t* size, SSL_SESSION** out) {
-  const ClusterKey& key = session_of(ssl).tls.keys.front();
+  const ClusterKey& key = session_of(ssl).tls->keys.front();
   if (digest != nullptr && EVP_MD_get_type(digest) != NID_sha256) return 0;
   *out = psk_session(ssl, key);
   *id = reinterpret_cast<const unsigned char*>(key.id.data());
@@ -209,14 +241,14 @@ int use_key(SSL* ssl, const EVP_MD* digest, const unsigned char** id, std::size_
   return *out == nullptr ? 0 : 1;
 }
 
-// Server: the key with that id. Without one the handshake continues, and fails because there is no
-// certificate.
+// Server: finds the cluster key with the client's id. If there is none, the handshake continues, and then
+// fails because there is no certificate.
 int find_key(SSL* ssl, const unsigned char* id, std::size_t size, SSL_SESSION** out) {
   auto& session = session_of(ssl);
   const std::string_view wanted(reinterpret_cast<const char*>(id), size);
-  const auto key = std::ranges::find(session.tls.keys, wanted, &ClusterKey::id);
+  const auto key = std::ranges::find(session.tls->keys, wanted, &ClusterKey::id);
   *out = nullptr;
-  if (key == session.tls.keys.end()) {
+  if (key == session.tls->keys.end()) {
     session.fault = TlsErrc::unknown_key;
     const bool shown =
         wanted.size() <= 16 && std::ranges::all_of(wanted, [](char c) { return c > 0x20 && c < 0x7f; });
@@ -233,7 +265,7 @@ int find_key(SSL* ssl, const unsigned char* id, std::size_t size, SSL_SESSION** 
 int check_instance(SSL* ssl, int*, void*) {
   auto& session = session_of(ssl);
   const char* name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
-  if (name == nullptr || session.tls.instance != name) return SSL_TLSEXT_ERR_OK;
+  if (name == nullptr || session.tls->instance != name) return SSL_TLSEXT_ERR_OK;
   session.fault = TlsErrc::oneself;
   return SSL_TLSEXT_ERR_ALERT_FATAL;
 }
@@ -242,7 +274,7 @@ int choose_protocol(SSL* ssl, const unsigned char** out, unsigned char* size, co
                     unsigned int offered_size, void*) {
   for (unsigned int i = 0; i + 1 <= offered_size && i + 1 + offered[i] <= offered_size; i += 1 + offered[i]) {
     const std::string_view name(reinterpret_cast<const char*>(offered + i + 1), offered[i]);
-    if (std::ranges::find(protocols, name, &ProtocolRow::name) == protocols.end()) continue;
+    if (std::ranges::find(protocols, name) == protocols.end()) continue;
     *out = offered + i + 1;
     *size = offered[i];
     return SSL_TLSEXT_ERR_OK;
@@ -270,23 +302,22 @@ ContextPtr new_context(const SSL_METHOD* method) {
   return made;
 }
 
-std::unique_ptr<Tls::Impl> new_tls() {
-  auto impl = std::make_unique<Tls::Impl>();
-  impl->client = new_context(TLS_client_method());
-  impl->server = new_context(TLS_server_method());
-  // OpenSSL requires it for servers that verify clients, and refuses it for clients with a PSK.
+Tls::Impl for_members() {
+  Tls::Impl impl;
+  impl.client = new_context(TLS_client_method());
+  impl.server = new_context(TLS_server_method());
+  // OpenSSL requires a session id context for servers that verify clients, and refuses one for PSK clients.
   constexpr std::array<unsigned char, 8> id_context = {'r', 'i', 'n', 'g', 's', 'i', 'd', 'e'};
-  SSL_CTX_set_session_id_context(impl->server.get(), id_context.data(), id_context.size());
-  SSL_CTX_set_alpn_select_cb(impl->server.get(), choose_protocol, nullptr);
-  SSL_CTX_set_tlsext_servername_callback(impl->server.get(), check_instance);
-  impl->instance = hex(random_bytes<16>()) + ".ringside";
-  impl->records_per_key = limits::tls_records_per_key;
+  SSL_CTX_set_session_id_context(impl.server.get(), id_context.data(), id_context.size());
+  SSL_CTX_set_alpn_select_cb(impl.server.get(), choose_protocol, nullptr);
+  SSL_CTX_set_tlsext_servername_callback(impl.server.get(), check_instance);
+  impl.instance = hex(random_bytes<16>()) + ".ringside";
   return impl;
 }
 
 std::vector<CertificatePtr> all_certificates(BIO* bio) {
   std::vector<CertificatePtr> found;
-  while (X509* next = PEM_read_bio_X509(bio, nullptr, nullptr, nullptr)) found.emplace_back(next);
+  while (auto next = next_certificate(bio)) found.push_back(std::move(next));
   ERR_clear_error();
   return found;
 }
@@ -295,10 +326,10 @@ std::vector<CertificatePtr> all_certificates(BIO* bio) {
 // not empty, the certificate must be that member's.
 std::string load_certificate(SSL_CTX* context, const CertificateFiles& files, const std::string& name) {
   ERR_clear_error();
-  const auto cert = reader(files.cert), key = reader(files.key);
-  const CertificatePtr own(PEM_read_bio_X509(cert.get(), nullptr, nullptr, nullptr));
+  const auto cert = reader(files.cert);
+  const CertificatePtr own = next_certificate(cert.get());
   if (!own) return files.cert_file + " holds no certificate in PEM (" + first_openssl_error() + ")";
-  const KeyPtr private_key = read_private_key(key.get());
+  const KeyPtr private_key = read_private_key(files.key);
   if (!private_key && files.key.find("ENCRYPTED") != files.key.npos)
     return files.key_file + " is protected by a passphrase, which a daemon cannot enter; `openssl pkey -in " +
            files.key_file + " -out NEW` removes it";
@@ -334,13 +365,6 @@ int choose_http(SSL*, const unsigned char** out, unsigned char* size, const unsi
                             static_cast<unsigned int>(spoken.size()), offered, offered_size);
   *out = chosen;
   return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
-}
-
-std::unique_ptr<Tls::Impl> new_http_tls() {
-  auto impl = std::make_unique<Tls::Impl>();
-  impl->proof = Proof::server;
-  impl->records_per_key = limits::tls_records_per_key;
-  return impl;
 }
 
 ContextPtr new_http_context(const SSL_METHOD* method) {
@@ -380,8 +404,9 @@ std::size_t TlsSession::read(char* to, std::size_t room) {
 void TlsSession::write(std::string_view plaintext) {
   if (plaintext.empty() || impl_->state == State::handshake || impl_->state == State::failed) return;
   ERR_clear_error();
-  const auto records = Impl::records(plaintext.size());
-  if (impl_->written + records > impl_->tls.records_per_key &&
+  constexpr std::size_t record_bytes = 16 * 1024;
+  const std::uint64_t records = (plaintext.size() + record_bytes - 1) / record_bytes;
+  if (impl_->written + records > impl_->tls->records_per_key &&
       SSL_version(impl_->ssl.get()) == TLS1_3_VERSION) {
     SSL_key_update(impl_->ssl.get(), SSL_KEY_UPDATE_NOT_REQUESTED);
     impl_->written = 0;
@@ -400,10 +425,9 @@ void TlsSession::end() {
 
 void TlsSession::take_output(std::string& ciphertext) {
   impl_->advance();  // the dialling side starts the handshake
-  char* bytes = nullptr;
-  const long size = BIO_get_mem_data(impl_->out, &bytes);
-  if (size <= 0) return;
-  ciphertext.append(bytes, static_cast<std::size_t>(size));
+  const std::string_view bytes = written_to(impl_->out);
+  if (bytes.empty()) return;
+  ciphertext += bytes;
   BIO_reset(impl_->out);
 }
 
@@ -428,15 +452,13 @@ std::string TlsSession::why() const {
   return text;
 }
 
-Tls::Tls(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-Tls::~Tls() = default;
+Tls::Tls(Impl impl) : impl_(std::make_shared<const Impl>(std::move(impl))) {}
 
 TlsSessionPtr Tls::dial(Protocol protocol, const std::string& name) const {
-  auto session = std::make_unique<TlsSession::Impl>(shared_from_this(), *impl_, impl_->client.get(), name);
+  auto session = std::make_unique<TlsSession::Impl>(impl_, impl_->client.get(), name);
   SSL* ssl = session->ssl.get();
-  const auto row = std::ranges::find(protocols, protocol, &ProtocolRow::protocol);
-  std::string offer(1, static_cast<char>(row->name.size()));
-  offer += row->name;
+  std::string offer(protocols[static_cast<std::size_t>(protocol)]);
+  offer.insert(offer.begin(), static_cast<char>(offer.size()));
   SSL_set_alpn_protos(ssl, reinterpret_cast<const unsigned char*>(offer.data()),
                       static_cast<unsigned int>(offer.size()));
   SSL_set_tlsext_host_name(ssl, impl_->instance.c_str());
@@ -445,51 +467,51 @@ TlsSessionPtr Tls::dial(Protocol protocol, const std::string& name) const {
 }
 
 TlsSessionPtr Tls::accept() const {
-  auto session = std::make_unique<TlsSession::Impl>(shared_from_this(), *impl_, impl_->server.get(), "");
+  auto session = std::make_unique<TlsSession::Impl>(impl_, impl_->server.get(), "");
   SSL_set_accept_state(session->ssl.get());
   return std::make_unique<TlsSession>(std::move(session));
 }
 
-TlsPtr Tls::with_keys(ClusterKeys keys, const Options& options) {
-  auto impl = new_tls();
-  impl->keys = std::move(keys);
-  impl->records_per_key = options.records_per_key;
-  SSL_CTX_set_psk_use_session_callback(impl->client.get(), use_key);
-  SSL_CTX_set_psk_find_session_callback(impl->server.get(), find_key);
+TlsPtr Tls::with_keys(ClusterKeys keys, std::uint64_t records_per_key) {
+  auto impl = for_members();
+  impl.keys = std::move(keys);
+  impl.records_per_key = records_per_key;
+  SSL_CTX_set_psk_use_session_callback(impl.client.get(), use_key);
+  SSL_CTX_set_psk_find_session_callback(impl.server.get(), find_key);
   return std::make_shared<const Tls>(std::move(impl));
 }
 
 Result<TlsPtr, std::string> Tls::with_certificates(const CertificateFiles& files, const std::string& name) {
-  auto impl = new_tls();
-  impl->proof = Proof::certificates;
-  for (SSL_CTX* context : {impl->client.get(), impl->server.get()}) {
+  auto impl = for_members();
+  impl.proof = Proof::certificates;
+  for (SSL_CTX* context : {impl.client.get(), impl.server.get()}) {
     if (auto fault = load_certificate(context, files, name); !fault.empty()) return fault;
     if (auto fault = trust(context, files.ca, files.ca_file); !fault.empty()) return fault;
   }
-  return TlsPtr(std::make_shared<const Tls>(std::move(impl)));
+  return std::make_shared<const Tls>(std::move(impl));
 }
 
 Result<TlsPtr, std::string> Tls::for_clients(const CertificateFiles& files) {
-  auto impl = new_http_tls();
-  impl->server = new_http_context(TLS_server_method());
-  SSL_CTX_set_alpn_select_cb(impl->server.get(), choose_http, nullptr);
-  if (auto fault = load_certificate(impl->server.get(), files, ""); !fault.empty()) return fault;
-  return TlsPtr(std::make_shared<const Tls>(std::move(impl)));
+  Tls::Impl impl{.proof = Proof::server};
+  impl.server = new_http_context(TLS_server_method());
+  SSL_CTX_set_alpn_select_cb(impl.server.get(), choose_http, nullptr);
+  if (auto fault = load_certificate(impl.server.get(), files, ""); !fault.empty()) return fault;
+  return std::make_shared<const Tls>(std::move(impl));
 }
 
 Result<TlsPtr, std::string> Tls::of_client(const std::string& ca, const std::string& ca_file) {
-  auto impl = new_http_tls();
-  impl->client = new_http_context(TLS_client_method());
-  SSL_CTX_set_verify(impl->client.get(), SSL_VERIFY_PEER, nullptr);
+  Tls::Impl impl{.proof = Proof::server};
+  impl.client = new_http_context(TLS_client_method());
+  SSL_CTX_set_verify(impl.client.get(), SSL_VERIFY_PEER, nullptr);
   if (ca_file.empty())
-    SSL_CTX_set_default_verify_paths(impl->client.get());
-  else if (auto fault = trust(impl->client.get(), ca, ca_file); !fault.empty())
+    SSL_CTX_set_default_verify_paths(impl.client.get());
+  else if (auto fault = trust(impl.client.get(), ca, ca_file); !fault.empty())
     return fault;
-  return TlsPtr(std::make_shared<const Tls>(std::move(impl)));
+  return std::make_shared<const Tls>(std::move(impl));
 }
 
 TlsSessionPtr Tls::dial_server(const std::string& host) const {
-  auto session = std::make_unique<TlsSession::Impl>(shared_from_this(), *impl_, impl_->client.get(), "");
+  auto session = std::make_unique<TlsSession::Impl>(impl_, impl_->client.get(), "");
   SSL* ssl = session->ssl.get();
   if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) != 1) {
     ERR_clear_error();

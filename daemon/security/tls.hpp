@@ -20,7 +20,6 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/base/result.hpp"
 #include "daemon/security/cluster_key.hpp"
-#include "daemon/security/tls_error.hpp"
 
 namespace ringside::security {
 
@@ -33,6 +32,24 @@ enum class Protocol : std::uint8_t {
   calls,   // "ringside-calls": TChannel too, relayed calls
 };
 
+// Why a TLS connection failed, as an error_code: its message is one sentence with the cause and the remedy.
+enum class TlsErrc {
+  not_tls = 1,  // the other side does not use TLS
+  closed,       // the other side closed the connection during the handshake
+  refused,      // the other side refused this node
+  unknown_key,  // this node does not have the other side's cluster key
+  unverified,   // the other side has not proved that it has this node's key, or a trusted certificate
+  untrusted,    // the certificate of an HTTPS server is not trusted
+  wrong_name,   // the other side's certificate belongs to another member
+  oneself,      // this node has connected to itself
+  no_protocol,  // the other side supports none of this node's protocols inside TLS
+  too_slow,     // the handshake took longer than limits::tls_handshake_time
+  broken,       // data that cannot be decrypted, or is not TLS
+};
+
+const boost::system::error_category& tls_category() noexcept;
+boost::system::error_code make_error_code(TlsErrc) noexcept;
+
 class TlsSession {
  public:
   enum class State : std::uint8_t {
@@ -44,12 +61,10 @@ class TlsSession {
   struct Impl;  // defined in tls.cpp
   explicit TlsSession(std::unique_ptr<Impl>);
   ~TlsSession();
-  TlsSession(const TlsSession&) = delete;
-  TlsSession& operator=(const TlsSession&) = delete;
 
   // Takes ciphertext, which may be split anywhere. Afterwards check state(), read() and take_output().
   void receive(std::string_view ciphertext);
-  // Up to `room` bytes of plaintext; 0: none has arrived.
+  // Copies up to `room` bytes of plaintext to `to`. Returns their number; 0: none has arrived.
   [[nodiscard]] std::size_t read(char* to, std::size_t room);
   void write(std::string_view plaintext);  // only while open
   void end();                              // sends close_notify after the last plaintext
@@ -60,7 +75,7 @@ class TlsSession {
   [[nodiscard]] boost::system::error_code error() const noexcept;
   // error() with details, for the log: "...; the id of its key is 1a2b3c4d".
   [[nodiscard]] std::string why() const;
-  [[nodiscard]] Protocol protocol() const noexcept;  // between members, once it is open
+  [[nodiscard]] Protocol protocol() const noexcept;  // valid between members, in State::open
   // The names in the other side's certificate, once it is open; empty with cluster keys.
   [[nodiscard]] const std::vector<std::string>& peer_names() const noexcept;
 
@@ -77,29 +92,25 @@ struct CertificateFiles {  // PEM texts, and the names of their files for errors
 class Tls;
 using TlsPtr = std::shared_ptr<const Tls>;
 
-class Tls : public std::enable_shared_from_this<Tls> {
+class Tls {
  public:
-  struct Options {
-    // How many records (16 KiB or less each) are sent under one key before it is renewed (RFC 8446 5.5).
-    std::uint64_t records_per_key = limits::tls_records_per_key;
-  };
   struct Impl;  // defined in tls.cpp
-  // `keys` must not be empty.
-  [[nodiscard]] static TlsPtr with_keys(ClusterKeys, const Options&);
-  [[nodiscard]] static TlsPtr with_keys(ClusterKeys keys) { return with_keys(std::move(keys), Options()); }
+  // Creates credentials from at least one cluster key. `records_per_key`: how many records (16 KiB or less
+  // each) are sent under one traffic key before it is renewed (RFC 8446 5.5).
+  [[nodiscard]] static TlsPtr with_keys(ClusterKeys,
+                                        std::uint64_t records_per_key = limits::tls_records_per_key);
   // The certificate must be signed by the CA and have `name`, this member's, among its DNS names. The error
   // is one sentence with file, cause and remedy.
   [[nodiscard]] static Result<TlsPtr, std::string> with_certificates(const CertificateFiles&,
                                                                      const std::string& name);
-  // Only for accept() of HTTPS clients, which need no certificate. `ca` is unused. The error is one sentence.
+  // Creates the credentials of an HTTPS server, only for accept(). Its clients need no certificate, so `ca`
+  // is unused. The error is one sentence.
   [[nodiscard]] static Result<TlsPtr, std::string> for_clients(const CertificateFiles&);
-  // Only for dial_server(). `ca`: authorities in PEM, read from `ca_file`. Empty `ca_file`: the host's own.
+  // Creates the credentials of an HTTPS client, only for dial_server(). `ca`: the trusted authorities in PEM,
+  // read from `ca_file`. If `ca_file` is empty, the host's authorities are trusted.
   [[nodiscard]] static Result<TlsPtr, std::string> of_client(const std::string& ca,
                                                              const std::string& ca_file);
-  explicit Tls(std::unique_ptr<Impl>);
-  ~Tls();
-  Tls(const Tls&) = delete;
-  Tls& operator=(const Tls&) = delete;
+  explicit Tls(Impl);
 
   // `name`: the dialled member, if known. With certificates the other side must have that name.
   [[nodiscard]] TlsSessionPtr dial(Protocol, const std::string& name = {}) const;
@@ -108,15 +119,18 @@ class Tls : public std::enable_shared_from_this<Tls> {
   [[nodiscard]] TlsSessionPtr accept() const;
 
  private:
-  std::unique_ptr<Impl> impl_;
+  std::shared_ptr<const Impl> impl_;  // shared with the sessions
 };
 
 // How members connect to each other. Without `tls` all connections are plain.
 struct PeerSecurity {
   TlsPtr tls;
-  bool takes_plain = true;  // on the peer port
+  bool takes_plain = true;  // the peer port accepts connections without TLS
   bool dials_plain = true;
   [[nodiscard]] const Tls* dials_with() const noexcept { return dials_plain ? nullptr : tls.get(); }
 };
 
 }  // namespace ringside::security
+
+template <>
+struct boost::system::is_error_code_enum<ringside::security::TlsErrc> : std::true_type {};

@@ -8,11 +8,8 @@
 namespace ringside::security {
 namespace {
 
-struct RoleRow {
-  Role role;
-  std::string_view name;
-};
-constexpr std::array roles{RoleRow{Role::read, "read"}, RoleRow{Role::app, "app"}, RoleRow{Role::ops, "ops"}};
+constexpr std::pair<std::string_view, Role> role_names[] = {
+    {"read", Role::read}, {"app", Role::app}, {"ops", Role::ops}};
 
 struct Entry {
   Role role = Role::none;  // none: the word before the token is not a role
@@ -22,16 +19,23 @@ struct Entry {
 Entry take_apart(std::string_view line) {
   const auto blank = line.find_first_of(" \t");
   if (blank == std::string_view::npos) return {Role::app, line};
-  const auto row = std::ranges::find(roles, line.substr(0, blank), &RoleRow::name);
-  return {row == roles.end() ? Role::none : row->role, line.substr(line.find_first_not_of(" \t", blank))};
+  Role role = Role::none;
+  for (const auto& [name, named] : role_names)
+    if (name == line.substr(0, blank)) role = named;
+  return {role, line.substr(line.find_first_not_of(" \t", blank))};
 }
 
-// RFC 6750 2.1, b64token: the characters allowed after Bearer.
-bool is_token(std::string_view text) {
-  return std::ranges::all_of(text, [](char c) {
-    return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
-           std::string_view("-._~+/=").find(c) != std::string_view::npos;
-  });
+// Returns why a token is invalid, or an empty string. The sentence begins with `holder` if a character is
+// wrong, and with `size_is` if the size is.
+std::string token_fault(std::string_view token, const std::string& holder, const std::string& size_is) {
+  // RFC 6750 2.1, b64token: the characters allowed after Bearer.
+  constexpr std::string_view allowed =
+      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~+/=";
+  if (token.find_first_not_of(allowed) != token.npos)
+    return holder + " has characters that are not allowed in a token; `ringside token new` makes one";
+  if (token.size() >= limits::api_token_bytes_min && token.size() <= limits::api_token_bytes) return "";
+  return size_is + std::to_string(token.size()) + " bytes; " + std::to_string(limits::api_token_bytes_min) +
+         " to " + std::to_string(limits::api_token_bytes) + " are right, and `ringside token new` makes one";
 }
 
 }  // namespace
@@ -43,12 +47,8 @@ Result<Tokens, std::string> Tokens::parse(std::string_view text) {
     const auto entry = take_apart(line);
     if (entry.role == Role::none)
       return where + " does not begin with a role; write read, app or ops before the token";
-    if (!is_token(entry.token))
-      return where + " has characters that are not allowed in a token; `ringside token new` makes one";
-    if (entry.token.size() < limits::api_token_bytes_min || entry.token.size() > limits::api_token_bytes)
-      return where + " has a token of " + std::to_string(entry.token.size()) + " bytes; " +
-             std::to_string(limits::api_token_bytes_min) + " to " + std::to_string(limits::api_token_bytes) +
-             " are right, and `ringside token new` makes one";
+    if (auto fault = token_fault(entry.token, where, where + " has a token of "); !fault.empty())
+      return fault;
     const auto same = std::ranges::count(parsed.tokens_, entry.role, &std::pair<Digest, Role>::second);
     if (same == static_cast<std::ptrdiff_t>(limits::api_tokens_per_role))
       return where + " is one token too many for its role, at most " +
@@ -75,12 +75,7 @@ Result<AppTokenPtr, std::string> parse_app_token(std::string_view text) {
     return "there are " + std::to_string(lines.size()) +
            " tokens in it; the app is sent one, and `ringside token new` makes one";
   const std::string_view token = lines.front().second;
-  if (!is_token(token))
-    return std::string("it has characters that are not allowed in a token; `ringside token new` makes one");
-  if (token.size() < limits::api_token_bytes_min || token.size() > limits::api_token_bytes)
-    return "its token has " + std::to_string(token.size()) + " bytes; " +
-           std::to_string(limits::api_token_bytes_min) + " to " + std::to_string(limits::api_token_bytes) +
-           " are right, and `ringside token new` makes one";
+  if (auto fault = token_fault(token, "it", "its token has "); !fault.empty()) return fault;
   return AppTokenPtr(std::make_shared<const std::string>(token));
 }
 

@@ -18,9 +18,9 @@ namespace ringside::security {
 
 class Tokens {
  public:
-  // The error is one sentence without any token.
+  // Parses the token file. The error is one sentence without any token.
   [[nodiscard]] static Result<Tokens, std::string> parse(std::string_view text);
-  // Role::none: an unknown token. Takes constant time.
+  // Returns the token's role, or Role::none if it is unknown. Takes constant time.
   [[nodiscard]] Role role_of(std::string_view token) const;
 
  private:

@@ -6,21 +6,38 @@
 // The answer is that of ring::Snapshot::owner(), as long as no two servers share a name. Single-threaded.
 #pragma once
 
-#include <cstddef>
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <vector>
 
+#include "daemon/ring/hash.hpp"
 #include "daemon/ring/snapshot.hpp"
 
 namespace ringside::sim {
 
 class KeySample {
  public:
-  KeySample(std::size_t keys, std::uint32_t points);
+  KeySample(std::size_t keys, std::uint32_t points) : points_(points) {
+    for (std::size_t i = 0; i < keys; ++i)
+      keys_.push_back({ring::fingerprint32("key-" + std::to_string(i)), {}});
+  }
 
   // Adds a server that views may contain from now on. Servers are numbered from 0 in the order of addition.
-  void add(const ring::Server&);
+  void add(const ring::Server& server) {
+    const auto alone = ring::build({server}, points_, 1);
+    const auto number = static_cast<std::uint32_t>(addresses_.size());
+    addresses_.push_back(server.address);
+    for (Key& key : keys_) {
+      const Place place{alone->points()[alone->position(key.hash)].hash - key.hash, number};  // modulo 2^32
+      const auto comes_before = [this](const Place& a, const Place& b) {
+        return a.distance != b.distance ? a.distance < b.distance
+                                        : addresses_[a.server] < addresses_[b.server];
+      };
+      key.servers.insert(std::ranges::upper_bound(key.servers, place, comes_before), place);
+    }
+  }
+
   [[nodiscard]] std::size_t keys() const { return keys_.size(); }
   // The first server of the key for which `is_in(number)` holds.
   template <class IsIn>
@@ -32,7 +49,7 @@ class KeySample {
 
  private:
   struct Place {
-    std::uint32_t distance;  // from the key to the server's next point
+    std::uint32_t distance;  // distance on the ring from the key to the server's next point
     std::uint32_t server;
   };
   struct Key {
@@ -41,7 +58,7 @@ class KeySample {
   };
   std::vector<Key> keys_;
   std::uint32_t points_;
-  std::vector<std::string> addresses_;  // by number; the lower address wins a hash collision
+  std::vector<std::string> addresses_;  // indexed by server number; the lower address wins a hash collision
 };
 
 }  // namespace ringside::sim

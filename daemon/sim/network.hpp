@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -52,7 +51,7 @@ class Network {
   [[nodiscard]] bool refuses(HostId from, HostId to) const {
     return shut_.contains(to) || refusals_.contains(std::minmax(from, to));
   }
-  [[nodiscard]] bool has_refused() const { return has_refused_; }  // a firewall was ever set up
+  [[nodiscard]] bool has_refused() const { return has_refused_; }  // whether a firewall was ever set up
 
   // Returns the delay of one message; nullopt: the message is lost.
   std::optional<Duration> pass(HostId from, HostId to) {

@@ -5,7 +5,6 @@
 #include <map>
 #include <set>
 
-#include "daemon/sim/cluster.hpp"
 #include "daemon/sim/key_sample.hpp"
 #include "daemon/sim/world.hpp"
 #include "proto/ringpop/codec.hpp"
@@ -18,7 +17,7 @@ using ringpop::Status;
 
 constexpr Duration cold_start_limit = 120s;
 constexpr Duration freeze_time = 5s;
-constexpr Duration look_every = 1s;
+constexpr Duration compare_period = 1s;
 constexpr std::size_t sampled_keys = 200;
 constexpr int progress_lines = 10;
 
@@ -47,18 +46,17 @@ class Run {
     cold_start();
     began_ = world_.elapsed();
     world_.network().set_loss_per_mille(scenario_.loss_per_mille);
-    world_.on_send = [this](HostId, const swim::Send& send) {
-      report_.gossip_bytes += ringpop::encode(send.body).size();
+    const auto count_bytes = [this](HostId, const auto& message) {
+      report_.gossip_bytes += ringpop::encode(message.body).size();
     };
-    world_.on_reply = [this](HostId, const swim::Reply& reply) {
-      report_.gossip_bytes += ringpop::encode(reply.body).size();
-    };
+    world_.on_send = count_bytes;
+    world_.on_reply = count_bytes;
     int lines = 0;
     while (passed() < scenario_.time) {
       act();
-      world_.run_for(std::min(look_every, scenario_.time - passed()));
+      world_.run_for(std::min(compare_period, scenario_.time - passed()));
       report_.node_seconds += world_.running().size();
-      look_at_rings();
+      compare_rings();
       if (passed() * progress_lines >= scenario_.time * (lines + 1)) {
         ++lines;
         watcher_.progress(in_seconds(passed()) + " of " + in_seconds(scenario_.time) + ": " +
@@ -84,35 +82,36 @@ class Run {
       world_.start(host, first_addresses(std::min<std::size_t>(3, scenario_.nodes)));
       world_.run_for(1000ms / static_cast<Duration::rep>(scenario_.nodes));
     }
-    const Duration started = world_.elapsed();
-    if (!world_.run_until([this] { return world_.converged(); }, cold_start_limit)) {
-      watcher_.progress("the nodes do not agree " + in_seconds(cold_start_limit) +
-                        " after the last one's start");
-      return;
-    }
-    report_.cold_start = world_.elapsed() - started;
-    watcher_.progress(std::to_string(scenario_.nodes) + " nodes agree " + in_seconds(*report_.cold_start) +
+    report_.cold_start = time_to_converge(cold_start_limit);
+    const std::string outcome =
+        report_.cold_start ? std::to_string(scenario_.nodes) + " nodes agree " : "the nodes do not agree ";
+    watcher_.progress(outcome + in_seconds(report_.cold_start.value_or(cold_start_limit)) +
                       " after the last one's start");
+  }
+
+  std::optional<Duration> time_to_converge(Duration limit) {
+    const Duration start = world_.elapsed();
+    if (!world_.run_until([this] { return world_.converged(); }, limit)) return std::nullopt;
+    return world_.elapsed() - start;
   }
 
   // A suspicion that is in progress when the time is up is not a lasting disagreement. Its traffic is outside
   // the requested time and is not counted.
   void settle() {
     for (const auto& [since, leaver] : leavers_) world_.kill(leaver);
-    leavers_.clear();
     world_.on_send = nullptr;
     world_.on_reply = nullptr;
-    const Duration end = world_.elapsed();
-    if (world_.run_until([this] { return world_.converged(); }, settle_limit))
-      report_.agreed_after = world_.elapsed() - end;
+    report_.agreed_after = time_to_converge(settle_limit);
   }
 
   // Injects the scenario's faults that are due.
   void act() {
-    while (killed_ < scenario_.kill && killed_ + 1 < hosts_.size() &&
-           passed() >=
-               scenario_.time * static_cast<int>(2 * killed_ + 1) / static_cast<int>(2 * scenario_.kill))
+    for (auto killed = report_.detections.size(); killed < scenario_.kill && killed + 1 < hosts_.size();
+         ++killed) {
+      if (passed() < scenario_.time * static_cast<int>(2 * killed + 1) / static_cast<int>(2 * scenario_.kill))
+        break;
       kill_one();
+    }
     if (scenario_.partition) act_partition(*scenario_.partition);
     if (scenario_.churn) churn(*scenario_.churn);
     if (scenario_.freeze_per_mille > 0 && passed() >= next_freeze_) {
@@ -126,17 +125,14 @@ class Run {
   }
 
   void act_partition(const Scenario::Partition& partition) {
-    const std::size_t size = hosts_.size() * partition.percent / 100;
-    const std::span<const HostId> all(hosts_);
-    if (!cut_ && !cut_is_over_ && passed() >= partition.at) {
+    if (!first_side_ && passed() >= partition.at) {
       cut_ = true;
-      first_side_ = size;
-      world_.cut(all.first(size), all.subspan(size));
+      const std::size_t size = first_side_.emplace(hosts_.size() * partition.percent / 100);
+      world_.cut(std::span(hosts_).first(size), std::span(hosts_).subspan(size));
       watcher_.progress(in_seconds(passed()) + ": " + std::to_string(size) + " nodes are cut off from " +
                         std::to_string(hosts_.size() - size));
     } else if (cut_ && passed() >= partition.at + partition.lasts) {
       cut_ = false;
-      cut_is_over_ = true;
       world_.network().mend_all();
       watcher_.progress(in_seconds(passed()) + ": the cut has healed");
     }
@@ -144,7 +140,6 @@ class Run {
 
   void kill_one() {
     const HostId victim = some_running();
-    ++killed_;
     report_.detections.push_back({name_of(victim.value), world_.elapsed(), {}, {}, {}});
     dying_[world_.address(victim)] = report_.detections.size() - 1;
     world_.kill(victim);
@@ -152,17 +147,17 @@ class Run {
   }
 
   [[nodiscard]] bool cut_apart(HostId a, HostId b) const {
-    return cut_ && (a.value < first_side_) != (b.value < first_side_);
+    return cut_ && (a.value < *first_side_) != (b.value < *first_side_);
   }
 
   void churn(Duration every) {
     end_leavers();
     for (; passed() >= next_churn_; next_churn_ += every) {
-      join_one();  // first: there must be a member to join through
-      ++report_.joined;
+      join_one();  // before the leave, so that there is a member to join through
       const HostId leaver = some_running();
       world_.leave(leaver);
       leavers_.emplace_back(world_.elapsed(), leaver);
+      ++report_.joined;
       ++report_.left;
     }
   }
@@ -181,16 +176,14 @@ class Run {
     for (std::size_t i = 0; i < std::min<std::size_t>(3, scenario_.nodes); ++i)
       seeds.push_back(world_.address(some_running()));
     const HostId joiner = add_host();
-    if (cut_) world_.cut(std::span(hosts_).first(first_side_), {&joiner, 1});
+    if (cut_) world_.cut(std::span(hosts_).first(*first_side_), {&joiner, 1});
     world_.start(joiner, seeds);
   }
 
   // Returns a random running host that is not leaving.
   HostId some_running() {
     auto running = world_.running();
-    std::erase_if(running, [this](HostId host) {
-      return std::ranges::find(leavers_, host, &std::pair<Duration, HostId>::second) != leavers_.end();
-    });
+    for (const auto& [since, leaver] : leavers_) std::erase(running, leaver);
     return running[rng_.below(running.size())];
   }
 
@@ -198,8 +191,8 @@ class Run {
     for (auto at = leavers_.begin(); at != leavers_.end();) {
       const auto [since, leaver] = *at;
       const Duration passed = world_.elapsed() - since;
-      const bool told = world_.node(leaver).pending_changes() == 0;
-      const bool over = passed >= scenario_.notice && (told || passed >= scenario_.telling);
+      const bool announced = world_.node(leaver).pending_changes() == 0;
+      const bool over = passed >= scenario_.notice && (announced || passed >= scenario_.notify_max);
       if (over) world_.kill(leaver);
       at = over ? leavers_.erase(at) : std::next(at);
     }
@@ -214,16 +207,15 @@ class Run {
     const auto* change = std::get_if<swim::MemberChanged>(&notice);
     if (change == nullptr || change->before == change->after) return;
     if (!change->before) return;  // a new member learns the state of the others; it has not lost them
-    const bool suspect = change->after == Status::suspect;
     const bool faulty = change->after == Status::faulty;
-    if (!suspect && !faulty) return;
+    if (!faulty && change->after != Status::suspect) return;
     if (const auto dead = dying_.find(change->address); dead != dying_.end())
       return note_death(report_.detections[dead->second], faulty);
     const auto subject = world_.running_at(change->address);
     if (!subject) return;
     const bool unreachable =
         frozen_.contains(*subject) || frozen_.contains(observer) || cut_apart(observer, *subject);
-    if (suspect) report_.suspicions += unreachable ? 0 : 1;
+    if (!faulty && !unreachable) ++report_.suspicions;
     if (faulty) (unreachable ? report_.unreachable_lost : report_.false_alarms) += 1;
   }
 
@@ -236,33 +228,32 @@ class Run {
   }
 
   // Compares the owners of some keys in the views of all nodes.
-  void look_at_rings() {
+  void compare_rings() {
     if (!rings_changed_) return;
     const auto running = world_.running();
     std::size_t wrong = 0;
     for (std::size_t key = 0; key < sample_.keys(); ++key) {
       std::map<std::optional<std::size_t>, std::size_t> votes;
+      std::size_t most = 0;
       for (const HostId id : running) {
         const auto& view = world_.node(id);
-        ++votes[sample_.owner(
-            key, [&](std::size_t host) { return view.is_in_ring(world_.address(hosts_[host])); })];
+        const auto is_in = [&](std::size_t host) { return view.is_in_ring(world_.address(hosts_[host])); };
+        most = std::max(most, ++votes[sample_.owner(key, is_in)]);
       }
-      std::size_t most = 0;
-      for (const auto& [owner, count] : votes) most = std::max(most, count);
       wrong += running.size() - most;
     }
     note_disagreement(static_cast<std::uint32_t>(wrong * 1000 / (running.size() * sampled_keys)), wrong > 0);
-    rings_changed_ = wrong > 0;  // until they agree
+    rings_changed_ = wrong > 0;  // keeps comparing until the rings agree
   }
 
-  void note_disagreement(std::uint32_t per_mille, bool is_one) {
-    if (is_one && !disagree_) report_.disagreements.push_back({passed(), {}, 0});
-    if (is_one || disagree_) {
+  void note_disagreement(std::uint32_t per_mille, bool disagree) {
+    if (disagree && !disagreed_) report_.disagreements.push_back({passed(), {}, 0});
+    if (disagree || disagreed_) {
       Disagreement& last = report_.disagreements.back();
       last.lasts = passed() - last.at;
       last.worst_per_mille = std::max(last.worst_per_mille, per_mille);
     }
-    disagree_ = is_one;
+    disagreed_ = disagree;
   }
 
   const Scenario& scenario_;
@@ -273,14 +264,13 @@ class Run {
   std::vector<HostId> hosts_;  // in the order of the sample's servers
   Duration began_{};
   Report report_;
-  std::size_t killed_ = 0;
   std::map<std::string, std::size_t> dying_;  // address -> its row in the report
   std::set<HostId> frozen_;
   Duration next_freeze_{}, next_churn_{};
-  std::vector<std::pair<Duration, HostId>> leavers_;  // with the time at which each began to leave
-  std::size_t first_side_ = 0;                        // number of hosts on the first side of the cut
-  bool cut_ = false, cut_is_over_ = false;
-  bool rings_changed_ = false, disagree_ = false;
+  std::vector<std::pair<Duration, HostId>> leavers_;  // leaving hosts, with the time each began to leave
+  std::optional<std::size_t> first_side_;             // number of hosts on the first side of the cut
+  bool cut_ = false;
+  bool rings_changed_ = false, disagreed_ = false;
 };
 
 }  // namespace

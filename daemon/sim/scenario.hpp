@@ -16,11 +16,11 @@
 namespace ringside::sim {
 
 struct Scenario {
-  swim::Config config;  // of every node, except for the name
+  swim::Config config;  // the configuration of every node; only the names differ
   std::uint32_t ring_points = 100;
   std::size_t nodes = 10;
   std::uint32_t loss_per_mille = 0;
-  std::size_t kill = 0;                // at times spread over the run; they stay dead
+  std::size_t kill = 0;                // number of nodes killed for good, at times spread over the run
   std::uint32_t freeze_per_mille = 0;  // share of the nodes frozen at any time, five seconds each
   struct Partition {
     std::uint32_t percent = 50;  // share of the nodes on the first side
@@ -28,18 +28,18 @@ struct Scenario {
   };
   std::optional<Partition> partition;
   std::optional<Duration> churn;  // interval at which one node joins and another leaves
-  // A leaving node runs for at least `notice`, then until it has notified the others, for at most `telling`
-  // (control/drain.hpp).
-  Duration notice = std::chrono::seconds(1), telling = std::chrono::seconds(2);
-  Duration time = std::chrono::minutes(10);  // after the cold start
+  // A leaving node runs for at least `notice`, then until it has notified the others, for at most
+  // `notify_max` (control/drain.hpp).
+  Duration notice = std::chrono::seconds(1), notify_max = std::chrono::seconds(2);
+  Duration time = std::chrono::minutes(10);  // length of the run after the cold start
   std::uint64_t seed = 1;
 };
 
-struct Detection {  // of one killed node, measured from its death; empty: it did not happen
+struct Detection {  // how soon a killed node was detected, counted from its death; empty: never
   std::string name;
   Duration killed{};
-  std::optional<Duration> suspected;    // by the first observer
-  std::optional<Duration> first, last;  // removal from the first and from the last ring
+  std::optional<Duration> suspected;    // time until the first node suspected it
+  std::optional<Duration> first, last;  // time until the first and the last node removed it from their rings
 };
 
 struct Disagreement {  // an interval in which nodes disagree about owners
@@ -48,15 +48,15 @@ struct Disagreement {  // an interval in which nodes disagree about owners
 };
 
 struct Report {
-  std::optional<Duration> cold_start;  // until all agree; empty: they did not within two minutes
+  std::optional<Duration> cold_start;  // time until all nodes first agree; empty: not within two minutes
   std::vector<Detection> detections;
-  std::size_t joined = 0, left = 0;  // by churn
-  std::size_t suspicions = 0;        // of a running node that is not frozen or cut off, per observer
-  std::size_t false_alarms = 0;      // the same, but declared faulty
-  std::size_t unreachable_lost = 0;  // declared faulty while frozen or cut off
+  std::size_t joined = 0, left = 0;  // nodes that joined and left through churn
+  std::size_t suspicions = 0;        // times that any node suspected a running node, not frozen or cut off
+  std::size_t false_alarms = 0;      // times that any node declared such a healthy node faulty
+  std::size_t unreachable_lost = 0;  // times that any node declared a frozen or cut-off node faulty
   std::uint64_t gossip_bytes = 0;    // bodies sent after the cold start, by all nodes together
   std::uint64_t node_seconds = 0;    // sum of the nodes' running times
-  std::uint64_t ring_changes = 0;    // seen after the cold start, by all nodes together
+  std::uint64_t ring_changes = 0;    // ring changes after the cold start, summed over all nodes
   std::vector<Disagreement> disagreements;
   // Time from the end until convergence; empty: not within settle_limit; zero: converged at the end.
   std::optional<Duration> agreed_after;

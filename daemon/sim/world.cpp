@@ -4,54 +4,191 @@
 #include <algorithm>
 #include <cassert>
 
-#include "daemon/sim/describe.hpp"
 #include "daemon/swim/member.hpp"
-#include "daemon/swim/ring_input.hpp"
 
 namespace ringside::sim {
 namespace {
 
-constexpr std::uint32_t ring_points = 100;
 constexpr WallTime first_day{std::chrono::sys_days{std::chrono::year(2026) / 1 / 1}};
 
-// What the trace hash keeps of each step.
+// The kinds of events that are mixed into the trace hash.
 enum class Step : std::uint8_t { start, kill, send, arrive, reply, complete, wake, notice, app };
+
+// --- Messages and notices as an integer for the trace hash and as a readable line.
+
+template <class... Fs>
+struct Overloaded : Fs... {
+  using Fs::operator()...;
+};
+template <class... Fs>
+Overloaded(Fs...) -> Overloaded<Fs...>;
+
+std::uint64_t pack(std::uint32_t checksum, std::size_t records) {
+  return (std::uint64_t{checksum} << 32) | static_cast<std::uint32_t>(records);
+}
+
+std::string counted(const char* what, std::size_t records) {
+  return std::string(what) + " with " + std::to_string(records) + " changes";
+}
+
+std::string word(std::optional<ringpop::Status> status) {
+  return status ? std::string(to_string(*status)) : "unknown";
+}
+
+// Condenses a request for the trace hash. Its record count and checksum reveal differences in node state.
+std::uint64_t fingerprint(const ringpop::Request& request) {
+  return std::visit(
+      Overloaded{
+          [](const ringpop::Join& join) { return static_cast<std::uint64_t>(join.incarnation); },
+          [](const ringpop::Ping& ping) { return pack(ping.checksum, ping.changes.size()); },
+          [](const ringpop::PingReq& ping_req) { return pack(ping_req.checksum, ping_req.changes.size()); }},
+      request);
+}
+
+std::uint64_t fingerprint(const ringpop::Response& response) {
+  return std::visit(
+      Overloaded{[](const ringpop::JoinResponse& join) {
+                   return pack(join.membership_checksum, join.membership.size());
+                 },
+                 [](const ringpop::PingResponse& ping) { return pack(ping.checksum, ping.changes.size()); },
+                 [](const ringpop::PingReqResponse& ping_req) {
+                   return pack(ping_req.ping_status + 2U * ping_req.refused, ping_req.changes.size());
+                 },
+                 [](const ringpop::Rejection& rejection) { return std::uint64_t{rejection.type.size()}; }},
+      response);
+}
+
+std::string describe(const ringpop::Request& request) {
+  return std::visit(Overloaded{[](const ringpop::Join&) { return std::string("join"); },
+                               [](const ringpop::Ping& ping) { return counted("ping", ping.changes.size()); },
+                               [](const ringpop::PingReq& ping_req) {
+                                 return counted("ping-req", ping_req.changes.size()) + " for " +
+                                        ping_req.target;
+                               }},
+                    request);
+}
+
+std::string describe(const ringpop::Response& response) {
+  return std::visit(
+      Overloaded{
+          [](const ringpop::JoinResponse& join) { return counted("join answer", join.membership.size()); },
+          [](const ringpop::PingResponse& ping) { return counted("ping answer", ping.changes.size()); },
+          [](const ringpop::PingReqResponse& ping_req) {
+            return counted("ping-req answer", ping_req.changes.size()) +
+                   (ping_req.ping_status ? ", reached "
+                    : ping_req.refused   ? ", was refused by "
+                                         : ", did not reach ") +
+                   ping_req.target;
+          },
+          [](const ringpop::Rejection& rejection) { return "refusal " + rejection.type; }},
+      response);
+}
+
+std::string describe(const swim::Notice& notice) {
+  return std::visit(
+      Overloaded{
+          [](const swim::MemberChanged& m) {
+            return m.address + " " + word(m.before) + " -> " + word(m.after) + " at " +
+                   std::to_string(m.incarnation) + ", says " + m.source;
+          },
+          [](const swim::RingInputChanged&) { return std::string("ring changed"); },
+          [](const swim::JoinRound& round) {
+            return "join round: asked " + std::to_string(round.asked) + ", joined " +
+                   std::to_string(round.joined) + (round.last_error.empty() ? "" : ", " + round.last_error);
+          },
+          [](const swim::JoinComplete& join) { return "joined through " + std::to_string(join.joined); },
+          [](const swim::ProbeFailed& probe) { return "no answer from " + probe.target; },
+          [](const swim::ProbeInconclusive& probe) { return "nobody can say anything of " + probe.target; },
+          [](const swim::DeathProved& death) {
+            return "proved the death of " + death.address + " at " + std::to_string(death.incarnation) +
+                   " with " + std::to_string(death.witnesses) + " witnesses";
+          },
+          [](const swim::Refuted& refuted) { return "refuted with " + std::to_string(refuted.incarnation); },
+          [](const swim::FullSync& sync) {
+            return (sync.reverse ? "full sync from " : "full sync to ") + sync.peer + " of " +
+                   std::to_string(sync.members);
+          },
+          [](const swim::Damped& damped) {
+            return "damps itself at " + std::to_string(damped.score) + " points for " +
+                   std::to_string(damped.millis) + " ms";
+          },
+          [](const swim::DampingEnded&) { return std::string("is damped no longer"); },
+          [](const swim::NameConflict& conflict) {
+            return "name " + conflict.name + " is also used by " + conflict.other_address;
+          },
+          [](const swim::OwnAddressJudged& judged) {
+            return judged.address + (judged.reachable ? " is reached by " : " is not reached by ") +
+                   judged.helper;
+          },
+          [](const swim::MemberUnreachable& member) {
+            return member.address + " says that nobody reaches it";
+          },
+          [](const swim::HealDue&) { return std::string("looks for lost partitions"); },
+          [](const swim::HealEnded& heal) {
+            return "heal: reached " + std::to_string(heal.reached) + ", failed " +
+                   std::to_string(heal.failed) + (heal.last_error.empty() ? "" : ", " + heal.last_error);
+          },
+          [](const swim::OtherDialect& dialect) {
+            return dialect.peer + " speaks " + (dialect.peer_is_go ? "go" : "node") + " checksums";
+          },
+          [](const swim::Overslept& overslept) {
+            return "overslept by " + std::to_string(overslept.millis) + " ms";
+          },
+          [](const swim::ChangesRefused& refused) {
+            return "refused changes: " + std::to_string(refused.above_cap) + " above the cap, " +
+                   std::to_string(refused.ahead_of_time) + " ahead of time, " +
+                   std::to_string(refused.bad_address) + " with a bad address, " +
+                   std::to_string(refused.too_many_new) + " new ones too many";
+          }},
+      notice);
+}
 
 }  // namespace
 
-World::World(std::uint64_t seed) : rng_(seed), network_(rng_.fork()) {}
+std::string numbered_address(std::size_t number) {
+  return "10.0." + std::to_string(number / 250) + "." + std::to_string(number % 250 + 1) + ":7601";
+}
+
+std::vector<std::string> first_addresses(std::size_t count) {
+  std::vector<std::string> addresses;
+  for (std::size_t i = 0; i < count; ++i) addresses.push_back(numbered_address(i));
+  return addresses;
+}
+
+void World::trace(auto... words) {
+  for (const std::uint64_t word : {static_cast<std::uint64_t>(words)...}) {  // the finisher of splitmix64
+    std::uint64_t z = (trace_hash_ ^ word) + 0x9e3779b97f4a7c15U;
+    z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9U;
+    z = (z ^ (z >> 27)) * 0x94d049bb133111ebU;
+    trace_hash_ = z ^ (z >> 31);
+  }
+}
 
 HostId World::add(std::string address, swim::Config config) {
   const HostId id{static_cast<std::uint32_t>(hosts_.size())};
-  places_[address] = id;
-  Host& fresh = hosts_.emplace_back();
-  fresh.address = std::move(address);
-  fresh.config = std::move(config);
+  hosts_.emplace_back().config = std::move(config);
+  renumber(id, std::move(address));
   return id;
 }
 
 void World::start(HostId id, std::vector<std::string> seeds) {
   Host& h = host(id);
   assert(!h.node);
-  trace_.add(Step::start, id.value, now_.time_since_epoch().count());
+  trace(Step::start, id.value, ticks());
   ++h.life;
   h.dark = false;
   h.wake_at = never;
-  h.node = std::make_unique<swim::Node>(h.address, h.config, rng_.fork(), now_at(h));
+  h.node = std::make_unique<swim::Node>(h.address, h.config, rng_.fork(), now_at(id));
   h.seeds = std::move(seeds);
   if (on_start) on_start(id);
-  h.node->join(now_at(h), h.seeds, outbox_);
+  h.node->join(now_at(id), h.seeds, outbox_);
   flush(id);
 }
 
 void World::kill(HostId id) {
-  Host& h = host(id);
-  assert(h.node);
-  trace_.add(Step::kill, id.value, now_.time_since_epoch().count());
-  h.node.reset();
-  h.open.clear();
-  const auto asked = std::move(h.asked);
-  h.asked.clear();
+  const auto asked = std::exchange(host(id).asked, {});
+  power_off(id);
+  host(id).dark = false;
   for (const auto& [reply_id, caller] : asked)
     answer_later(id, caller, make_error_code(Errc::connection_lost));
   for (const HostId other : running()) break_connection(id, other);
@@ -60,7 +197,7 @@ void World::kill(HostId id) {
 void World::power_off(HostId id) {
   Host& h = host(id);
   assert(h.node);
-  trace_.add(Step::kill, id.value, now_.time_since_epoch().count());
+  trace(Step::kill, id.value, ticks());
   h.dark = true;
   h.node.reset();
   h.open.clear();
@@ -69,77 +206,41 @@ void World::power_off(HostId id) {
 
 void World::break_connection(HostId from, HostId at) {
   carry(from, at, [this, at, address = host(from).address] {
-    Host& h = host(at);
-    if (!h.node) return;
-    h.node->connection_lost(now_at(h), address, outbox_);
+    if (!is_running(at)) return;
+    host(at).node->connection_lost(now_at(at), address, outbox_);
     flush(at);
   });
 }
 
-void World::move(HostId id, std::string address) {
-  Host& h = host(id);
-  assert(!h.node);
-  h.address = std::move(address);
-  places_[h.address] = id;
-}
-
 void World::renumber(HostId id, std::string address) {
-  Host& h = host(id);
-  h.address = std::move(address);
-  places_[h.address] = id;
+  places_[address] = id;
+  host(id).address = std::move(address);
 }
 
 void World::notice_address(HostId id) {
   Host& h = host(id);
   if (!h.node || h.node->self() == h.address) return;
-  h.node->move(now_at(h), h.address, outbox_);
+  h.node->move(now_at(id), h.address, outbox_);
   flush(id);
 }
 
-void World::freeze(HostId id, Duration time) {
-  host(id).frozen_until = now_ + time;
-}
-
-void World::thaw(HostId id) {
-  host(id).frozen_until = now_;
-}
-
-void World::stall(HostId id, Duration time) {
-  host(id).stalled_until = now_ + time;
-}
-
-void World::slow(HostId id, Duration per_event) {
-  host(id).per_event = per_event;
-}
-
-void World::stop_gossip(HostId id) {
-  host(id).node->stop_gossip();
-}
-
-void World::set_clock_offset(HostId id, Millis offset) {
-  host(id).clock_offset = offset;
-}
-
 void World::leave(HostId id) {
-  Host& h = host(id);
-  h.node->leave(now_at(h), outbox_);
+  host(id).node->leave(now_at(id), outbox_);
   flush(id);
 }
 
 void World::set_app(HostId id, swim::App app) {
-  Host& h = host(id);
-  trace_.add(Step::app, id.value, app, now_.time_since_epoch().count());
-  h.node->set_app(now_at(h), app, outbox_);
+  trace(Step::app, id.value, app, ticks());
+  host(id).node->set_app(now_at(id), app, outbox_);
   flush(id);
 }
 
 void World::cut(std::span<const HostId> some, std::span<const HostId> others) {
-  for (const HostId a : some) {
+  for (const HostId a : some)
     for (const HostId b : others) {
       network_.cut(a, b);
       network_.cut(b, a);
     }
-  }
 }
 
 void World::run_for(Duration time) {
@@ -153,23 +254,23 @@ void World::run_for(Duration time) {
   now_ = end;
 }
 
-bool World::run_until(const std::function<bool()>& is_so, Duration limit, Duration step) {
+bool World::run_until(const std::function<bool()>& condition, Duration limit, Duration step) {
   const Instant end = now_ + limit;
-  while (!is_so()) {
+  while (!condition()) {
     if (now_ >= end) return false;
     run_for(std::min(step, end - now_));
   }
   return true;
 }
 
-Now World::now_at(const Host& h) const {
+Now World::now_at(HostId id) const {
   const auto since_start = std::chrono::duration_cast<Millis>(now_ - Instant{});
-  return {now_, first_day + since_start + h.clock_offset};
+  return {now_, first_day + since_start + host(id).clock_offset};
 }
 
 void World::when_awake(HostId id, EventQueue::Action action) {
   Host& h = host(id);
-  if (h.frozen_until > now_) {  // by then it may be frozen again, or still be busy with earlier events
+  if (h.frozen_until > now_) {  // checks again at the thaw: the host may be frozen again or still busy
     queue_.plan(h.frozen_until,
                 [this, id, action = std::move(action)]() mutable { when_awake(id, std::move(action)); });
     return;
@@ -180,27 +281,27 @@ void World::when_awake(HostId id, EventQueue::Action action) {
 
 void World::flush(HostId id) {
   swim::Outbox out = std::exchange(outbox_, {});
-  for (const swim::Notice& notice : out.notices) note(id, notice);
+  bool heal_due = false;
+  for (const swim::Notice& notice : out.notices) {
+    trace(Step::notice, id.value, notice.index());
+    if (trace_line) write_line(id, "!! " + describe(notice));
+    if (on_notice) on_notice(id, notice);
+    heal_due = heal_due || std::holds_alternative<swim::HealDue>(notice);
+  }
   if (on_measure)
     for (const swim::Measure& measure : out.measures) on_measure(id, measure);
   for (swim::Send& message : out.sends) send(id, std::move(message));
   for (swim::Reply& message : out.replies) reply(id, std::move(message));
-  const bool heal_due = std::ranges::any_of(
-      out.notices, [](const auto& notice) { return std::holds_alternative<swim::HealDue>(notice); });
-  if (heal_due) {
-    Host& h = host(id);
-    h.node->heal(now_at(h), std::nullopt, h.seeds, outbox_);
-    return flush(id);
-  }
-  plan_wake(id);
+  if (!heal_due) return plan_wake(id);
+  host(id).node->heal(now_at(id), std::nullopt, host(id).seeds, outbox_);
+  flush(id);
 }
 
 void World::send(HostId from, swim::Send message) {
   Host& h = host(from);
   const Caller caller{from, h.life, message.call};
   h.open.insert(message.call);
-  trace_.add(Step::send, now_.time_since_epoch().count(), from.value, message.body.index(),
-             fingerprint(message.body));
+  trace(Step::send, ticks(), from.value, message.body.index(), fingerprint(message.body));
   if (on_send) on_send(from, message);
   if (trace_line) write_line(from, "-> " + message.to + " " + describe(message.body));
   queue_.plan(message.deadline, [this, caller] {
@@ -208,22 +309,17 @@ void World::send(HostId from, swim::Send message) {
   });
 
   const auto place = places_.find(message.to);
-  if (place == places_.end()) {  // unknown address: the connection is refused
-    answer_later(from, caller, make_error_code(Errc::refused));
-    return;
-  }
+  if (place == places_.end())  // unknown address: the connection is refused
+    return answer_later(from, caller, make_error_code(Errc::refused));
   const HostId to = place->second;
   if (network_.refuses(from, to)) return answer_later(to, caller, make_error_code(Errc::refused));
   if (network_.breaks()) {
     answer_later(to, caller, make_error_code(Errc::connection_lost));
     return break_connection(to, from);
   }
-  if (network_.doubles()) deliver(caller, to, message);
-  deliver(caller, to, std::move(message));
-}
-
-void World::deliver(Caller caller, HostId to, swim::Send message) {
-  carry(caller.host, to, [this, caller, to, message = std::move(message)] { arrive(caller, to, message); });
+  auto arrival = [this, caller, to, message = std::move(message)] { arrive(caller, to, message); };
+  if (network_.doubles()) carry(from, to, arrival);
+  carry(from, to, std::move(arrival));
 }
 
 void World::carry(HostId from, HostId to, EventQueue::Action arrival) {
@@ -234,41 +330,31 @@ void World::carry(HostId from, HostId to, EventQueue::Action arrival) {
 }
 
 void World::let_in(HostId to, EventQueue::Action arrival) {
-  if (host(to).stalled_until > now_) {
-    queue_.plan(host(to).stalled_until,
-                [this, to, arrival = std::move(arrival)]() mutable { let_in(to, std::move(arrival)); });
-    return;
-  }
-  const Instant thaws = host(to).frozen_until;
-  if (thaws > now_) {  // a resumed process may handle its timers before its messages: the worse case
-    queue_.plan(thaws + std::chrono::microseconds(1),
-                [this, to, arrival = std::move(arrival)]() mutable { let_in(to, std::move(arrival)); });
-    return;
-  }
-  when_awake(to, std::move(arrival));
+  const Host& h = host(to);
+  const bool stalled = h.stalled_until > now_;
+  if (!stalled && h.frozen_until <= now_) return when_awake(to, std::move(arrival));
+  // Delivers just after the thaw, so that the host handles its timers before its messages: the worse case.
+  queue_.plan(stalled ? h.stalled_until : h.frozen_until + std::chrono::microseconds(1),
+              [this, to, arrival = std::move(arrival)]() mutable { let_in(to, std::move(arrival)); });
 }
 
 void World::arrive(Caller caller, HostId at, const swim::Send& message) {
   Host& h = host(at);
   if (h.dark && h.address == message.to) return;
-  if (!h.node || h.address != message.to) {
-    answer_later(at, caller, make_error_code(Errc::refused));
-    return;
-  }
-  trace_.add(Step::arrive, now_.time_since_epoch().count(), at.value, caller.host.value);
+  if (!h.node || h.address != message.to) return answer_later(at, caller, make_error_code(Errc::refused));
+  trace(Step::arrive, ticks(), at.value, caller.host.value);
   const ReplyId id{++h.last_reply};
   h.asked.emplace(id, caller);
-  h.node->on_request(now_at(h), id, message.body, outbox_);
+  h.node->on_request(now_at(at), id, message.body, outbox_);
   flush(at);
 }
 
 void World::reply(HostId from, swim::Reply message) {
   Host& h = host(from);
   const auto entry = h.asked.extract(message.to);
-  if (entry.empty()) return broken(from, "answered a request twice");
+  if (entry.empty()) return broken_promises_.push_back(h.address + " answered a request twice");
   if (on_reply) on_reply(from, message);
-  trace_.add(Step::reply, now_.time_since_epoch().count(), from.value, message.body.index(),
-             fingerprint(message.body));
+  trace(Step::reply, ticks(), from.value, message.body.index(), fingerprint(message.body));
   if (trace_line) write_line(from, "=> " + host(entry.mapped().host).address + " " + describe(message.body));
   answer_later(from, entry.mapped(), std::move(message.body));
 }
@@ -281,9 +367,8 @@ void World::answer_later(HostId from, Caller caller, Result<ringpop::Response> a
 void World::complete(Caller caller, Result<ringpop::Response> answer) {
   Host& h = host(caller.host);
   if (!h.node || h.life != caller.life || h.open.erase(caller.call) == 0) return;
-  trace_.add(Step::complete, now_.time_since_epoch().count(), caller.host.value, caller.call.value,
-             answer.has_value());
-  h.node->on_response(now_at(h), caller.call, std::move(answer), outbox_);
+  trace(Step::complete, ticks(), caller.host.value, caller.call.value, answer.has_value());
+  h.node->on_response(now_at(caller.host), caller.call, std::move(answer), outbox_);
   flush(caller.host);
 }
 
@@ -291,7 +376,7 @@ void World::plan_wake(HostId id) {
   Host& h = host(id);
   // A confirmation may move a suspect's deadline into the past.
   const Instant deadline = std::max(now_, h.node->next_deadline());
-  if (deadline >= h.wake_at) return;  // the earlier wake checks again
+  if (deadline >= h.wake_at) return;  // an earlier wake-up is planned, and it will plan the next one
   h.wake_at = deadline;
   queue_.plan(deadline,
               [this, id, deadline] { when_awake(id, [this, id, deadline] { wake(id, deadline); }); });
@@ -302,26 +387,16 @@ void World::wake(HostId id, Instant planned) {
   if (!h.node || h.wake_at != planned) return;
   h.wake_at = never;
   if (h.node->next_deadline() <= now_) {
-    trace_.add(Step::wake, now_.time_since_epoch().count(), id.value);
-    h.node->on_deadline(now_at(h), outbox_);
+    trace(Step::wake, ticks(), id.value);
+    h.node->on_deadline(now_at(id), outbox_);
     if (h.node->next_deadline() <= now_) {
-      broken(id, "has a deadline that is over, after on_deadline");
-      kill(id);  // or it would be woken for ever
+      broken_promises_.push_back(h.address + " has a deadline that is over, after on_deadline");
+      kill(id);  // otherwise the node would be woken in an endless loop
       outbox_.clear();
       return;
     }
   }
   flush(id);
-}
-
-void World::broken(HostId id, const std::string& what) {
-  broken_promises_.push_back(address(id) + " " + what);
-}
-
-void World::note(HostId id, const swim::Notice& notice) {
-  trace_.add(Step::notice, id.value, notice.index());
-  if (trace_line) write_line(id, "!! " + describe(notice));
-  if (on_notice) on_notice(id, notice);
 }
 
 void World::write_line(HostId id, const std::string& text) const {
@@ -331,9 +406,8 @@ void World::write_line(HostId id, const std::string& text) const {
 
 std::vector<HostId> World::running() const {
   std::vector<HostId> ids;
-  for (std::uint32_t i = 0; i < hosts_.size(); ++i) {
+  for (std::uint32_t i = 0; i < hosts_.size(); ++i)
     if (hosts_[i].node) ids.push_back(HostId{i});
-  }
   return ids;
 }
 
@@ -344,27 +418,18 @@ std::optional<HostId> World::running_at(const std::string& address) const {
   return runs ? std::optional(place->second) : std::nullopt;
 }
 
-ring::SnapshotPtr World::ring(HostId id) const {
-  const auto members = node(id).members();
-  return ring::build(swim::ring_servers(members), ring_points, 1);
-}
-
 bool World::converged() const {
   const auto ids = running();
   if (ids.empty()) return false;
   const std::uint32_t checksum = node(ids.front()).checksum();
-  const bool agree =
-      std::all_of(ids.begin(), ids.end(), [&](HostId id) { return node(id).checksum() == checksum; });
-  if (!agree) return false;
-  if (std::any_of(ids.begin(), ids.end(), [&](HostId id) { return node(id).unverified_count() > 0; }))
-    return false;
+  for (const HostId id : ids)
+    if (node(id).checksum() != checksum || node(id).unverified_count() > 0) return false;
 
   std::set<std::string> members;
-  for (const swim::MemberRow& row : node(ids.front()).members()) {
+  for (const swim::MemberRow& row : node(ids.front()).members())
     if (reachable(row.status)) members.insert(row.address);
-  }
   return members.size() == ids.size() &&
-         std::all_of(ids.begin(), ids.end(), [&](HostId id) { return members.contains(address(id)); });
+         std::ranges::all_of(ids, [&](HostId id) { return members.contains(address(id)); });
 }
 
 }  // namespace ringside::sim

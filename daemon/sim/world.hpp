@@ -18,47 +18,51 @@
 
 #include "daemon/base/rng.hpp"
 #include "daemon/base/time.hpp"
-#include "daemon/ring/snapshot.hpp"
 #include "daemon/sim/event_queue.hpp"
 #include "daemon/sim/network.hpp"
-#include "daemon/sim/trace.hpp"
 #include "daemon/swim/node.hpp"
 
 namespace ringside::sim {
 
+[[nodiscard]] std::string numbered_address(std::size_t number);  // 10.0.x.y:7601
+[[nodiscard]] std::vector<std::string> first_addresses(std::size_t count);
+
 class World {
  public:
-  explicit World(std::uint64_t seed);
+  explicit World(std::uint64_t seed) : rng_(seed), network_(rng_.fork()) {}
 
-  // A host that is not running yet. start() gives it a node, which joins through `seeds`.
+  // Adds a host that is not running yet. start() gives it a node, which joins through `seeds`.
   HostId add(std::string address, swim::Config config);
   void start(HostId id, std::vector<std::string> seeds);
   void kill(HostId id);                           // its port refuses connections, and open ones break
   void power_off(HostId id);                      // calls to it time out, until start()
-  void move(HostId id, std::string address);      // of a host that is not running
-  void renumber(HostId id, std::string address);  // running or not; its node is not notified
+  void renumber(HostId id, std::string address);  // changes the host's address without telling its node
   void notice_address(HostId id);                 // notifies the node after renumber()
-  void freeze(HostId id, Duration time);          // pauses the host; messages to it are queued
-  void thaw(HostId id);
-  void stall(HostId id, Duration time);             // its timers run, but it neither sends nor receives
-  void slow(HostId id, Duration per_event);         // each event takes `per_event`
-  void set_clock_offset(HostId id, Millis offset);  // of its wall clock
-  void stop_gossip(HostId id);
+  // Pauses the host; messages to it are queued.
+  void freeze(HostId id, Duration time) { host(id).frozen_until = now_ + time; }
+  // Stalls the host's network for `time`: its timers run, but it neither sends nor receives.
+  void stall(HostId id, Duration time) { host(id).stalled_until = now_ + time; }
+  void slow(HostId id, Duration per_event) {
+    host(id).per_event = per_event;
+  }  // each event takes `per_event`
+  void set_clock_offset(HostId id, Millis offset) { host(id).clock_offset = offset; }  // shifts wall time
+  void stop_gossip(HostId id) { host(id).node->stop_gossip(); }
   void leave(HostId id);
-  void set_app(HostId id, swim::App app);  // of a running host; start() takes Config::app_state
+  void set_app(HostId id, swim::App app);  // the host must be running; start() uses Config::app_state
 
   // Cuts the links between two groups, in both directions.
   void cut(std::span<const HostId> some, std::span<const HostId> others);
   [[nodiscard]] Network& network() { return network_; }
 
   void run_for(Duration time);
-  // Polls `is_so` every `step`. Returns false if it does not become true within `limit`.
-  bool run_until(const std::function<bool()>& is_so, Duration limit, Duration step = Millis(100));
+  // Polls `condition` every `step`. Returns false if it does not become true within `limit`.
+  bool run_until(const std::function<bool()>& condition, Duration limit, Duration step = Millis(100));
 
   [[nodiscard]] Duration elapsed() const { return now_ - Instant{}; }
-  [[nodiscard]] std::uint64_t trace_hash() const { return trace_.hash(); }
+  // A running hash over everything that happened. Two runs with the same seed must end with the same value,
+  // whichever compiler built them.
+  [[nodiscard]] std::uint64_t trace_hash() const { return trace_hash_; }
   [[nodiscard]] std::uint64_t events() const { return events_; }
-  [[nodiscard]] std::size_t size() const { return hosts_.size(); }
   [[nodiscard]] std::vector<HostId> running() const;
   [[nodiscard]] std::optional<HostId> running_at(const std::string& address) const;
   [[nodiscard]] std::uint32_t life(HostId id) const { return host(id).life; }
@@ -66,12 +70,11 @@ class World {
   [[nodiscard]] const swim::Node& node(HostId id) const { return *host(id).node; }
   [[nodiscard]] const std::string& address(HostId id) const { return host(id).address; }
   [[nodiscard]] const swim::Config& config(HostId id) const { return host(id).config; }
-  [[nodiscard]] ring::SnapshotPtr ring(HostId id) const;
-  // All running nodes have the same checksum, the reachable members in it are exactly the running nodes, and
-  // each has verified all of them: the rings are equal too.
+  // Whether all rings are equal: all running nodes have the same checksum, list exactly the running nodes as
+  // reachable, and have verified all of them.
   [[nodiscard]] bool converged() const;
 
-  // Every notice of every node, as it happens. `trace_line` gets one readable line per message and notice.
+  // Optional hooks, called as events happen. `trace_line` gets one readable line per message and notice.
   std::function<void(HostId, const swim::Notice&)> on_notice;
   std::function<void(const std::string&)> trace_line;
   std::function<void(HostId)> on_start;
@@ -103,13 +106,15 @@ class World {
     Instant stalled_until{};
     Duration per_event{};
     Millis clock_offset{0};
-    std::set<CallId> open;            // calls without an answer
-    std::map<ReplyId, Caller> asked;  // requests not answered yet
+    std::set<CallId> open;            // outgoing calls that have no answer yet
+    std::map<ReplyId, Caller> asked;  // incoming requests that the node has not answered yet
     std::uint64_t last_reply = 0;
   };
   Host& host(HostId id) { return hosts_[id.value]; }
   [[nodiscard]] const Host& host(HostId id) const { return hosts_[id.value]; }
-  [[nodiscard]] Now now_at(const Host& host) const;
+  [[nodiscard]] Now now_at(HostId id) const;
+  [[nodiscard]] auto ticks() const { return now_.time_since_epoch().count(); }
+  void trace(auto... words);
   // Runs `action` when the host can act: at once, or when it thaws.
   void when_awake(HostId id, EventQueue::Action action);
 
@@ -118,7 +123,6 @@ class World {
   // Transmits a message. If it is lost, `arrival` is not run.
   void carry(HostId from, HostId to, EventQueue::Action arrival);
   void let_in(HostId to, EventQueue::Action arrival);
-  void deliver(Caller caller, HostId to, swim::Send message);
   void arrive(Caller caller, HostId at, const swim::Send& message);
   void reply(HostId from, swim::Reply reply);
   void complete(Caller caller, Result<ringpop::Response> answer);
@@ -127,16 +131,13 @@ class World {
   void answer_later(HostId from, Caller caller, Result<ringpop::Response> answer);
   void plan_wake(HostId id);
   void wake(HostId id, Instant planned);
-  void note(HostId id, const swim::Notice& notice);
   void write_line(HostId id, const std::string& text) const;
-
-  void broken(HostId id, const std::string& what);
 
   Instant now_{};
   std::vector<std::string> broken_promises_;
   std::uint64_t events_ = 0;
   EventQueue queue_;
-  Trace trace_;
+  std::uint64_t trace_hash_ = 0;
   Rng rng_;
   Network network_;
   std::vector<Host> hosts_;

@@ -1,12 +1,15 @@
 // The storage engines and their shared helpers. Private to store/.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
+#include <initializer_list>
 #include <memory>
 #include <span>
 #include <string>
 #include <string_view>
+#include <variant>
 #include <vector>
 
 #include "daemon/store/store.hpp"
@@ -24,8 +27,59 @@ inline std::int64_t millis(WallTime time) {
   return time.time_since_epoch().count();
 }
 
-Answer<std::unique_ptr<Store>> open_file(const std::string& path, const Options&);
-Answer<std::unique_ptr<Store>> open_postgres(const std::string& url, const Options&);
+// A parameter of a statement: a number, a text or bytes. Texts and bytes are not copied.
+struct Bytes {
+  std::string_view view{};  // a null data pointer stands for SQL NULL
+};
+using Parameter = std::variant<std::int64_t, std::string_view, Bytes>;
+
+// One row of a statement's result. It is valid only during the call that receives it.
+class ResultRow {
+ public:
+  [[nodiscard]] virtual bool is_null(int column) const = 0;
+  [[nodiscard]] virtual std::string_view text(int column) const = 0;
+  [[nodiscard]] virtual std::int64_t number(int column) const = 0;
+  [[nodiscard]] WallTime time(int column) const { return WallTime(Millis(number(column))); }
+
+ protected:
+  ~ResultRow() = default;
+};
+using OnRow = std::function<void(const ResultRow&)>;
+
+keys::Row row_of(const ResultRow&);           // reads key, version, value, type, expires, alarm
+KeyedResponse response_of(const ResultRow&);  // reads key, id, answer, expires
+
+// The columns that a write sets, in this order: key, version, was, value, type, expires, changed, alarm.
+inline constexpr std::size_t columns = 8;
+std::array<Parameter, columns> columns_of(const keys::Write&, std::string_view encoded_key, WallTime now);
+
+// The operations that are the same in both engines.
+class SqlStore : public Store {
+ public:
+  virtual Answer<void> open() = 0;  // called once, before all else
+
+  // If a row blocks the batch, the batch is bisected until that row is alone, because a database does not
+  // report which row made a statement fail.
+  Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) final;
+  Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
+                                   WallTime now) final;
+  Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) final;
+  Answer<std::vector<KeyedResponse>> list_answers(keys::RepeatId after, int most, WallTime now) final;
+
+ private:
+  Answer<std::vector<keys::Written>> write_apart(std::span<const keys::Write>, WallTime now);
+
+  virtual Answer<void> before_write(WallTime now) = 0;  // once for each batch
+  // Writes rows in one transaction. After a Failure with an obstacle none of them is stored.
+  virtual Answer<std::vector<keys::Written>> write_together(std::span<const keys::Write>, WallTime now) = 0;
+  // `sql` is a literal. SQLite numbers $1, $2, ... by their first use, so they must appear in this order.
+  // PostgreSQL prepares the statement under `name`, unless that is empty.
+  virtual Answer<void> select(const char* name, const char* sql, std::initializer_list<Parameter>,
+                              const OnRow&) = 0;
+};
+
+std::unique_ptr<SqlStore> sqlite_store(const std::string& path, const Options&);
+std::unique_ptr<SqlStore> postgres_store(const std::string& url, const Options&);
 
 // Encode a key for the table's key column, and decode it.
 std::string key_text(std::string_view key);
@@ -34,15 +88,7 @@ std::string key_of(std::string_view text);
 std::string new_id();
 
 // Returns the write result for the row that caused this failure.
-state::Written not_written(const Failure&);
-
-// Writes rows in one transaction. After a Failure with an obstacle none of them is stored.
-using WriteTogether = std::function<Answer<std::vector<state::Written>>(std::span<const state::Write>)>;
-
-// Store::write() for both engines. If a row blocks the batch, the batch is bisected until that row is alone,
-// because a database does not report which row made a statement fail. `store` reads the unwritten rows.
-Answer<std::vector<state::Written>> write_batch(Store& store, std::span<const state::Write>,
-                                                const WriteTogether&);
+keys::Written not_written(const Failure&);
 
 // Checks a store's recorded format and app. Returns an error if this ringside must not use the store.
 Answer<void> check_tables(const std::string& where, int its_format, std::string_view its_app,

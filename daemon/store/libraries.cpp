@@ -7,36 +7,32 @@
 namespace ringside::store {
 namespace {
 
-class Library {
- public:
-  explicit Library(const char* name) : handle_(::dlopen(name, RTLD_NOW | RTLD_LOCAL)) {}
+// Returns false if the library or the function is missing.
+template <class Function>
+bool find_function(void* library, Function*& function, const char* name) {
+  if (library != nullptr) function = reinterpret_cast<Function*>(::dlsym(library, name));
+  return function != nullptr;
+}
 
-  template <class Function>
-  void find(Function*& function, const char* name) {
-    if (handle_ != nullptr) function = reinterpret_cast<Function*>(::dlsym(handle_, name));
-    complete_ = complete_ && function != nullptr;
-  }
-  [[nodiscard]] bool complete() const { return complete_; }
+void* load_library(const char* name) {
+  return ::dlopen(name, RTLD_NOW | RTLD_LOCAL);  // never closed: the functions stay in use
+}
 
- private:
-  void* handle_;  // never closed: the functions stay in use
-  bool complete_ = true;
-};
-
-#define RINGSIDE_FIND(name) library.find(functions.name, #name);
+#define RINGSIDE_FIND(name) \
+  if (!find_function(library, functions.name, #name)) return std::nullopt;
 
 std::optional<Sqlite> load_sqlite() {
-  Library library("libsqlite3.so.0");
+  void* const library = load_library("libsqlite3.so.0");
   Sqlite functions{};
   RINGSIDE_SQLITE_FUNCTIONS(RINGSIDE_FIND)
-  return library.complete() ? std::optional(functions) : std::nullopt;
+  return functions;
 }
 
 std::optional<Libpq> load_libpq() {
-  Library library("libpq.so.5");
+  void* const library = load_library("libpq.so.5");
   Libpq functions{};
   RINGSIDE_LIBPQ_FUNCTIONS(RINGSIDE_FIND)
-  return library.complete() ? std::optional(functions) : std::nullopt;
+  return functions;
 }
 
 }  // namespace

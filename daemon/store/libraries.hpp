@@ -7,12 +7,12 @@
 
 namespace ringside::store {
 
-// The functions that are used.
+// The library functions that ringside calls.
 // clang-format off
 #define RINGSIDE_SQLITE_FUNCTIONS(F) \
-  F(sqlite3_bind_blob) F(sqlite3_bind_int) F(sqlite3_bind_int64) F(sqlite3_bind_null) \
-  F(sqlite3_bind_text) F(sqlite3_busy_timeout) F(sqlite3_changes) F(sqlite3_close_v2) \
-  F(sqlite3_column_blob) F(sqlite3_column_bytes) F(sqlite3_column_int) F(sqlite3_column_int64) \
+  F(sqlite3_bind_blob) F(sqlite3_bind_int64) F(sqlite3_bind_text) F(sqlite3_busy_timeout) \
+  F(sqlite3_changes) F(sqlite3_close_v2) F(sqlite3_column_blob) F(sqlite3_column_bytes) \
+  F(sqlite3_column_int64) \
   F(sqlite3_column_type) F(sqlite3_errcode) F(sqlite3_errmsg) F(sqlite3_exec) F(sqlite3_file_control) \
   F(sqlite3_finalize) F(sqlite3_open_v2) F(sqlite3_prepare_v3) F(sqlite3_reset) F(sqlite3_step)
 
@@ -34,7 +34,7 @@ struct Libpq {
 };
 #undef RINGSIDE_POINTER
 
-// Return null if the library is not installed.
+// Both load their library on first use. They return null if it is not installed.
 [[nodiscard]] const Sqlite* sqlite();
 [[nodiscard]] const Libpq* libpq();
 

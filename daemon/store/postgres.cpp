@@ -4,7 +4,6 @@
 // rows in key order, so two batches seldom deadlock. A locked or rejected row makes the statement fail, and
 // is then separated from the other rows (decisions/0079).
 #include <algorithm>
-#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -17,22 +16,23 @@
 namespace ringside::store {
 namespace {
 
-using state::Obstacle;
-using state::Row;
-using state::Written;
+using keys::Obstacle;
+using keys::Row;
+using keys::Written;
 
-constexpr std::size_t columns = 8;
 constexpr std::size_t rows_at_once = 1000;  // per statement; PostgreSQL allows 65,535 parameters
-constexpr std::size_t rows_kept = 32;       // larger statements are not prepared: their sizes seldom repeat
-constexpr int swept_at_once = 1000;         // a longer DELETE would delay reads and writes
+constexpr std::size_t rows_prepared = 32;   // larger statements are not prepared: their sizes seldom repeat
+constexpr int swept_at_once = 1000;         // rows per DELETE; more would delay reads and writes
 constexpr int most_tries = 10;              // attempts of a transaction that conflicts with another one
 constexpr const char* replace_answer =
     "ON CONFLICT (id) DO UPDATE SET key = excluded.key, answer = excluded.answer, expires = excluded.expires";
+constexpr const char* index_alarms =
+    "CREATE INDEX IF NOT EXISTS ringside_state_alarm ON ringside_state (alarm, key) WHERE alarm > 0";
 constexpr const char* index_answers =
     "CREATE INDEX IF NOT EXISTS ringside_answers_key ON ringside_answers (key)";
 
 // Returns SQL that inserts stored responses from four arrays. `first` is the number of the first parameter.
-std::string keep_text(std::size_t first) {
+std::string insert_answers_text(std::size_t first) {
   const auto place = [first](std::size_t i) { return "$" + std::to_string(first + i); };
   return "INSERT INTO ringside_answers (id, key, answer, expires) SELECT new.id, new.key, new.answer, "
          "CAST(new.expires AS bigint) FROM unnest(" +
@@ -57,33 +57,44 @@ std::string insert_text(std::size_t rows, bool with_answers, const std::string& 
              type = excluded.type, expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm
          WHERE ringside_state.version = excluded.was RETURNING key)";
   if (!with_answers) return sql;
-  return sql + "), kept AS (" + keep_text(rows * columns + 1) +
+  return sql + "), kept AS (" + insert_answers_text(rows * columns + 1) +
          " WHERE new.key IN (SELECT key FROM stored) " + replace_answer + ") SELECT key FROM stored";
 }
 
-// Stored responses as the parameters of keep_text().
+// Stored responses as the parameters of insert_answers_text().
 class AnswerArrays {
  public:
-  void add(const std::string& encoded_key, const state::KeptAnswer& answer) {
+  void add(const std::string& encoded_key, const keys::StoredResponse& answer) {
     ids_.push_back(to_string(answer.id));
     keys_.push_back(encoded_key);
     responses_.push_back(answer.response);
     times_.push_back(std::to_string(millis(answer.expires)));
   }
   [[nodiscard]] bool empty() const { return ids_.empty(); }
-  // The parameters refer to this object.
-  void add_to(PgParameters& parameters) {
-    for (auto* each : {&ids_, &keys_}) parameters.add_texts(arrays_.emplace_back(pg_array(*each)));
-    parameters.add_byte_strings(arrays_.emplace_back(pg_array(responses_, PgParameters::bytes_type)));
-    parameters.add_texts(arrays_.emplace_back(pg_array(times_)));
+  void add_to(PgParameters& parameters) const {
+    parameters.add(ids_);
+    parameters.add(keys_);
+    parameters.add(responses_, pg_bytes);
+    parameters.add(times_);
   }
 
  private:
   std::vector<std::string> ids_, keys_, responses_, times_;
-  std::deque<std::string> arrays_;
 };
 
-class Postgres final : public Store {
+class PgRow final : public ResultRow {
+ public:
+  PgRow(const PgRows& rows, int row) : rows_(rows), row_(row) {}
+  [[nodiscard]] bool is_null(int column) const override { return rows_.is_null(row_, column); }
+  [[nodiscard]] std::string_view text(int column) const override { return rows_.text(row_, column); }
+  [[nodiscard]] std::int64_t number(int column) const override { return rows_.number(row_, column); }
+
+ private:
+  const PgRows& rows_;
+  int row_;
+};
+
+class Postgres final : public SqlStore {
  public:
   Postgres(const std::string& url, const Options& options)
       : connection_(url),
@@ -91,35 +102,44 @@ class Postgres final : public Store {
         limit_lock_wait_("set_config('lock_timeout', '" + std::to_string(options.lock_wait.count()) +
                          "', true) IS NOT NULL") {}
 
-  Answer<void> open() {
+  Answer<void> open() override {
     if (auto checked = connection_.check(); !checked) return checked;
     return connect();
   }
 
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
     if (auto there = connect(); !there) return std::move(there).error();
-    return read_rows(encoded(keys));
+    std::vector<std::string> texts;
+    for (const auto key : keys) texts.push_back(key_text(key));
+    const PgRows rows = connection_.ask(
+        "SELECT key, version, value, type, expires, alarm FROM ringside_state WHERE key = ANY($1)",
+        PgParameters::of(texts), "read");
+    if (!rows) return connection_.failure();
+    std::unordered_map<std::string_view, int> places;
+    for (int i = 0; i < rows.size(); ++i) places.emplace(rows.text(i, 0), i);
+    std::vector<Row> found;
+    for (const auto& text : texts) {
+      const auto place = places.find(text);
+      found.push_back(place == places.end() ? Row{} : row_of(PgRow(rows, place->second)));
+    }
+    return found;
   }
 
-  Answer<std::vector<state::KeptAnswerPtr>> answers(std::span<const state::RepeatId> ids,
-                                                    WallTime now) override {
+  Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::RepeatId> ids,
+                                                       WallTime now) override {
     if (auto there = connect(); !there) return std::move(there).error();
     std::vector<std::string> names;
     for (const auto id : ids) names.push_back(to_string(id));
-    const std::string array = pg_array(names);
-    PgParameters parameters(2);
-    parameters.add_texts(array);
-    parameters.add_number(millis(now));
     const PgRows rows = connection_.ask(
         "SELECT key, id, answer, expires FROM ringside_answers WHERE id = ANY($1) AND expires > $2",
-        parameters, "answers");
+        PgParameters::of(names, millis(now)), "answers");
     if (!rows) return connection_.failure();
-    std::map<state::RepeatId, state::KeptAnswerPtr> there;
+    std::map<keys::RepeatId, keys::StoredResponsePtr> there;
     for (int i = 0; i < rows.size(); ++i) {
-      auto answer = kept_of(rows, i).answer;
+      auto answer = response_of(PgRow(rows, i)).answer;
       there.emplace(answer->id, std::move(answer));
     }
-    std::vector<state::KeptAnswerPtr> found;
+    std::vector<keys::StoredResponsePtr> found;
     for (const auto id : ids) {
       const auto answer = there.find(id);
       found.push_back(answer == there.end() ? nullptr : answer->second);
@@ -127,105 +147,36 @@ class Postgres final : public Store {
     return found;
   }
 
-  Answer<std::vector<KeptFor>> list_answers(state::RepeatId after, int most, WallTime now) override {
-    if (auto there = connect(); !there) return std::move(there).error();
-    const std::string behind = to_string(after);
-    PgParameters parameters(3);
-    parameters.add_text(behind);
-    parameters.add_number(millis(now));
-    parameters.add_number(most);
-    const PgRows rows = connection_.ask(
-        R"(SELECT key, id, answer, expires FROM ringside_answers
-           WHERE id > $1 AND expires > $2 ORDER BY id LIMIT $3)",
-        parameters);
-    if (!rows) return connection_.failure();
-    std::vector<KeptFor> found;
-    for (int i = 0; i < rows.size(); ++i) found.push_back(kept_of(rows, i));
-    return found;
-  }
-
-  Answer<void> add_answers(std::span<const KeptFor> all) override {
+  Answer<void> add_answers(std::span<const KeyedResponse> all) override {
     if (auto there = connect(); !there) return there;
     AnswerArrays arrays;
     for (const auto& each : all) arrays.add(key_text(each.key), *each.answer);
     PgParameters parameters(4);
     arrays.add_to(parameters);
-    if (!connection_.ask(keep_text(1) + " " + replace_answer, parameters)) return connection_.failure();
+    if (!connection_.ask(insert_answers_text(1) + " " + replace_answer, parameters))
+      return connection_.failure();
     return {};
   }
 
-  Answer<std::vector<Written>> write(std::span<const state::Write> writes, WallTime now) override {
-    if (auto there = connect(); !there) return std::move(there).error();
-    return write_batch(*this, writes,
-                       [&](std::span<const state::Write> some) { return write_unlocked(some, now); });
-  }
-
-  Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
-                                   WallTime now) override {
-    if (auto there = connect(); !there) return std::move(there).error();
-    const std::string begin = key_text(prefix), end = begin + "\x7f", behind = key_text(after);
-    const std::string own(state::own_type);
-    PgParameters parameters(6);
-    parameters.add_text(behind);
-    parameters.add_text(begin);
-    parameters.add_text(end);
-    parameters.add_number(millis(now));
-    parameters.add_number(most);
-    parameters.add_text(own);
-    const PgRows rows = connection_.ask(
-        R"(SELECT key, version, value, type, expires, alarm FROM ringside_state
-           WHERE key > $1 AND key >= $2 AND key < $3 AND type <> $6
-             AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $4)))
-           ORDER BY key LIMIT $5)",
-        parameters, "list");
-    if (!rows) return connection_.failure();
-    std::vector<Listed> found;
-    for (int i = 0; i < rows.size(); ++i) found.push_back({key_of(rows.text(i, 0)), row_of(rows, i)});
-    return found;
-  }
-
-  Answer<std::vector<state::Alarm>> alarms(const state::Alarm& after, WallTime until, int most) override {
-    if (auto there = connect(); !there) return std::move(there).error();
-    const std::string behind = key_text(after.key);
-    PgParameters parameters(4);
-    parameters.add_number(millis(after.due));
-    parameters.add_text(behind);
-    parameters.add_number(millis(until));
-    parameters.add_number(most);
-    const PgRows rows = connection_.ask(
-        R"(SELECT key, alarm FROM ringside_state
-           WHERE alarm > 0 AND (alarm, key) > ($1, $2) AND alarm < $3 ORDER BY alarm, key LIMIT $4)",
-        parameters, "alarms");
-    if (!rows) return connection_.failure();
-    std::vector<state::Alarm> found;
-    for (int i = 0; i < rows.size(); ++i)
-      found.push_back({key_of(rows.text(i, 0)), WallTime(Millis(rows.number(i, 1)))});
-    return found;
-  }
+  Answer<void> before_write(WallTime) override { return connect(); }
 
   Answer<Millis> maintain(WallTime now) override {
     if (auto there = connect(); !there) return std::move(there).error();
     if (auto indexed = add_key_index(); !indexed) return std::move(indexed).error();
-    PgParameters parameters(2);
-    parameters.add_number(millis(now - tombstone_time));
-    parameters.add_number(swept_at_once);
     // The outer condition rechecks a row that another transaction has written since it was selected.
     const PgRows removed = connection_.ask(
         R"(DELETE FROM ringside_state
            WHERE expires > 0 AND expires < $1 AND alarm = 0 AND key IN (SELECT key FROM ringside_state
              WHERE expires > 0 AND expires < $1 AND alarm = 0 LIMIT $2 FOR UPDATE SKIP LOCKED) RETURNING version)",
-        parameters);
+        PgParameters::of(millis(now - tombstone_time), swept_at_once));
     std::optional<Failure> failure;
     if (!removed && !connection_.may_repeat()) failure = failure_with_rows();
     if (failure && failure->obstacle == Obstacle::none) return *failure;
-    PgParameters expired(2);
-    expired.add_number(millis(now));
-    expired.add_number(swept_at_once);
     const PgRows answers = connection_.ask(
         R"(DELETE FROM ringside_answers
            WHERE expires < $1 AND id IN (SELECT id FROM ringside_answers
              WHERE expires < $1 LIMIT $2 FOR UPDATE SKIP LOCKED) RETURNING expires)",
-        expired);
+        PgParameters::of(millis(now), swept_at_once));
     if (!answers && !connection_.may_repeat()) return failure_with_rows();
     if (failure) return *failure;
     const auto is_more = [](const PgRows& rows) { return !rows || rows.size() >= swept_at_once; };
@@ -235,50 +186,18 @@ class Postgres final : public Store {
   [[nodiscard]] const std::string& id() const override { return id_; }
 
  private:
-  static std::vector<std::string> encoded(std::span<const std::string_view> keys) {
-    std::vector<std::string> texts;
-    for (const auto key : keys) texts.push_back(key_text(key));
-    return texts;
-  }
-
-  // key, version, value, type, expires, alarm
-  static Row row_of(const PgRows& rows, int i) {
-    Row found;
-    found.version = {rows.number(i, 1)};
-    if (!rows.is_null(i, 2))
-      found.value = std::make_shared<const state::Value>(
-          state::Value{std::string(rows.text(i, 2)), std::string(rows.text(i, 3))});
-    found.expires = WallTime(Millis(rows.number(i, 4)));
-    found.alarm = WallTime(Millis(rows.number(i, 5)));
-    return found;
-  }
-
-  // key, id, answer, expires
-  static KeptFor kept_of(const PgRows& rows, int i) {
-    return {key_of(rows.text(i, 0)), std::make_shared<const state::KeptAnswer>(state::KeptAnswer{
-                                         state::parse_repeat_id(rows.text(i, 1)).value_or(state::RepeatId{}),
-                                         std::string(rows.text(i, 2)), WallTime(Millis(rows.number(i, 3)))})};
-  }
-
-  Answer<std::vector<Row>> read_rows(const std::vector<std::string>& keys) {
-    const std::string array = pg_array(keys);
-    PgParameters parameters(1);
-    parameters.add_texts(array);
-    const PgRows rows = connection_.ask(
-        "SELECT key, version, value, type, expires, alarm FROM ringside_state WHERE key = ANY($1)",
-        parameters, "read");
+  Answer<void> select(const char* name, const char* sql, std::initializer_list<Parameter> values,
+                      const OnRow& on_row) override {
+    if (auto there = connect(); !there) return there;
+    PgParameters parameters(values.size());
+    for (const Parameter& value : values) parameters.add(value);
+    const PgRows rows = connection_.ask(sql, parameters, name);
     if (!rows) return connection_.failure();
-    std::unordered_map<std::string_view, int> places;
-    for (int i = 0; i < rows.size(); ++i) places.emplace(rows.text(i, 0), i);
-    std::vector<Row> found;
-    for (const auto& key : keys) {
-      const auto place = places.find(key);
-      found.push_back(place == places.end() ? Row{} : row_of(rows, place->second));
-    }
-    return found;
+    for (int i = 0; i < rows.size(); ++i) on_row(PgRow(rows, i));
+    return {};
   }
 
-  static std::vector<std::string> encoded(std::span<const state::Write> writes) {
+  static std::vector<std::string> encoded(std::span<const keys::Write> writes) {
     std::vector<std::string> texts;
     for (const auto& each : writes) texts.push_back(key_text(each.key));
     return texts;
@@ -302,25 +221,22 @@ class Postgres final : public Store {
 
   // An operator's UPDATE can lock thousands of rows. One query finds them all, whereas bisection would wait
   // for each. Only bisection finds locked responses, and rows that another transaction is inserting.
-  Answer<std::vector<Written>> write_unlocked(std::span<const state::Write> writes, WallTime now) {
-    auto all = write_together(writes, now);
+  Answer<std::vector<Written>> write_together(std::span<const keys::Write> writes, WallTime now) override {
+    auto all = write_with_retries(writes, now);
     if (all || all.error().obstacle != Obstacle::locked || writes.size() == 1) return all;
     const auto keys = encoded(writes);
-    const std::string array = pg_array(keys);
-    PgParameters parameters(1);
-    parameters.add_texts(array);
     const PgRows rows = connection_.ask(
         R"(SELECT key FROM ringside_state WHERE key = ANY($1) AND key NOT IN
              (SELECT key FROM ringside_state WHERE key = ANY($1) FOR NO KEY UPDATE SKIP LOCKED))",
-        parameters);
+        PgParameters::of(keys));
     if (!rows && !connection_.is_open()) return connection_.failure();
     if (!rows || rows.size() == 0) return all;
     std::set<std::string_view> locked;
     for (int i = 0; i < rows.size(); ++i) locked.insert(rows.text(i, 0));
-    std::vector<state::Write> others;
+    std::vector<keys::Write> others;
     for (std::size_t i = 0; i < writes.size(); ++i)
       if (!locked.contains(keys[i])) others.push_back(writes[i]);
-    auto written = write_together(others, now);
+    auto written = write_with_retries(others, now);
     if (!written) return written;
     std::vector<Written> results;
     auto next = written->begin();
@@ -329,7 +245,7 @@ class Postgres final : public Store {
     return results;
   }
 
-  Answer<std::vector<Written>> write_together(std::span<const state::Write> writes, WallTime now) {
+  Answer<std::vector<Written>> write_with_retries(std::span<const keys::Write> writes, WallTime now) {
     const auto keys = encoded(writes);
     std::vector<Written> results;
     for (int tries = 1; !write_all(writes, keys, now, results); ++tries)
@@ -338,10 +254,10 @@ class Postgres final : public Store {
   }
 
   // Writes in one transaction. Returns false if nothing was stored or the connection was lost.
-  bool write_all(std::span<const state::Write> writes, std::span<const std::string> keys, WallTime now,
+  bool write_all(std::span<const keys::Write> writes, std::span<const std::string> keys, WallTime now,
                  std::vector<Written>& results) {
     results.assign(writes.size(), {});
-    const bool is_one = writes.size() <= rows_at_once && std::ranges::none_of(writes, &state::Write::erases);
+    const bool is_one = writes.size() <= rows_at_once && std::ranges::none_of(writes, &keys::Write::erases);
     if (!is_one && !connection_.ask("BEGIN")) return false;
     for (std::size_t from = 0; from < writes.size(); from += rows_at_once) {
       const std::size_t count = std::min(rows_at_once, writes.size() - from);
@@ -354,31 +270,20 @@ class Postgres final : public Store {
     return is_one || connection_.ask("COMMIT");
   }
 
-  bool write_some(std::span<const state::Write> writes, std::span<const std::string> keys, WallTime now,
+  bool write_some(std::span<const keys::Write> writes, std::span<const std::string> keys, WallTime now,
                   std::span<Written> results) {
-    static const std::string no_type;
     PgParameters parameters(writes.size() * columns + 4);
     AnswerArrays arrays;
     for (std::size_t i = 0; i < writes.size(); ++i) {
-      const auto& [key, row, was, answers, erases] = writes[i];
-      for (const auto& answer : answers) arrays.add(keys[i], *answer);
-      parameters.add_text(keys[i]);
-      parameters.add_number(row.version.number);
-      parameters.add_number(was.number);
-      if (row.value)
-        parameters.add_bytes(row.value->bytes);
-      else
-        parameters.add_no_bytes();
-      parameters.add_text(row.value ? row.value->type : no_type);
-      parameters.add_number(millis(row.expires));
-      parameters.add_number(millis(now));
-      parameters.add_number(millis(row.alarm));
+      for (const auto& answer : writes[i].answers) arrays.add(keys[i], *answer);
+      for (const Parameter& value : columns_of(writes[i], keys[i], now)) parameters.add(value);
     }
     const bool with_answers = !arrays.empty();
     if (with_answers) arrays.add_to(parameters);
     std::string name;
-    if (writes.size() <= rows_kept) name = (with_answers ? "keep" : "write") + std::to_string(writes.size());
-    // CockroachDB does not change a setting in the middle of a statement.
+    if (writes.size() <= rows_prepared)
+      name = (with_answers ? "keep" : "write") + std::to_string(writes.size());
+    // CockroachDB cannot change a setting within a statement, so it gets no lock_timeout condition.
     static const std::string always = "true";
     const std::string& condition = connection_.is_cockroach() ? always : limit_lock_wait_;
     const PgRows rows =
@@ -396,23 +301,19 @@ class Postgres final : public Store {
 
   // Erases the key's stored responses except `written`, which are stored with the erasure. This is a separate
   // statement, because CockroachDB lets one statement change a table only once.
-  bool erase_answers(const std::string& encoded, std::span<const state::KeptAnswerPtr> written) {
+  bool erase_answers(const std::string& encoded, std::span<const keys::StoredResponsePtr> written) {
     std::vector<std::string> ids;
     for (const auto& answer : written) ids.push_back(to_string(answer->id));
-    const std::string mark(state::erased_response), array = pg_array(ids);
-    PgParameters parameters(3);
-    parameters.add_text(encoded);
-    parameters.add_bytes(mark);
-    parameters.add_texts(array);
+    const auto parameters = PgParameters::of(encoded, Bytes{keys::erased_response}, ids);
     const std::string unerased = " WHERE key = $1 AND answer <> $2 AND id <> ALL($3)";
     if (!connection_.ask("UPDATE ringside_answers SET answer = $2" + unerased, parameters)) return false;
-    // A trigger or a policy can skip rows without an error.
+    // Checks that all were erased, because a trigger or a policy can skip rows without an error.
     const PgRows left = connection_.ask("SELECT 1 FROM ringside_answers" + unerased + " LIMIT 1", parameters);
     if (left && left.size() > 0) connection_.reject(not_erased);
     return left && left.size() == 0;
   }
 
-  // Does nothing if the connection is open and the tables have been checked.
+  // Connects and checks the tables, unless that has already been done.
   Answer<void> connect() {
     if (!connection_.is_open()) {
       is_prepared_ = false;
@@ -420,7 +321,8 @@ class Postgres final : public Store {
     }
     if (is_prepared_) return {};
     if (!connection_.await_abandoned()) return connection_.failure();
-    // A store that fails to open is destroyed, so nothing would await a statement blocked on a table lock.
+    // Limits the wait for table locks. If opening fails, the store is destroyed and cannot await a statement
+    // that is still blocked on the server.
     if (!connection_.ask("SET lock_timeout = '2500ms'") && !connection_.is_open())
       return connection_.failure();
     auto checked = prepare_tables();
@@ -456,14 +358,14 @@ class Postgres final : public Store {
     return connection_.may_repeat() || state == "23505" || state == "42P07" || state == "42710";
   }
 
-  // Tables created by earlier versions lack the alarm column and ringside_answers.
+  // Whether the schema is current. Earlier versions lack the alarm column and ringside_answers.
   bool is_complete() {
     return bool(connection_.ask("SELECT alarm, answer FROM ringside_state, ringside_answers LIMIT 0"));
   }
   bool complete_tables() {
     return connection_.ask(
                "ALTER TABLE ringside_state ADD COLUMN IF NOT EXISTS alarm bigint NOT NULL DEFAULT 0") &&
-           index_alarms() && create_answers();
+           connection_.ask(index_alarms) && create_answers();
   }
   bool create_answers() {
     return connection_.ask(
@@ -486,30 +388,20 @@ class Postgres final : public Store {
     return Failure{connection_.failure().text +
                    "; erasure is slow until the owner of the tables has run: " + index_answers};
   }
-  // CockroachDB compares bytewise by default, and rejects this COLLATE clause.
+  // Returns a column type that sorts bytewise. CockroachDB does so by default, and rejects COLLATE "C".
   [[nodiscard]] std::string key_type() const {
     return connection_.is_cockroach() ? "text" : "text COLLATE \"C\"";
-  }
-  bool index_alarms() {
-    return bool(
-        connection_.ask("CREATE INDEX IF NOT EXISTS ringside_state_alarm ON ringside_state (alarm, key) "
-                        "WHERE alarm > 0"));
   }
 
   // Each statement runs alone, as YugabyteDB cannot create tables in a transaction. The ringside_store row is
   // last, so it implies a complete schema. Its key is the format, so only one member can add it.
   bool create_tables() {
-    const std::string id = new_id();
-    PgParameters about(3);
-    about.add_text(id);
-    about.add_number(format);
-    about.add_text(app_);
     return connection_.ask(
                "CREATE TABLE IF NOT EXISTS ringside_state (key " + key_type() +
                R"( PRIMARY KEY, version bigint NOT NULL, was bigint NOT NULL, value bytea, type text NOT
                     NULL, expires bigint NOT NULL, changed bigint NOT NULL, alarm bigint NOT NULL
                     DEFAULT 0))") &&
-           index_alarms() && create_answers() &&
+           connection_.ask(index_alarms) && create_answers() &&
            connection_.ask(
                R"(CREATE INDEX IF NOT EXISTS ringside_state_expires ON ringside_state (expires)
                   WHERE expires > 0)") &&
@@ -519,7 +411,7 @@ class Postgres final : public Store {
            connection_.ask(
                R"(INSERT INTO ringside_store (id, format, app) VALUES ($1, $2, $3)
                   ON CONFLICT (format) DO NOTHING)",
-               about);
+               PgParameters::of(new_id(), format, app_));
   }
 
   PgConnection connection_;
@@ -533,10 +425,8 @@ class Postgres final : public Store {
 
 }  // namespace
 
-Answer<std::unique_ptr<Store>> open_postgres(const std::string& url, const Options& options) {
-  auto store = std::make_unique<Postgres>(url, options);
-  if (auto opened = store->open(); !opened) return std::move(opened).error();
-  return std::unique_ptr<Store>(std::move(store));
+std::unique_ptr<SqlStore> postgres_store(const std::string& url, const Options& options) {
+  return std::make_unique<Postgres>(url, options);
 }
 
 }  // namespace ringside::store

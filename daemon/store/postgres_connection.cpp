@@ -11,7 +11,7 @@ namespace ringside::store {
 namespace {
 
 constexpr int silence_ms = 3000;
-constexpr int abandoned_looks = 20;
+constexpr int abandoned_polls = 20;
 constexpr auto abandoned_pause = std::chrono::milliseconds(100);
 
 // SQLSTATEs or classes that no row causes: connection, outdated plan, transaction state, prepared statement,
@@ -63,8 +63,8 @@ std::string one_sentence(std::string_view message) {
   return text;
 }
 
-// libpq splits a URL at the wrong places if the password has special characters. Its messages then quote part
-// of the password as a host, a port or a database.
+// Whether the URL is safe to give to libpq. With special characters in the password, libpq splits it at the
+// wrong places, and its messages then quote part of the password as a host, a port or a database.
 bool is_plain(const std::string& url) {
   const bool has_scheme = url.starts_with("postgres://") || url.starts_with("postgresql://");
   const std::string_view rest = std::string_view(url).substr(has_scheme ? url.find("//") + 2 : 0);
@@ -74,31 +74,43 @@ bool is_plain(const std::string& url) {
 
 void ignore_notice(void*, const char*) {}
 
-void append_number(std::string& out, std::uint32_t number) {
-  for (int shift = 24; shift >= 0; shift -= 8) out += static_cast<char>(number >> shift);
+void append_number(std::string& out, std::uint64_t number, int bytes = 4) {
+  for (int shift = 8 * (bytes - 1); shift >= 0; shift -= 8) out += static_cast<char>(number >> shift);
 }
 
 }  // namespace
 
-void PgParameters::add_number(std::int64_t number) {
-  auto& bytes = numbers_.emplace_back();
-  auto rest = static_cast<std::uint64_t>(number);
-  for (auto byte = bytes.rbegin(); byte != bytes.rend(); ++byte, rest >>= 8) *byte = static_cast<char>(rest);
-  add(number_type, bytes.data(), bytes.size());
+PgParameters::PgParameters(std::size_t most) {
+  types_.reserve(most);
+  values_.reserve(most);
+  lengths_.reserve(most);
+  encoded_.reserve(most);  // must never reallocate, because values_ points into it
+}
+
+void PgParameters::append(PgType type, std::string_view value) {
+  types_.push_back(type);
+  values_.push_back(value.data());
+  lengths_.push_back(static_cast<int>(value.size()));
+}
+
+void PgParameters::add(const Parameter& value) {
+  if (const auto* text = std::get_if<std::string_view>(&value)) return add_text(*text);
+  if (const auto* bytes = std::get_if<Bytes>(&value)) return append(pg_bytes, bytes->view);
+  append_number(encoded_.emplace_back(), static_cast<std::uint64_t>(std::get<std::int64_t>(value)), 8);
+  append(pg_number, encoded_.back());
 }
 
 // The format of array_recv() in PostgreSQL: the number of dimensions, whether there are nulls, the type; for
 // each dimension its size and its first index; then the elements.
-std::string pg_array(std::span<const std::string> texts, Oid element) {
-  std::string array;
-  for (const std::uint32_t each :
-       {1U, 0U, std::uint32_t{element}, static_cast<std::uint32_t>(texts.size()), 1U})
-    append_number(array, each);
-  for (const auto& text : texts) {
-    append_number(array, static_cast<std::uint32_t>(text.size()));
-    array += text;
+void PgParameters::add(std::span<const std::string> array, PgType element) {
+  std::string& out = encoded_.emplace_back();
+  for (const auto each : std::initializer_list<std::uint64_t>{1, 0, element, array.size(), 1})
+    append_number(out, each);
+  for (const auto& text : array) {
+    append_number(out, text.size());
+    out += text;
   }
-  return array;
+  append(element == pg_text ? pg_text_array : pg_bytes_array, out);
 }
 
 std::int64_t PgRows::number(int row, int column) const {
@@ -113,7 +125,7 @@ Answer<void> PgConnection::check() const {
         "state.store is in PostgreSQL, and its client library libpq.so.5 is missing; install the package "
         "libpq5",
         true};
-  char* why = nullptr;  // may quote the password
+  char* why = nullptr;  // libpq's error message; never shown, because it may quote the password
   PQconninfoOption* const options = is_plain(url_) ? libpq()->PQconninfoParse(url_.c_str(), &why) : nullptr;
   bool is_valid = options != nullptr;
   for (const auto* each = options; each != nullptr && each->keyword != nullptr; ++each)
@@ -134,14 +146,14 @@ bool PgConnection::connect() {
                                "keepalives_interval",       "keepalives_count", "target_session_attrs",
                                "fallback_application_name", "dbname",           nullptr};
   const char* const values[] = {"2", "3000", "10", "1", "3", "read-write", "ringside", url_.c_str(), nullptr};
-  kept_.clear();
+  prepared_.clear();
   connection_.reset();  // closed first, because the server may allow few connections
   connection_.reset(libpq()->PQconnectdbParams(names, values, 1));
   if (libpq()->PQstatus(connection_.get()) != CONNECTION_OK) {
     fail_lost();
     return false;
   }
-  libpq()->PQsetNoticeProcessor(connection_.get(), ignore_notice, nullptr);  // else they go to stderr
+  libpq()->PQsetNoticeProcessor(connection_.get(), ignore_notice, nullptr);  // keeps notices off stderr
   libpq()->PQsetnonblocking(connection_.get(), 1);
   return true;
 }
@@ -158,20 +170,18 @@ bool PgConnection::is_open() {
   return true;
 }
 
-// The statement is not cancelled: that would make a commit visible that a synchronous standby does not have
-// yet. A process that waits for its client is not awaited, because it never ends by itself.
+// The abandoned statement is not cancelled: that could expose a commit that a synchronous standby lacks.
+// A server process that waits for its client is not awaited, because it never ends by itself.
 bool PgConnection::await_abandoned() {
-  for (int looks = 1; abandoned_ != 0; ++looks) {
-    PgParameters process(1);
-    process.add_number(abandoned_);
+  for (int polls = 1; abandoned_ != 0; ++polls) {
     const PgRows rows = ask(
         R"(SELECT coalesce(wait_event_type || ' ' || wait_event, 'nothing') FROM pg_stat_activity
            WHERE pid = $1 AND usename = session_user AND state = 'active'
              AND wait_event_type IS DISTINCT FROM 'Client' AND pid <> pg_backend_pid())",
-        process);
+        PgParameters::of(abandoned_));
     if (!connection_) return false;
     if (!rows || rows.size() == 0) break;  // not every server has these columns
-    if (looks == abandoned_looks) {
+    if (polls == abandoned_polls) {
       const std::string waits = std::string(rows.text(0, 0));
       fail("", "an earlier statement still runs in the process " + std::to_string(abandoned_) +
                    " and waits for " + waits +
@@ -193,33 +203,28 @@ bool PgConnection::may_be_of_row() const {
 }
 
 PgRows PgConnection::ask(const std::string& sql, const PgParameters& parameters, const std::string& name) {
-  if (!connection_) return {};  // lost since the first statement of a transaction
+  if (!connection_) return {};  // the connection was lost earlier in this transaction
   PGconn* const to = connection_.get();
-  const int count = parameters.size();
-  if (!name.empty() && !kept_.contains(name)) {
-    if (libpq()->PQsendPrepare(to, name.c_str(), sql.c_str(), count, parameters.types()) == 0) {
-      fail_lost();
-      return {};
-    }
-    if (!answer()) return {};
-    kept_.insert(name);
+  const auto& [types, values, lengths, encoded] = parameters;
+  const auto count = static_cast<int>(types.size());
+  if (!name.empty() && !prepared_.contains(name)) {
+    if (libpq()->PQsendPrepare(to, name.c_str(), sql.c_str(), count, types.data()) == 0) return fail_lost();
+    if (!result()) return {};
+    prepared_.insert(name);
   }
-  const std::vector<int> formats(static_cast<std::size_t>(count), 1);
-  const int sent =
-      name.empty() ? libpq()->PQsendQueryParams(to, sql.c_str(), count, parameters.types(),
-                                                parameters.values(), parameters.lengths(), formats.data(), 1)
-                   : libpq()->PQsendQueryPrepared(to, name.c_str(), count, parameters.values(),
-                                                  parameters.lengths(), formats.data(), 1);
-  if (sent != 0) return answer();
-  fail_lost();
-  return {};
+  const std::vector<int> formats(types.size(), 1);
+  const int sent = name.empty() ? libpq()->PQsendQueryParams(to, sql.c_str(), count, types.data(),
+                                                             values.data(), lengths.data(), formats.data(), 1)
+                                : libpq()->PQsendQueryPrepared(to, name.c_str(), count, values.data(),
+                                                               lengths.data(), formats.data(), 1);
+  return sent != 0 ? result() : fail_lost();
 }
 
 // An autocommit statement sends its result before it commits. If the commit fails, an error follows as a
 // second result (findings/libpq-result-before-failed-commit.sh). So the first error takes precedence.
-PgRows PgConnection::answer() {
-  const auto is_success = [](const PgRows& result) {
-    const auto status = libpq()->PQresultStatus(result.get());
+PgRows PgConnection::result() {
+  const auto is_success = [](const PgRows& each) {
+    const auto status = libpq()->PQresultStatus(each.get());
     return status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK;
   };
   PgRows rows;
@@ -232,12 +237,9 @@ PgRows PgConnection::answer() {
   if (is_success(rows)) return rows;
   const char* const sqlstate = libpq()->PQresultErrorField(rows.get(), PG_DIAG_SQLSTATE);
   const char* const message = libpq()->PQresultErrorField(rows.get(), PG_DIAG_MESSAGE_PRIMARY);
-  if (sqlstate == nullptr || message == nullptr) {
-    fail_lost();
-    return {};
-  }
+  if (sqlstate == nullptr || message == nullptr) return fail_lost();
   fail(sqlstate, message);
-  // A server that has become a standby refuses writes. Another one may be the primary now.
+  // A server that has become a standby refuses writes. Disconnect, so that the next call finds the primary.
   if (sqlstate_ == "25006") connection_.reset();
   return {};
 }
@@ -246,10 +248,7 @@ PgRows PgConnection::answer() {
 bool PgConnection::wait() {
   for (;;) {
     const int unsent = libpq()->PQflush(connection_.get());
-    if (unsent < 0) {
-      fail_lost();
-      return false;
-    }
+    if (unsent < 0) break;
     if (unsent == 0 && libpq()->PQisBusy(connection_.get()) == 0) return true;
     pollfd socket{libpq()->PQsocket(connection_.get()),
                   static_cast<short>(unsent > 0 ? POLLIN | POLLOUT : POLLIN), 0};
@@ -260,11 +259,10 @@ bool PgConnection::wait() {
       connection_.reset();
       return false;
     }
-    if (ready > 0 && libpq()->PQconsumeInput(connection_.get()) == 0) {
-      fail_lost();
-      return false;
-    }
+    if (ready > 0 && libpq()->PQconsumeInput(connection_.get()) == 0) break;
   }
+  fail_lost();
+  return false;
 }
 
 void PgConnection::fail(std::string_view sqlstate, std::string_view message) {
@@ -280,9 +278,10 @@ void PgConnection::fail(std::string_view sqlstate, std::string_view message) {
   failure_.is_lasting = cause->is_lasting;
 }
 
-void PgConnection::fail_lost() {
+PgRows PgConnection::fail_lost() {
   fail("", libpq()->PQerrorMessage(connection_.get()));
   connection_.reset();
+  return {};
 }
 
 std::string PgConnection::database() const {

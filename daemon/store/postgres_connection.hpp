@@ -1,7 +1,6 @@
 // A PostgreSQL connection on which no call blocks for long. It also classifies errors. Private to store/.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <memory>
 #include <set>
@@ -10,51 +9,44 @@
 #include <string_view>
 #include <vector>
 
+#include "daemon/store/engines.hpp"
 #include "daemon/store/libraries.hpp"
-#include "daemon/store/store.hpp"
 
 namespace ringside::store {
+
+// Type OIDs. They are the same in every PostgreSQL (pg_type.dat) and in compatible servers.
+enum PgType : Oid {
+  pg_bytes = 17,
+  pg_number = 20,
+  pg_text = 25,
+  pg_bytes_array = 1001,
+  pg_text_array = 1009
+};
 
 // Parameters of a statement, in the binary format. Texts and bytes are not copied.
 class PgParameters {
  public:
-  explicit PgParameters(std::size_t most) {
-    types_.reserve(most);
-    values_.reserve(most);
-    lengths_.reserve(most);
-    numbers_.reserve(most);  // values_ points into it
+  explicit PgParameters(std::size_t most);
+  template <class... Values>
+  [[nodiscard]] static PgParameters of(const Values&... values) {
+    PgParameters parameters(sizeof...(values));
+    (parameters.add(values), ...);
+    return parameters;
   }
-  void add_text(const std::string& text) { add(text_type, text.data(), text.size()); }
-  void add_bytes(const std::string& bytes) { add(bytes_type, bytes.data(), bytes.size()); }
-  void add_no_bytes() { add(bytes_type, nullptr, 0); }
-  void add_number(std::int64_t);
-  void add_texts(const std::string& array) { add(texts_type, array.data(), array.size()); }
-  void add_byte_strings(const std::string& array) { add(byte_strings_type, array.data(), array.size()); }
 
-  [[nodiscard]] int size() const { return static_cast<int>(types_.size()); }
-  [[nodiscard]] const Oid* types() const { return types_.data(); }
-  [[nodiscard]] const char* const* values() const { return values_.data(); }
-  [[nodiscard]] const int* lengths() const { return lengths_.data(); }
-
-  // Type OIDs. They are the same in every PostgreSQL (pg_type.dat) and in compatible servers.
-  static constexpr Oid bytes_type = 17, number_type = 20, text_type = 25, byte_strings_type = 1001,
-                       texts_type = 1009;
+  void add(const Parameter&);
+  void add(std::span<const std::string> array, PgType element = pg_text);  // of texts or bytes; copied
+  void add_text(std::string_view text) { append(pg_text, text); }
 
  private:
-  void add(Oid type, const char* value, std::size_t length) {
-    types_.push_back(type);
-    values_.push_back(value);
-    lengths_.push_back(static_cast<int>(length));
-  }
+  friend class PgConnection;
+  void append(PgType, std::string_view value);
 
   std::vector<Oid> types_;
   std::vector<const char*> values_;
   std::vector<int> lengths_;
-  std::vector<std::array<char, 8>> numbers_;
+  std::vector<std::string> encoded_;  // owns the binary form of number and array parameters
 };
-
-// Encodes texts or byte strings as one array parameter, for PgParameters::add_texts and add_byte_strings.
-[[nodiscard]] std::string pg_array(std::span<const std::string>, Oid element = PgParameters::text_type);
 
 // The result of a statement, in the binary format.
 class PgRows {
@@ -106,7 +98,7 @@ class PgConnection {
 
   // Details of the last failed call.
   [[nodiscard]] const Failure& failure() const { return failure_; }
-  [[nodiscard]] const std::string& message() const { return message_; }  // without a remedy
+  [[nodiscard]] const std::string& message() const { return message_; }  // the error text alone
   [[nodiscard]] std::string_view sqlstate() const { return sqlstate_; }
   // The failed statement has changed nothing, and a retry may succeed.
   [[nodiscard]] bool may_repeat() const { return sqlstate_ == "40001" || sqlstate_ == "40P01"; }
@@ -114,23 +106,23 @@ class PgConnection {
   // The failed statement has changed nothing, and neither the connection nor the server's state caused it.
   [[nodiscard]] bool may_be_of_row() const;
 
-  [[nodiscard]] std::string database() const;  // for messages
+  [[nodiscard]] std::string database() const;  // database and host, for error messages
   [[nodiscard]] bool is_cockroach() const {
     return libpq()->PQparameterStatus(connection_.get(), "crdb_version") != nullptr;
   }
 
  private:
-  [[nodiscard]] PgRows answer();
+  [[nodiscard]] PgRows result();
   [[nodiscard]] bool wait();
   void fail(std::string_view sqlstate, std::string_view message);
-  void fail_lost();
+  PgRows fail_lost();  // returns null
 
   struct Finish {
     void operator()(PGconn* connection) const { libpq()->PQfinish(connection); }
   };
   std::string url_;
   std::unique_ptr<PGconn, Finish> connection_;
-  std::set<std::string> kept_;  // names of the prepared statements
+  std::set<std::string> prepared_;  // names of the prepared statements
   Failure failure_;
   std::string message_, sqlstate_;
   int abandoned_ = 0;  // pid of the server process whose statement was abandoned; 0: none

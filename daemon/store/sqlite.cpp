@@ -5,33 +5,105 @@
 // (measured with four). Checkpoints take the same lock, because in Debian's SQLite 3.40.1 a checkpoint
 // concurrent with a commit can damage the log (sqlite.org/wal.html, "The WAL-Reset Bug").
 #include <fcntl.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include <cassert>
 #include <cerrno>
+#include <csignal>
 #include <cstring>
+#include <ctime>
 #include <filesystem>
-#include <random>
+#include <map>
+#include <mutex>
+#include <optional>
 #include <utility>
 
-#include "daemon/base/hex.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/store/engines.hpp"
 #include "daemon/store/libraries.hpp"
-#include "daemon/store/lock_file.hpp"
 
 namespace ringside::store {
 namespace {
 
-using state::Row;
-using state::Written;
+using keys::Row;
+using keys::Written;
 
 // How long a write waits for another ringside, or for another program such as a backup.
 constexpr Millis lock_timeout{3000};
 constexpr Millis file_check_pause{100};
-constexpr int log_pages = 1000;  // 4 MB, then a checkpoint follows
+constexpr int log_pages = 1000;  // a checkpoint starts when the log has this many pages (4 MB)
+
+// flock() has no timeout, and only a signal ends its wait. An Interrupter sends its thread one
+// periodically. The signal is SIGURG, which is ignored by default and has no other use in ringside.
+class Interrupter {
+ public:
+  Interrupter() {
+    static std::once_flag installed;
+    std::call_once(installed, [] {
+      struct sigaction action{};  // no SA_RESTART, so that the signal makes flock() return
+      action.sa_handler = [](int) {};
+      ::sigaction(SIGURG, &action, nullptr);
+    });
+    sigset_t signals;  // unblocks the signal, which an inherited mask may block
+    ::sigemptyset(&signals);
+    ::sigaddset(&signals, SIGURG);
+    ::pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);
+    sigevent event{};
+    event.sigev_notify = SIGEV_THREAD_ID;
+    event.sigev_signo = SIGURG;
+    event._sigev_un._tid = ::gettid();  // sigev_notify_thread_id, which older versions of glibc lack
+    exists_ = ::timer_create(CLOCK_MONOTONIC, &event, &timer_) == 0;
+  }
+  ~Interrupter() {
+    if (exists_) ::timer_delete(timer_);
+  }
+  Interrupter(const Interrupter&) = delete;
+  Interrupter& operator=(const Interrupter&) = delete;
+
+  // Sends the signal every `period`, which must be less than a second. Zero stops the signals.
+  void set_period(std::chrono::nanoseconds period) const {
+    const timespec time{.tv_sec = 0, .tv_nsec = static_cast<long>(period.count())};
+    const itimerspec times{.it_interval = time, .it_value = time};
+    if (exists_) ::timer_settime(timer_, 0, &times, nullptr);
+  }
+
+ private:
+  timer_t timer_{};
+  bool exists_ = false;  // false if RLIMIT_SIGPENDING is reached: the wait then has no timeout
+};
+
+// An exclusive lock between processes and threads (flock(2)), with a timeout. Waiters sleep in the kernel, so
+// they get the lock as soon as it is free.
+class LockFile {
+ public:
+  explicit LockFile(int fd) : fd_(fd) {}  // takes ownership of the descriptor
+  ~LockFile() { ::close(fd_); }
+  LockFile(const LockFile&) = delete;
+  LockFile& operator=(const LockFile&) = delete;
+
+  struct Unlock {
+    void operator()(const LockFile* file) const { ::flock(file->fd_, LOCK_UN); }
+  };
+  using Hold = std::unique_ptr<const LockFile, Unlock>;  // releases the lock when it is destroyed
+
+  // Blocks until the lock is free. Returns null after `timeout`, or if the system has no room for a lock.
+  [[nodiscard]] Hold take(Millis timeout) const {
+    if (::flock(fd_, LOCK_EX | LOCK_NB) == 0) return Hold(this);
+    const Instant deadline = Clock::now() + timeout;
+    thread_local const Interrupter interrupter;
+    interrupter.set_period(Millis(100));
+    bool is_taken = false;
+    do is_taken = ::flock(fd_, LOCK_EX) == 0;
+    while (!is_taken && errno == EINTR && Clock::now() < deadline);
+    interrupter.set_period({});
+    return Hold(is_taken ? this : nullptr);
+  }
+
+ private:
+  int fd_;
+};
 
 struct CloseDb {
   void operator()(sqlite3* db) const { sqlite()->sqlite3_close_v2(db); }
@@ -39,8 +111,51 @@ struct CloseDb {
 struct Finalize {
   void operator()(sqlite3_stmt* statement) const { sqlite()->sqlite3_finalize(statement); }
 };
+using Statement = std::unique_ptr<sqlite3_stmt, Finalize>;
 
-// File systems on which locks and shared memory do not work between hosts.
+// The current row of a statement.
+class SqliteRow final : public ResultRow {
+ public:
+  explicit SqliteRow(sqlite3_stmt* statement) : statement_(statement) {}
+  [[nodiscard]] bool is_null(int column) const override {
+    return sqlite()->sqlite3_column_type(statement_, column) == SQLITE_NULL;
+  }
+  [[nodiscard]] std::string_view text(int column) const override {
+    const void* const bytes = sqlite()->sqlite3_column_blob(statement_, column);
+    const auto size = static_cast<std::size_t>(sqlite()->sqlite3_column_bytes(statement_, column));
+    return {static_cast<const char*>(bytes), bytes == nullptr ? 0 : size};
+  }
+  [[nodiscard]] std::int64_t number(int column) const override {
+    return sqlite()->sqlite3_column_int64(statement_, column);
+  }
+
+ private:
+  sqlite3_stmt* statement_;
+};
+
+void bind_parameter(sqlite3_stmt* to, int place, const Parameter& value) {
+  if (const auto* text = std::get_if<std::string_view>(&value))
+    sqlite()->sqlite3_bind_text(to, place, text->data(), static_cast<int>(text->size()), SQLITE_STATIC);
+  else if (const auto* bytes = std::get_if<Bytes>(&value))
+    sqlite()->sqlite3_bind_blob(to, place, bytes->view.data(), static_cast<int>(bytes->view.size()),
+                                SQLITE_STATIC);
+  else
+    sqlite()->sqlite3_bind_int64(to, place, std::get<std::int64_t>(value));
+}
+
+// Runs a statement to its end. Returns false on error, or if the statement is null.
+template <class Parameters = std::initializer_list<Parameter>>
+bool execute(const Statement& statement, const Parameters& parameters = {}, const OnRow& on_row = {}) {
+  if (!statement) return false;
+  int place = 0;
+  for (const Parameter& value : parameters) bind_parameter(statement.get(), ++place, value);
+  int step = 0;
+  while ((step = sqlite()->sqlite3_step(statement.get())) == SQLITE_ROW) on_row(SqliteRow(statement.get()));
+  sqlite()->sqlite3_reset(statement.get());
+  return step == SQLITE_DONE;
+}
+
+// Whether the folder is on a network file system, where locks and shared memory do not work between hosts.
 bool is_of_network(const std::string& folder) {
   struct statfs info{};
   if (::statfs(folder.c_str(), &info) != 0) return false;
@@ -63,11 +178,11 @@ ino_t inode_of(const std::string& path) {
   return ::stat(path.c_str(), &info) == 0 ? info.st_ino : 0;
 }
 
-class File final : public Store {
+class File final : public SqlStore {
  public:
   File(std::string path, Options options) : path_(std::move(path)), options_(std::move(options)) {}
 
-  Answer<void> open() {
+  Answer<void> open() override {
     if (sqlite() == nullptr)
       return lasting(
           "state.store is a file, and SQLite's library libsqlite3.so.0 is missing; install the package "
@@ -90,133 +205,60 @@ class File final : public Store {
     const int opened = sqlite()->sqlite3_open_v2(
         path_.c_str(), &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, nullptr);
     db_.reset(db);
-    if (opened != SQLITE_OK) return trouble();
+    if (opened != SQLITE_OK) return failure();
     sqlite()->sqlite3_busy_timeout(db, static_cast<int>(lock_timeout.count()));
     const char* const safety =
         options_.fsync == Millis::zero() ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL";
     for (const char* const each :
          {"PRAGMA journal_mode=WAL", safety, "PRAGMA wal_autocheckpoint=0", "PRAGMA cache_size=-1000"})
-      if (!run(each)) return trouble();
+      if (!run(each)) return failure();
     auto prepared = prepare_table();
     for (const std::string& each : {path_, path_ + "-wal"}) files_.emplace_back(each, inode_of(each));
     return prepared;
   }
 
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
+    const Statement& query =
+        cached("SELECT key, version, value, type, expires, alarm FROM ringside_state WHERE key = ?1");
     std::vector<Row> rows;
     for (const auto key : keys) {
-      auto row = read_one(key);
-      if (!row) return std::move(row).error();
-      rows.push_back(std::move(*row));
+      Row& found = rows.emplace_back();
+      if (!execute(query, {key_text(key)}, [&](const ResultRow& row) { found = row_of(row); }))
+        return failure();
     }
     return rows;
   }
 
-  Answer<std::vector<state::KeptAnswerPtr>> answers(std::span<const state::RepeatId> ids,
-                                                    WallTime now) override {
-    sqlite3_stmt* const query = statement(
-        answers_, "SELECT key, id, answer, expires FROM ringside_answers WHERE id = ?1 AND expires > ?2");
-    if (query == nullptr) return trouble();
-    std::vector<state::KeptAnswerPtr> found;
+  Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::RepeatId> ids,
+                                                       WallTime now) override {
+    const Statement& query =
+        cached("SELECT key, id, answer, expires FROM ringside_answers WHERE id = ?1 AND expires > ?2");
+    if (!query) return failure();
+    std::vector<keys::StoredResponsePtr> found;
+    const auto take = [&](const ResultRow& row) { found.back() = response_of(row).answer; };
     for (const auto id : ids) {
-      const std::string name = to_string(id);
-      bind(query, 1, name);
-      sqlite()->sqlite3_bind_int64(query, 2, millis(now));
-      const int step = sqlite()->sqlite3_step(query);
-      found.push_back(step == SQLITE_ROW ? kept_of(query).answer : nullptr);
-      sqlite()->sqlite3_reset(query);
-      if (step != SQLITE_ROW && step != SQLITE_DONE) return trouble();
+      found.emplace_back();
+      if (!execute(query, {to_string(id), millis(now)}, take)) return failure();
     }
     return found;
   }
 
-  Answer<std::vector<KeptFor>> list_answers(state::RepeatId after, int most, WallTime now) override {
-    Statement once;
-    constexpr const char* sql =
-        R"(SELECT key, id, answer, expires FROM ringside_answers
-           WHERE id > ?1 AND expires > ?2 ORDER BY id LIMIT ?3)";
-    sqlite3_stmt* const query = statement(once, sql);
-    if (query == nullptr) return trouble();
-    const std::string behind = to_string(after);
-    bind(query, 1, behind);
-    sqlite()->sqlite3_bind_int64(query, 2, millis(now));
-    sqlite()->sqlite3_bind_int(query, 3, most);
-    std::vector<KeptFor> found;
-    int step = 0;
-    while ((step = sqlite()->sqlite3_step(query)) == SQLITE_ROW) found.push_back(kept_of(query));
-    if (step != SQLITE_DONE) return trouble();
-    return found;
-  }
-
-  Answer<void> add_answers(std::span<const KeptFor> all) override {
+  Answer<void> add_answers(std::span<const KeyedResponse> all) override {
     const auto hold = lock_->take(lock_timeout);
     if (!hold) return locked_out();
-    if (!begin_writing()) return trouble();
-    if (std::ranges::all_of(all,
-                            [this](const KeptFor& each) { return keep(key_text(each.key), *each.answer); }) &&
-        commit())
-      return {};
-    auto why = trouble();
-    run("ROLLBACK");
-    return why;
+    if (!begin_writing()) return failure();
+    for (const auto& [key, answer] : all)
+      if (!add_answer(key_text(key), *answer)) return roll_back(failure());
+    if (!commit()) return roll_back(failure());
+    return {};
   }
 
-  Answer<std::vector<Written>> write(std::span<const state::Write> writes, WallTime now) override {
-    if (auto there = check_files(now); !there) return std::move(there).error();
-    return write_batch(*this, writes,
-                       [&](std::span<const state::Write> some) { return write_together(some, now); });
-  }
-
-  Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
-                                   WallTime now) override {
-    constexpr const char* sql =
-        R"(SELECT key, version, value, type, expires, alarm FROM ringside_state
-           WHERE key > ?1 AND key >= ?2 AND key < ?3 AND type <> ?6
-             AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > ?4)))
-           ORDER BY key LIMIT ?5)";
-    sqlite3_stmt* const query = statement(list_, sql);
-    if (query == nullptr) return trouble();
-    const std::string begin = key_text(prefix), end = begin + "\x7f", behind = key_text(after);
-    bind(query, 1, behind);
-    bind(query, 2, begin);
-    bind(query, 3, end);
-    sqlite()->sqlite3_bind_int64(query, 4, millis(now));
-    sqlite()->sqlite3_bind_int(query, 5, most);
-    bind(query, 6, state::own_type);
-    std::vector<Listed> found;
-    int step = 0;
-    while ((step = sqlite()->sqlite3_step(query)) == SQLITE_ROW)
-      found.push_back({key_of(text(query, 0)), row_of(query, 1)});
-    sqlite()->sqlite3_reset(query);
-    if (step != SQLITE_DONE) return trouble();
-    return found;
-  }
-
-  Answer<std::vector<state::Alarm>> alarms(const state::Alarm& after, WallTime until, int most) override {
-    constexpr const char* sql =
-        R"(SELECT key, alarm FROM ringside_state
-           WHERE alarm > 0 AND (alarm, key) > (?1, ?2) AND alarm < ?3
-           ORDER BY alarm, key LIMIT ?4)";
-    sqlite3_stmt* const query = statement(alarms_, sql);
-    if (query == nullptr) return trouble();
-    const std::string behind = key_text(after.key);
-    sqlite()->sqlite3_bind_int64(query, 1, millis(after.due));
-    bind(query, 2, behind);
-    sqlite()->sqlite3_bind_int64(query, 3, millis(until));
-    sqlite()->sqlite3_bind_int(query, 4, most);
-    std::vector<state::Alarm> found;
-    int step = 0;
-    while ((step = sqlite()->sqlite3_step(query)) == SQLITE_ROW)
-      found.push_back({key_of(text(query, 0)), WallTime(Millis(sqlite()->sqlite3_column_int64(query, 1)))});
-    sqlite()->sqlite3_reset(query);
-    if (step != SQLITE_DONE) return trouble();
-    return found;
-  }
+  Answer<void> before_write(WallTime now) override { return check_files(now); }
 
   Answer<Millis> maintain(WallTime now) override {
     if (auto there = check_files(now); !there) return std::move(there).error();
     const bool often = options_.fsync > Millis::zero();
-    if (!run("SELECT id FROM ringside_store")) return trouble();  // opens the log
+    if (!run("SELECT id FROM ringside_store")) return failure();  // opens the log
     sqlite3_file* log = nullptr;
     if (often &&
         sqlite()->sqlite3_file_control(db_.get(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &log) == SQLITE_OK &&
@@ -227,7 +269,7 @@ class File final : public Store {
     if (::stat((path_ + "-wal").c_str(), &info) == 0 && info.st_size > log_pages * 4096) {
       const auto hold = lock_->take(lock_timeout);
       if (!hold) return locked_out();
-      if (!run("PRAGMA wal_checkpoint(PASSIVE)")) return trouble();
+      if (!run("PRAGMA wal_checkpoint(PASSIVE)")) return failure();
     }
     if (now >= sweep_at_) {
       sweep_at_ = now + sweep_every;
@@ -239,7 +281,11 @@ class File final : public Store {
   [[nodiscard]] const std::string& id() const override { return id_; }
 
  private:
-  using Statement = std::unique_ptr<sqlite3_stmt, Finalize>;
+  Answer<void> select(const char*, const char* sql, std::initializer_list<Parameter> parameters,
+                      const OnRow& on_row) override {
+    if (!execute(cached(sql), parameters, on_row)) return failure();
+    return {};
+  }
 
   // The mode lets users of one group share the store; SQLite gives its other files the same mode. An existing
   // file is not opened: closing it would release SQLite's locks in this process (POSIX.1-2017, fcntl).
@@ -257,8 +303,8 @@ class File final : public Store {
             "; its holder (see lslocks) is stopped, or waits for a slow disk or for another program"};
   }
 
-  // SQLite continues to commit into a deleted log without an error. A check before every batch would slow
-  // writes measurably, and a deletion loses the changes just before it anyway.
+  // Detects a deleted database or log, into which SQLite would silently commit. The check is periodic:
+  // one for each batch would slow writes measurably, and a deletion loses the latest changes anyway.
   [[nodiscard]] Answer<void> check_files(WallTime now) {
     if (std::chrono::abs(now - files_checked_) < file_check_pause) return {};
     for (const auto& [path, inode] : files_)
@@ -270,7 +316,7 @@ class File final : public Store {
     return {};
   }
 
-  [[nodiscard]] Failure trouble() const {
+  [[nodiscard]] Failure failure() const {
     const int code = sqlite()->sqlite3_errcode(db_.get());
     const std::string why = "the file " + path_ + ": " + sqlite()->sqlite3_errmsg(db_.get());
     switch (code & 0xff) {
@@ -285,13 +331,13 @@ class File final : public Store {
   }
 
   // Classifies a failed write. SQLITE_ERROR comes from an expression in a trigger, or from a missing table.
-  [[nodiscard]] Failure trouble_with_rows() const {
+  [[nodiscard]] Failure failure_with_rows() const {
     const int code = sqlite()->sqlite3_errcode(db_.get()) & 0xff;
-    Failure why = trouble();
+    Failure why = failure();
     if (code == SQLITE_CONSTRAINT || code == SQLITE_TOOBIG || code == SQLITE_MISMATCH ||
         (code == SQLITE_ERROR && run("SELECT 1 FROM ringside_state LIMIT 0"))) {
       why.text += "; " + std::string(rejection_remedy);
-      why.obstacle = state::Obstacle::rejected;
+      why.obstacle = keys::Obstacle::rejected;
     }
     return why;
   }
@@ -300,81 +346,42 @@ class File final : public Store {
     return sqlite()->sqlite3_exec(db_.get(), sql, nullptr, nullptr, nullptr) == SQLITE_OK;
   }
 
-  bool begin_writing() { return run(begin_, "BEGIN IMMEDIATE"); }
-  bool commit() { return run(commit_, "COMMIT"); }
-  // Compiles the statement on first use and caches it in `kept`.
-  bool run(Statement& kept, const char* sql) const {
-    sqlite3_stmt* const made = statement(kept, sql);
-    if (made == nullptr) return false;
-    sqlite()->sqlite3_step(made);
-    return sqlite()->sqlite3_reset(made) == SQLITE_OK;
-  }
-
-  sqlite3_stmt* statement(Statement& kept, const char* sql) const {
-    if (kept) return kept.get();
-    sqlite3_stmt* made = nullptr;
-    if (sqlite()->sqlite3_prepare_v3(db_.get(), sql, -1, SQLITE_PREPARE_PERSISTENT, &made, nullptr) !=
-        SQLITE_OK)
-      return nullptr;
-    kept.reset(made);
-    return made;
-  }
-
-  static void bind(sqlite3_stmt* statement, int place, std::string_view text) {
-    sqlite()->sqlite3_bind_text(statement, place, text.data(), static_cast<int>(text.size()), SQLITE_STATIC);
-  }
-  static std::string_view text(sqlite3_stmt* row, int column) {
-    const void* const bytes = sqlite()->sqlite3_column_blob(row, column);
-    const auto size = static_cast<std::size_t>(sqlite()->sqlite3_column_bytes(row, column));
-    return {static_cast<const char*>(bytes), bytes == nullptr ? 0 : size};
-  }
-
-  // version, value, type, expires, alarm
-  static Row row_of(sqlite3_stmt* row, int first) {
-    Row found;
-    found.version = {sqlite()->sqlite3_column_int64(row, first)};
-    if (sqlite()->sqlite3_column_type(row, first + 1) != SQLITE_NULL)
-      found.value = std::make_shared<const state::Value>(
-          state::Value{std::string(text(row, first + 1)), std::string(text(row, first + 2))});
-    found.expires = WallTime(Millis(sqlite()->sqlite3_column_int64(row, first + 3)));
-    found.alarm = WallTime(Millis(sqlite()->sqlite3_column_int64(row, first + 4)));
-    return found;
-  }
-
-  Answer<Row> read_one(std::string_view key) {
-    sqlite3_stmt* const query =
-        statement(read_, "SELECT version, value, type, expires, alarm FROM ringside_state WHERE key = ?1");
-    if (query == nullptr) return trouble();
-    const std::string encoded = key_text(key);
-    bind(query, 1, encoded);
-    const int step = sqlite()->sqlite3_step(query);
-    Row row;
-    if (step == SQLITE_ROW) row = row_of(query, 0);
-    sqlite()->sqlite3_reset(query);
-    if (step != SQLITE_ROW && step != SQLITE_DONE) return trouble();
-    return row;
-  }
-
-  Answer<std::vector<Written>> write_together(std::span<const state::Write> writes, WallTime now) {
-    std::vector<Written> results;
-    const auto hold = lock_->take(lock_timeout);
-    if (!hold) return locked_out();
-    if (!begin_writing()) return trouble();
-    for (const auto& each : writes) {
-      auto result = write_one(each, now);
-      if (!result) {
-        run("ROLLBACK");
-        return std::move(result).error();
-      }
-      results.push_back(std::move(*result));
-    }
-    if (commit()) return results;
-    auto why = trouble();
+  bool begin_writing() { return execute(cached("BEGIN IMMEDIATE")); }
+  bool commit() { return execute(cached("COMMIT")); }
+  Failure roll_back(Failure why) const {
     run("ROLLBACK");
     return why;
   }
 
-  Answer<Written> write_one(const state::Write& write, WallTime now) {
+  // Returns null on error.
+  Statement compile(const char* sql) const {
+    sqlite3_stmt* made = nullptr;
+    sqlite()->sqlite3_prepare_v3(db_.get(), sql, -1, SQLITE_PREPARE_PERSISTENT, &made, nullptr);
+    return Statement(made);
+  }
+
+  // Compiles the statement on first use and caches it. `sql` is a literal: its address is the key.
+  const Statement& cached(const char* sql) {
+    Statement& statement = statements_[sql];
+    if (!statement) statement = compile(sql);
+    return statement;
+  }
+
+  Answer<std::vector<Written>> write_together(std::span<const keys::Write> writes, WallTime now) override {
+    std::vector<Written> results;
+    const auto hold = lock_->take(lock_timeout);
+    if (!hold) return locked_out();
+    if (!begin_writing()) return failure();
+    for (const auto& each : writes) {
+      auto result = write_one(each, now);
+      if (!result) return roll_back(std::move(result).error());
+      results.push_back(std::move(*result));
+    }
+    if (!commit()) return roll_back(failure());
+    return results;
+  }
+
+  Answer<Written> write_one(const keys::Write& write, WallTime now) {
     constexpr const char* sql =
         R"(INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm)
            VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)
@@ -382,81 +389,37 @@ class File final : public Store {
            SET version = excluded.version, was = excluded.was, value = excluded.value,
                type = excluded.type, expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm
            WHERE ringside_state.version = excluded.was)";
-    sqlite3_stmt* const change = statement(write_, sql);
-    if (change == nullptr) return trouble();
+    const Statement& change = cached(sql);
+    if (!change) return failure();
     const std::string encoded = key_text(write.key);
-    const state::ValuePtr& value = write.row.value;
-    bind(change, 1, encoded);
-    sqlite()->sqlite3_bind_int64(change, 2, write.row.version.number);
-    sqlite()->sqlite3_bind_int64(change, 3, write.was.number);
-    if (value) {
-      sqlite()->sqlite3_bind_blob(change, 4, value->bytes.empty() ? "" : value->bytes.data(),
-                                  static_cast<int>(value->bytes.size()), SQLITE_STATIC);
-      bind(change, 5, value->type);
-    } else {
-      sqlite()->sqlite3_bind_null(change, 4);
-      bind(change, 5, "");
-    }
-    sqlite()->sqlite3_bind_int64(change, 6, millis(write.row.expires));
-    sqlite()->sqlite3_bind_int64(change, 7, millis(now));
-    sqlite()->sqlite3_bind_int64(change, 8, millis(write.row.alarm));
-    const int step = sqlite()->sqlite3_step(change);
-    sqlite()->sqlite3_reset(change);
-    if (step != SQLITE_DONE) return trouble_with_rows();
-    // RETURNING, which PostgreSQL needs, would make SQLite create a temporary table for each row.
-    if (sqlite()->sqlite3_changes(db_.get()) > 0) {
-      if (auto erased = write.erases ? erase_answers(encoded) : Answer<void>(); !erased)
-        return std::move(erased).error();
-      for (const auto& answer : write.answers)
-        if (!keep(encoded, *answer)) return trouble_with_rows();
-      return Written{.stored = true};
-    }
-    return Written{};
+    if (!execute(change, columns_of(write, encoded, now))) return failure_with_rows();
+    // Counts changed rows instead of using RETURNING, for which SQLite creates a temporary table each time.
+    if (sqlite()->sqlite3_changes(db_.get()) == 0) return Written{};
+    if (auto erased = write.erases ? erase_answers(encoded) : Answer<void>(); !erased)
+      return std::move(erased).error();
+    for (const auto& answer : write.answers)
+      if (!add_answer(encoded, *answer)) return failure_with_rows();
+    return Written{.stored = true};
   }
 
-  // key, id, answer, expires
-  static KeptFor kept_of(sqlite3_stmt* row) {
-    return {key_of(text(row, 0)),
-            std::make_shared<const state::KeptAnswer>(state::KeptAnswer{
-                state::parse_repeat_id(text(row, 1)).value_or(state::RepeatId{}), std::string(text(row, 2)),
-                WallTime(Millis(sqlite()->sqlite3_column_int64(row, 3)))})};
-  }
-
-  bool keep(const std::string& encoded, const state::KeptAnswer& answer) {
-    sqlite3_stmt* const add = statement(
-        keep_, "INSERT OR REPLACE INTO ringside_answers (id, key, answer, expires) VALUES (?1, ?2, ?3, ?4)");
-    if (add == nullptr) return false;
-    const std::string id = to_string(answer.id);
-    bind(add, 1, id);
-    bind(add, 2, encoded);
-    sqlite()->sqlite3_bind_blob(add, 3, answer.response.data(), static_cast<int>(answer.response.size()),
-                                SQLITE_STATIC);
-    sqlite()->sqlite3_bind_int64(add, 4, millis(answer.expires));
-    const int step = sqlite()->sqlite3_step(add);
-    sqlite()->sqlite3_reset(add);
-    return step == SQLITE_DONE;
+  bool add_answer(const std::string& encoded, const keys::StoredResponse& answer) {
+    return execute(
+        cached("INSERT OR REPLACE INTO ringside_answers (id, key, answer, expires) VALUES (?1, ?2, ?3, ?4)"),
+        {to_string(answer.id), encoded, Bytes{answer.response}, millis(answer.expires)});
   }
 
   Answer<void> erase_answers(const std::string& encoded) {
-    const auto step_for_key = [&](const std::string& sql) {
-      Statement once;
-      sqlite3_stmt* const each =
-          statement(once, (sql + " WHERE key = ?1 AND answer <> CAST(?2 AS BLOB)").c_str());
-      if (each == nullptr) return Answer<bool>(trouble_with_rows());
-      bind(each, 1, encoded);
-      bind(each, 2, state::erased_response);
-      const int step = sqlite()->sqlite3_step(each);
-      return step == SQLITE_DONE || step == SQLITE_ROW ? Answer<bool>(step == SQLITE_ROW)
-                                                       : Answer<bool>(trouble_with_rows());
-    };
-    if (auto erased = step_for_key("UPDATE ringside_answers SET answer = CAST(?2 AS BLOB)"); !erased)
-      return std::move(erased).error();
-    auto has_more =
-        step_for_key("SELECT 1 FROM ringside_answers");  // a trigger can skip rows without an error
-    if (!has_more) return std::move(has_more).error();
-    if (!*has_more) return {};
+    const std::array<Parameter, 2> parameters{encoded, Bytes{keys::erased_response}};
+    if (!execute(cached("UPDATE ringside_answers SET answer = ?2 WHERE key = ?1 AND answer <> ?2"),
+                 parameters))
+      return failure_with_rows();
+    bool has_more = false;  // a trigger can skip rows without an error
+    if (!execute(cached("SELECT 1 FROM ringside_answers WHERE key = ?1 AND answer <> ?2 LIMIT 1"), parameters,
+                 [&](const ResultRow&) { has_more = true; }))
+      return failure_with_rows();
+    if (!has_more) return {};
     return Failure{std::string(not_erased) + "; " + std::string(rejection_remedy), false,
-                   state::Obstacle::rejected};
+                   keys::Obstacle::rejected};
   }
 
   Answer<void> sweep(WallTime now) {
@@ -465,7 +428,7 @@ class File final : public Store {
            WHERE rowid IN (SELECT rowid FROM ringside_state
              WHERE expires > 0 AND expires < ?1 AND alarm = 0 LIMIT 1000))",
         now - tombstone_time);
-    if (!swept && swept.error().obstacle == state::Obstacle::none) return swept;
+    if (!swept && swept.error().obstacle == keys::Obstacle::none) return swept;
     auto answers = remove_all(
         R"(DELETE FROM ringside_answers
            WHERE rowid IN (SELECT rowid FROM ringside_answers
@@ -476,26 +439,22 @@ class File final : public Store {
 
   // Deletes in batches, so that other writers do not wait long for the lock.
   Answer<void> remove_all(const char* sql, WallTime before) {
-    Statement old;
-    sqlite3_stmt* const remove = statement(old, sql);
-    if (remove == nullptr) return trouble();
-    sqlite()->sqlite3_bind_int64(remove, 1, millis(before));
+    const Statement remove = compile(sql);
+    if (!remove) return failure();
     do {
       const auto hold = lock_->take(lock_timeout);
       if (!hold) return locked_out();
-      if (sqlite()->sqlite3_step(remove) != SQLITE_DONE) return trouble_with_rows();
-      sqlite()->sqlite3_reset(remove);
+      if (!execute(remove, {millis(before)})) return failure_with_rows();
     } while (sqlite()->sqlite3_changes(db_.get()) > 0);
     return {};
   }
 
   // Detects a table that an earlier version created without the alarm column.
   bool has_no_alarms() {
-    Statement about;
-    sqlite3_stmt* const query =
-        statement(about, "SELECT count(*), sum(name = 'alarm') FROM pragma_table_info('ringside_state')");
-    return query != nullptr && sqlite()->sqlite3_step(query) == SQLITE_ROW &&
-           sqlite()->sqlite3_column_int(query, 0) > 0 && sqlite()->sqlite3_column_int(query, 1) == 0;
+    bool is_missing = false;
+    execute(compile("SELECT count(*), sum(name = 'alarm') FROM pragma_table_info('ringside_state')"), {},
+            [&](const ResultRow& row) { is_missing = row.number(0) > 0 && row.number(1) == 0; });
+    return is_missing;
   }
 
   Answer<void> prepare_table() {
@@ -521,16 +480,14 @@ class File final : public Store {
         new_id() + "', " + std::to_string(format) + ", '" + options_.app +
         "' WHERE NOT EXISTS (SELECT 1 FROM ringside_store);"
         "COMMIT";
-    if (!run(made.c_str())) {
-      auto why = trouble();
-      run("ROLLBACK");
-      return why;
-    }
-    Statement about;
-    sqlite3_stmt* const query = statement(about, "SELECT id, format, app FROM ringside_store");
-    if (query == nullptr || sqlite()->sqlite3_step(query) != SQLITE_ROW) return trouble();
-    id_ = text(query, 0);
-    return check_tables(path_, sqlite()->sqlite3_column_int(query, 1), text(query, 2), options_.app);
+    if (!run(made.c_str())) return roll_back(failure());
+    std::optional<Answer<void>> checked;
+    execute(cached("SELECT id, format, app FROM ringside_store LIMIT 1"), {}, [&](const ResultRow& row) {
+      id_ = row.text(0);
+      checked = check_tables(path_, static_cast<int>(row.number(1)), row.text(2), options_.app);
+    });
+    if (!checked) return failure();
+    return *checked;
   }
 
   std::string path_;
@@ -539,17 +496,15 @@ class File final : public Store {
   std::vector<std::pair<std::string, ino_t>> files_;  // the database and its log, as they were opened
   std::unique_ptr<sqlite3, CloseDb> db_;
   // Declared after db_, so that the statements are finalized before the database is closed.
-  Statement begin_, commit_, read_, write_, list_, alarms_, answers_, keep_;
+  std::map<const char*, Statement> statements_;
   std::string id_;
   WallTime sweep_at_{}, files_checked_{};
 };
 
 }  // namespace
 
-Answer<std::unique_ptr<Store>> open_file(const std::string& path, const Options& options) {
-  auto file = std::make_unique<File>(path, options);
-  if (auto opened = file->open(); !opened) return std::move(opened).error();
-  return std::unique_ptr<Store>(std::move(file));
+std::unique_ptr<SqlStore> sqlite_store(const std::string& path, const Options& options) {
+  return std::make_unique<File>(path, options);
 }
 
 }  // namespace ringside::store

@@ -10,49 +10,102 @@
 #include "proto/http/message.hpp"
 
 namespace ringside::store {
-namespace {
 
-using state::Obstacle;
-using state::Written;
+using keys::Obstacle;
+using keys::Written;
 
-Answer<std::vector<Written>> write_apart(std::span<const state::Write> writes,
-                                         const WriteTogether& together) {
-  auto all = together(writes);
+keys::Row row_of(const ResultRow& row) {
+  keys::Row found{.version = {row.number(1)}, .value = nullptr, .expires = row.time(4), .alarm = row.time(5)};
+  if (!row.is_null(2))
+    found.value =
+        std::make_shared<const keys::Value>(keys::Value{std::string(row.text(2)), std::string(row.text(3))});
+  return found;
+}
+
+KeyedResponse response_of(const ResultRow& row) {
+  const auto id = keys::parse_repeat_id(row.text(1)).value_or(keys::RepeatId{});
+  keys::StoredResponse response{id, std::string(row.text(2)), row.time(3)};
+  return {key_of(row.text(0)), std::make_shared<const keys::StoredResponse>(std::move(response))};
+}
+
+std::array<Parameter, columns> columns_of(const keys::Write& write, std::string_view encoded_key,
+                                          WallTime now) {
+  const keys::Row& row = write.row;
+  const Bytes value = row.value ? Bytes{row.value->bytes} : Bytes{};
+  const std::string_view type = row.value ? std::string_view(row.value->type) : "";
+  return {encoded_key, row.version.number,  write.was.number, value,
+          type,        millis(row.expires), millis(now),      millis(row.alarm)};
+}
+
+Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_view after, int most,
+                                           WallTime now) {
+  constexpr const char* sql =
+      R"(SELECT key, version, value, type, expires, alarm FROM ringside_state
+         WHERE key > $1 AND key >= $2 AND key < $3 AND type <> $4
+           AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $5)))
+         ORDER BY key LIMIT $6)";
+  const std::string begin = key_text(prefix);
+  std::vector<Listed> found;
+  auto done = select("list", sql, {key_text(after), begin, begin + "\x7f", keys::own_type, millis(now), most},
+                     [&](const ResultRow& row) { found.push_back({key_of(row.text(0)), row_of(row)}); });
+  if (!done) return std::move(done).error();
+  return found;
+}
+
+Answer<std::vector<keys::Alarm>> SqlStore::alarms(const keys::Alarm& after, WallTime until, int most) {
+  constexpr const char* sql =
+      R"(SELECT key, alarm FROM ringside_state
+         WHERE alarm > 0 AND (alarm, key) > ($1, $2) AND alarm < $3 ORDER BY alarm, key LIMIT $4)";
+  std::vector<keys::Alarm> found;
+  auto done = select("alarms", sql, {millis(after.due), key_text(after.key), millis(until), most},
+                     [&](const ResultRow& row) { found.push_back({key_of(row.text(0)), row.time(1)}); });
+  if (!done) return std::move(done).error();
+  return found;
+}
+
+Answer<std::vector<KeyedResponse>> SqlStore::list_answers(keys::RepeatId after, int most, WallTime now) {
+  constexpr const char* sql =
+      R"(SELECT key, id, answer, expires FROM ringside_answers
+         WHERE id > $1 AND expires > $2 ORDER BY id LIMIT $3)";
+  std::vector<KeyedResponse> found;
+  auto done = select("", sql, {to_string(after), millis(now), most},
+                     [&](const ResultRow& row) { found.push_back(response_of(row)); });
+  if (!done) return std::move(done).error();
+  return found;
+}
+
+Written not_written(const Failure& failure) {
+  return {.obstacle = failure.obstacle, .cause = failure.text};
+}
+
+Answer<std::vector<Written>> SqlStore::write_apart(std::span<const keys::Write> writes, WallTime now) {
+  auto all = write_together(writes, now);
   if (all || all.error().obstacle == Obstacle::none) return all;
   if (writes.size() == 1) return std::vector{not_written(all.error())};
-  auto first = write_apart(writes.first(writes.size() / 2), together);
+  auto first = write_apart(writes.first(writes.size() / 2), now);
   if (!first) return first;
-  auto second = write_apart(writes.subspan(writes.size() / 2), together);
+  auto second = write_apart(writes.subspan(writes.size() / 2), now);
   if (!second) return second;
   std::ranges::move(*second, std::back_inserter(*first));
   return first;
 }
 
-}  // namespace
-
-Written not_written(const Failure& failure) {
-  Written result;
-  result.obstacle = failure.obstacle;
-  result.cause = failure.text;
-  return result;
-}
-
-Answer<std::vector<Written>> write_batch(Store& store, std::span<const state::Write> writes,
-                                         const WriteTogether& together) {
-  auto results = write_apart(writes, together);
+Answer<std::vector<Written>> SqlStore::write(std::span<const keys::Write> writes, WallTime now) {
+  if (auto ready = before_write(now); !ready) return std::move(ready).error();
+  auto results = write_apart(writes, now);
   if (!results) return results;
   std::vector<std::string_view> unwritten;
   for (std::size_t i = 0; i < writes.size(); ++i)
     if (!(*results)[i].stored) unwritten.push_back(writes[i].key);
   if (unwritten.empty()) return results;
-  auto rows = store.read(unwritten);
+  auto rows = read(unwritten);
   if (!rows) return std::move(rows).error();
   auto row = rows->begin();
   for (std::size_t i = 0; i < writes.size(); ++i) {
     Written& result = (*results)[i];
     if (result.stored) continue;
     result.now = std::move(*row++);
-    // A trigger has skipped the row. Treating that as a conflict would retry the request forever.
+    // An unchanged version means that a trigger skipped the row. As a conflict it would be retried forever.
     if (result.obstacle == Obstacle::none && result.now.version == writes[i].was) {
       result.obstacle = Obstacle::rejected;
       result.cause =
@@ -92,8 +145,10 @@ Answer<void> check_tables(const std::string& where, int its_format, std::string_
 
 Answer<std::unique_ptr<Store>> open(const Options& options) {
   constexpr std::string_view file = "file:";
-  if (options.where.starts_with(file)) return open_file(options.where.substr(file.size()), options);
-  return open_postgres(options.where, options);
+  auto store = options.where.starts_with(file) ? sqlite_store(options.where.substr(file.size()), options)
+                                               : postgres_store(options.where, options);
+  if (auto opened = store->open(); !opened) return std::move(opened).error();
+  return std::unique_ptr<Store>(std::move(store));
 }
 
 }  // namespace ringside::store

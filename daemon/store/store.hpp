@@ -1,17 +1,17 @@
 // Stores the state of keys in one table of a database that all ringsides of a cluster can reach. Two engines
 // use the same table and the same statement: an SQLite file for the ringsides of one machine, and PostgreSQL
 // or a compatible server for several machines. All functions may block, so they are called on dedicated
-// threads (worker/state/).
+// threads (key_service/store_threads.hpp).
 //
 //   ringside_state  key      text     percent-encoded where it is not plain ASCII (%XX)
-//                   version  bigint   state/row.hpp
+//                   version  bigint   keys/row.hpp
 //                   was      bigint   the version that it replaced
 //                   value    bytes    null: deleted
 //                   type     text     media type; empty: not said
 //                   expires  bigint   milliseconds since 1970; 0: never
-//                   changed  bigint   the same
-//                   alarm    bigint   the same: when the app gets a request for the key
-//   ringside_answers  id, key, answer, expires   stored responses (state::KeptAnswer); key index for erasure
+//                   changed  bigint   time of the last write, in milliseconds since 1970
+//                   alarm    bigint   when the app gets a request for the key; ms since 1970; 0: never
+//   ringside_answers  id, key, answer, expires   stored responses (keys::StoredResponse); key index for erasure
 //   ringside_store  id, format, app   one row: random store name, table version, and the app that owns it
 #pragma once
 
@@ -23,9 +23,7 @@
 
 #include "daemon/base/result.hpp"
 #include "daemon/base/time.hpp"
-#include "daemon/state/alarms.hpp"
-#include "daemon/state/row.hpp"
-#include "daemon/state/table.hpp"
+#include "daemon/keys/row.hpp"
 
 namespace ringside::store {
 
@@ -35,20 +33,20 @@ inline constexpr int format = 1;  // version of the table; a store with a later 
 struct Failure {
   std::string text;
   bool is_lasting = false;  // permanent error, such as a wrong password or a later format
-  state::Obstacle obstacle =
-      state::Obstacle::none;  // any other value: the store works, and only a row caused the failure
+  keys::Obstacle obstacle =
+      keys::Obstacle::none;  // any other value: the store works, and only a row caused the failure
 };
 template <class T>
 using Answer = Result<T, Failure>;
 
 struct Listed {
   std::string key;  // decoded
-  state::Row row;
+  keys::Row row;
 };
 
-struct KeptFor {
+struct KeyedResponse {
   std::string key;  // decoded
-  state::KeptAnswerPtr answer;
+  keys::StoredResponsePtr answer;
 };
 
 // One connection, for one thread.
@@ -57,23 +55,23 @@ class Store {
   virtual ~Store() = default;
 
   // Returns the rows of these keys, in the same order. A key without a row has version 0.
-  virtual Answer<std::vector<state::Row>> read(std::span<const std::string_view> keys) = 0;
+  virtual Answer<std::vector<keys::Row>> read(std::span<const std::string_view> keys) = 0;
   // Returns the stored responses to these requests, in the same order; null: none, or expired.
-  virtual Answer<std::vector<state::KeptAnswerPtr>> answers(std::span<const state::RepeatId>,
-                                                            WallTime now) = 0;
+  virtual Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::RepeatId>,
+                                                               WallTime now) = 0;
   // Writes the rows in one transaction; each succeeds or fails together with its stored responses. Keys must
   // be unique and ascending. After a Failure the commit result is unknown. A locked or rejected row is no
   // Failure: its result names the obstacle, and the other rows are written in several transactions.
-  virtual Answer<std::vector<state::Written>> write(std::span<const state::Write>, WallTime now) = 0;
+  virtual Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) = 0;
   // Returns up to `most` keys after `after` that have a value or an alarm, ordered by their encoded text.
   virtual Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                            WallTime now) = 0;
   // Returns up to `most` alarms after `after` that are due before `until`, ordered by time and encoded key.
-  virtual Answer<std::vector<state::Alarm>> alarms(const state::Alarm& after, WallTime until, int most) = 0;
+  virtual Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) = 0;
   // Returns up to `most` unexpired stored responses after `after`, ordered by id.
-  virtual Answer<std::vector<KeptFor>> list_answers(state::RepeatId after, int most, WallTime now) = 0;
+  virtual Answer<std::vector<KeyedResponse>> list_answers(keys::RepeatId after, int most, WallTime now) = 0;
   // Stores responses regardless of the rows of their keys. Each replaces an earlier one to the same request.
-  virtual Answer<void> add_answers(std::span<const KeptFor>) = 0;
+  virtual Answer<void> add_answers(std::span<const KeyedResponse>) = 0;
   // Periodic maintenance: syncs earlier writes to disk, and deletes expired responses and rows that have had
   // no value for a day. Returns the delay until the next call. Locked rows are left for that call. If the
   // database refuses to delete a row, the result is a Failure with an obstacle.
@@ -89,7 +87,7 @@ struct Options {
   Millis lock_wait{10};  // PostgreSQL: how long a write waits for a locked row; all other writes wait as long
 };
 
-// Creates the table if it does not exist.
+// Opens a store, and creates its tables if they do not exist.
 Answer<std::unique_ptr<Store>> open(const Options&);
 
 }  // namespace ringside::store

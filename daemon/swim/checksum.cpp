@@ -1,28 +1,27 @@
 #include "daemon/swim/checksum.hpp"
 
 #include <algorithm>
-#include <array>
-#include <charconv>
 #include <span>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/ring/hash.hpp"
 
 namespace ringside::swim {
 namespace {
 
-void append_number(std::string& text, std::int64_t number) {
-  std::array<char, 24> digits;
-  const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), number).ptr;
-  text.append(digits.data(), end);
+void append_sized(std::string& text, std::string_view part) {
+  const auto size = static_cast<std::uint32_t>(part.size());
+  for (const int shift : {24, 16, 8, 0}) text += static_cast<char>(static_cast<unsigned char>(size >> shift));
+  text += part;
 }
 
 void append_line(std::string& text, const ChecksumLine& line, bool with_labels) {
   text += line.address;
   text += to_string(line.standing.status);
-  append_number(text, line.standing.incarnation);
+  text += std::to_string(line.standing.incarnation);
   if (with_labels && line.standing.label_checksum != 0) {
     text += "#labels";
-    append_number(text, line.standing.label_checksum);
+    text += std::to_string(line.standing.label_checksum);
   }
   text += ';';
 }
@@ -54,41 +53,33 @@ std::string go_text(std::span<const ChecksumLine> lines) {
   }
   if (std::is_sorted(sorted.begin(), sorted.end())) return text;
   std::sort(sorted.begin(), sorted.end());
-  std::string ordered;
-  ordered.reserve(text.size());
-  for (const std::string_view line : sorted) {
-    ordered += line;
-    ordered += ';';
-  }
-  return ordered;
+  return joined(sorted, ";") + ";";
 }
 
 }  // namespace
 
+std::int32_t label_checksum(const ringpop::Labels& labels) {
+  std::uint32_t sum = 0;
+  std::string text;
+  for (const auto& [key, value] : labels) {
+    text.clear();
+    append_sized(text, key);
+    append_sized(text, value);
+    sum ^= ring::fingerprint32(text);
+  }
+  return static_cast<std::int32_t>(sum);
+}
+
 std::string checksum_text(std::vector<ChecksumLine> lines, ChecksumDialect dialect) {
   std::erase_if(lines,
                 [](const ChecksumLine& line) { return line.standing.status == ringpop::Status::tombstone; });
-  const auto by_address = [](const ChecksumLine& a, const ChecksumLine& b) { return a.address < b.address; };
-  if (!std::is_sorted(lines.begin(), lines.end(), by_address))
-    std::sort(lines.begin(), lines.end(), by_address);
-  switch (dialect) {
-    case ChecksumDialect::go: return go_text(lines);
-    case ChecksumDialect::node: return node_text(lines);
-  }
-  return {};
+  if (!std::ranges::is_sorted(lines, {}, &ChecksumLine::address))
+    std::ranges::sort(lines, {}, &ChecksumLine::address);
+  return dialect == ChecksumDialect::go ? go_text(lines) : node_text(lines);
 }
 
 std::uint32_t checksum_of(std::vector<ChecksumLine> lines, ChecksumDialect dialect) {
   return ring::fingerprint32(checksum_text(std::move(lines), dialect));
-}
-
-std::uint32_t membership_checksum(std::span<const MemberRow> members, ChecksumDialect dialect) {
-  std::vector<ChecksumLine> lines;
-  lines.reserve(members.size());
-  for (const MemberRow& row : members) {
-    lines.push_back({row.address, {row.status, row.incarnation, label_checksum(row.labels)}});
-  }
-  return checksum_of(std::move(lines), dialect);
 }
 
 }  // namespace ringside::swim

@@ -8,11 +8,11 @@ namespace ringside::swim {
 namespace {
 
 constexpr std::int64_t one = 65536;
-// one * 2^(-i/16)
+// Fixed-point decay factors: entry i is `one` * 2^(-i/16), what is left after i sixteenths of a half-life.
 constexpr std::array<std::int64_t, 16> decay{65536, 62757, 60097, 57549, 55109, 52773, 50535, 48393,
                                              46341, 44376, 42495, 40693, 38968, 37316, 35734, 34219};
-constexpr int steps = static_cast<int>(decay.size());  // in a half-life
-constexpr std::int64_t halvings_max = 32;              // the score is 0 after this many
+constexpr int steps = static_cast<int>(decay.size());  // decay steps in one half-life
+constexpr std::int64_t halvings_max = 32;              // the score is 0 after this many half-lives
 
 int after(int points, std::int64_t sixteenths) {
   const std::int64_t halvings = sixteenths / steps;
@@ -28,11 +28,6 @@ int DampScore::at(Instant now) const {
   return after(points_, (now - as_of_) * steps / std::max<Duration>(half_life_, Millis(1)));
 }
 
-void DampScore::add(Instant now, int points) {
-  points_ = std::min(at(now) + points, most);
-  as_of_ = now;
-}
-
 void DampScore::raise_to(Instant now, int points) {
   points_ = std::min(std::max(at(now), points), most);
   as_of_ = now;
@@ -41,7 +36,7 @@ void DampScore::raise_to(Instant now, int points) {
 Instant DampScore::falls_to(int points) const {
   std::int64_t sixteenths = 0;
   while (after(points_, sixteenths) > std::max(points, 0)) ++sixteenths;
-  // Rounded up: at() rounds down.
+  // Rounds up, because at() rounds the elapsed time down and must see the lower score at the returned time.
   const Duration wait =
       (std::max<Duration>(half_life_, Millis(1)) * sixteenths + Duration(steps - 1)) / steps;
   return as_of_ + wait;

@@ -9,9 +9,7 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <map>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -22,11 +20,11 @@ namespace ringside::swim {
 
 class DampScore {
  public:
-  static constexpr int penalty = 500;  // for one return; Ringpop's value
-  static constexpr int most = 10'000;  // Ringpop's value: no member is kept out for hours
+  static constexpr int penalty = 500;  // points added for each return to the ring; Ringpop's value
+  static constexpr int most = 10'000;  // highest score, as in Ringpop; no member is kept out for hours
 
   explicit DampScore(Millis half_life) : half_life_(half_life) {}
-  void add(Instant now, int points);
+  void add(Instant now, int points) { raise_to(now, at(now) + points); }
   void raise_to(Instant now, int points);  // never lowers the score
   [[nodiscard]] int at(Instant now) const;
   // The earliest time at which the score is at most `points`, to a sixteenth of the half-life.
@@ -38,7 +36,7 @@ class DampScore {
   Instant as_of_{};
 };
 
-// The scores of the other members, by name.
+// The flap scores of the other members, by name, as this node has counted them.
 class FlapMemory {
  public:
   FlapMemory(Millis half_life, std::size_t names_max) : half_life_(half_life), names_max_(names_max) {}
@@ -56,7 +54,7 @@ class FlapMemory {
 [[nodiscard]] int agreed_score(std::span<int> scores);
 
 // Whether one more member may be damped. Two other members must stay in the ring. The damped members must fit
-// in the share, but a nonzero share always allows one.
+// in `max_share_percent` of all members, but a nonzero share always allows one.
 [[nodiscard]] bool may_damp(std::size_t members, std::size_t damped, std::size_t others_in_ring,
                             int max_share_percent);
 

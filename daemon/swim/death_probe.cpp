@@ -3,14 +3,12 @@
 #include <algorithm>
 #include <cassert>
 
-#include "daemon/base/limits.hpp"
-
 namespace ringside::swim {
 namespace {
 
 constexpr int pings_max = 4;
 constexpr int refusals_alone = 2;
-// One firewall rule can separate two members, but hardly one member from three.
+// Two helpers must be refused too: a firewall rule may separate two members, but hardly one from three.
 constexpr int refused_helpers_wanted = 2;
 
 }  // namespace
@@ -27,7 +25,7 @@ DeathProbe::Next DeathProbe::on_ping(Instant now, PingResult result, bool alone)
   switch (result) {
     case PingResult::alive: return Next::alive;
     case PingResult::silent: return others;
-    case PingResult::lost:  // the next ping uses a fresh connection; a process that is ending breaks a few
+    case PingResult::lost:  // retry on a fresh connection; an exiting process may break several
       if (!again) return others;
       return pings_ == 1 ? Next::ping : pause(now, pings_ == 2 ? end_pause : refusal_pause);
     case PingResult::refused:
@@ -60,32 +58,6 @@ DeathProbe::Next DeathProbe::on_helper(HelperSays says) {
   // If all helpers are gone too, this node may be the last member or be cut off: no proof.
   const bool nobody_left = helpers_ == 0 && refused();
   return somebody_said_no_ || nobody_left ? Next::unreachable : Next::inconclusive;
-}
-
-DeathProbe* DeathProbes::start(const std::string& address, std::int64_t incarnation) {
-  if (probes_.size() >= limits::inquests) return nullptr;
-  const auto [at, is_new] = probes_.try_emplace(address, last_number_ + 1, incarnation);
-  if (!is_new) return nullptr;
-  ++last_number_;
-  return &at->second;
-}
-
-DeathProbe* DeathProbes::find(const std::string& address, std::uint64_t number) {
-  const auto at = probes_.find(address);
-  return at == probes_.end() || at->second.number() != number ? nullptr : &at->second;
-}
-
-Instant DeathProbes::next_ping() const {
-  Instant next = never;
-  for (const auto& [address, probe] : probes_) next = std::min(next, probe.next_ping());
-  return next;
-}
-
-std::vector<std::pair<std::string, std::uint64_t>> DeathProbes::due(Instant now) const {
-  std::vector<std::pair<std::string, std::uint64_t>> found;
-  for (const auto& [address, probe] : probes_)
-    if (probe.next_ping() <= now) found.emplace_back(address, probe.number());
-  return found;
 }
 
 }  // namespace ringside::swim

@@ -8,9 +8,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
-#include <string>
-#include <vector>
 
 #include "daemon/base/time.hpp"
 #include "daemon/swim/prober.hpp"
@@ -22,38 +19,38 @@ class DeathProbe {
   enum class PingResult : std::uint8_t {
     alive,
     refused,  // no process of this cluster listens there
-    lost,     // the connection broke; it may have been an old one
+    lost,     // the connection broke; no proof, since it may have been a stale connection
     silent,   // no valid answer in time
   };
   enum class Next : std::uint8_t {
-    wait,  // for other answers, or for next_ping()
+    wait,  // wait for more answers, or until next_ping()
     ping,
-    ask,  // helpers
+    ask,  // send ping-reqs to helpers
     // Verdicts
     alive,
     dead,
-    unreachable,  // suspect it
+    unreachable,  // declare the member suspect
     inconclusive,
   };
 
   // `incarnation`: the member's current incarnation. The result says nothing about a later one.
   DeathProbe(std::uint64_t number, std::int64_t incarnation) : number_(number), incarnation_(incarnation) {}
 
-  // `alone`: there are no helpers. Then two refusals, `refusal_pause` apart, are the proof.
+  // Returns the next step after a ping. Without helpers (`alone`), two refusals in a row prove the death.
   [[nodiscard]] Next on_ping(Instant now, PingResult result, bool alone);
   void ask(std::size_t helpers);  // records the number of ping-reqs sent; at least one
   [[nodiscard]] Next on_helper(HelperSays says);
   [[nodiscard]] Instant next_ping() const { return next_ping_; }  // `never` unless on_ping() said to wait
   void pinging() { next_ping_ = never; }
 
-  [[nodiscard]] std::uint64_t number() const { return number_; }  // identifies late answers
+  [[nodiscard]] std::uint64_t number() const { return number_; }  // tells this probe from earlier ones
   [[nodiscard]] std::int64_t incarnation() const { return incarnation_; }
-  [[nodiscard]] bool refused() const { return refusals_ > 0; }            // this node was refused
+  [[nodiscard]] bool refused() const { return refusals_ > 0; }            // a ping by this node was refused
   [[nodiscard]] int refused_helpers() const { return refused_helpers_; }  // helpers that were refused
   [[nodiscard]] int silent_helpers() const { return silent_helpers_; }
 
   static constexpr Duration refusal_pause = Millis(100);
-  static constexpr Duration end_pause = Millis(3);  // for a process that is ending
+  static constexpr Duration end_pause = Millis(3);  // lets an exiting process finish before the next ping
 
  private:
   [[nodiscard]] Next pause(Instant now, Duration);
@@ -63,25 +60,9 @@ class DeathProbe {
   Instant next_ping_ = never;
   int pings_ = 0, refusals_ = 0;
   std::size_t left_ = 0;  // helpers that have not answered
-  int helpers_ = 0;       // asked, without those that are gone themselves
+  int helpers_ = 0;       // helpers that were asked, minus those that turned out to be gone
   int refused_helpers_ = 0, silent_helpers_ = 0;
   bool somebody_said_no_ = false;
-};
-
-// The death probes in progress: at most one per member and limits::inquests in total.
-class DeathProbes {
- public:
-  // Returns nullptr if the member has one already or there are too many; then the rotation will probe it.
-  [[nodiscard]] DeathProbe* start(const std::string& address, std::int64_t incarnation);
-  [[nodiscard]] DeathProbe* find(const std::string& address, std::uint64_t number);
-  [[nodiscard]] bool contains(const std::string& address) const { return probes_.contains(address); }
-  void erase(const std::string& address) { probes_.erase(address); }
-  [[nodiscard]] Instant next_ping() const;
-  [[nodiscard]] std::vector<std::pair<std::string, std::uint64_t>> due(Instant now) const;  // address, number
-
- private:
-  std::map<std::string, DeathProbe> probes_;
-  std::uint64_t last_number_ = 0;
 };
 
 }  // namespace ringside::swim

@@ -5,7 +5,7 @@
 namespace ringside::swim {
 namespace {
 
-int ceil_log10(std::size_t number) {  // in integers: floats would differ between compilers
+int ceil_log10(std::size_t number) {  // avoids floats, whose results differ between compilers
   int digits = 0;
   for (std::size_t power = 1; power < number; power *= 10) ++digits;
   return digits;
@@ -35,30 +35,29 @@ std::vector<ringpop::Change> Dissemination::all() const {
 }
 
 void Dissemination::delivered(Mark mark) {
-  for (auto at = changes_.begin(); at != changes_.end();) {
-    const bool covered = at->second.serial <= mark.serial;
-    at = covered ? told_once_more(at) : std::next(at);
-  }
+  for (auto at = changes_.begin(); at != changes_.end();)
+    at = at->second.serial <= mark ? count_send(at) : std::next(at);
 }
 
-Dissemination::Told Dissemination::answer_to(std::string_view requester, std::int64_t requester_incarnation) {
-  Told told;
-  told.changes.reserve(changes_.size());
+Dissemination::Batch Dissemination::answer_to(std::string_view requester,
+                                              std::int64_t requester_incarnation) {
+  Batch batch;
+  batch.changes.reserve(changes_.size());
   for (auto at = changes_.begin(); at != changes_.end();) {
     const ringpop::Change& change = at->second.change;
     if (change.source == requester && change.source_incarnation == requester_incarnation) {
-      ++told.filtered;
+      ++batch.filtered;
       ++at;
     } else {
-      told.changes.push_back(change);
-      at = told_once_more(at);
+      batch.changes.push_back(change);
+      at = count_send(at);
     }
   }
-  return told;
+  return batch;
 }
 
-Dissemination::Changes::iterator Dissemination::told_once_more(Changes::iterator at) {
-  return ++at->second.told >= limit_ ? changes_.erase(at) : std::next(at);
+Dissemination::Changes::iterator Dissemination::count_send(Changes::iterator at) {
+  return ++at->second.sends >= limit_ ? changes_.erase(at) : std::next(at);
 }
 
 }  // namespace ringside::swim

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <algorithm>
-#include <cassert>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -19,29 +18,28 @@ namespace ringside::swim {
 
 class Dissemination {
  public:
-  // Covers all changes recorded so far. A later change that replaces one of them is not covered.
-  struct Mark {
-    std::uint64_t serial = 0;
-  };
+  // Identifies the changes recorded so far, for delivered(). It does not cover their later replacements.
+  using Mark = std::uint64_t;
 
-  // factor * ceil(log10(pingable + 1)); 0 without other members: then a change is sent once (spec D.1).
-  // Returns true if the limit has changed.
+  // Sets how often a change is sent: factor * ceil(log10(pingable + 1)). With no other members this is 0,
+  // and a change is sent once (spec D.1). Returns true if the limit has changed.
   bool set_limit(int factor, std::size_t pingable);
   void record(ringpop::Change change);  // replaces the recorded change of the same address
   void forget(std::string_view address);
 
-  // As sender of a ping or ping-req: all changes. They count as sent when the call has succeeded, so
+  // Returns all changes, for an outgoing ping or ping-req. They count as sent only after delivered(), so
   // unanswered calls do not count towards the limit.
   [[nodiscard]] std::vector<ringpop::Change> all() const;
-  [[nodiscard]] Mark mark() const { return {last_serial_}; }
+  [[nodiscard]] Mark mark() const { return last_serial_; }
   void delivered(Mark);
 
-  // As receiver: all changes except those that the requester declared itself. They count as sent (spec D.3).
-  struct Told {
+  // The changes for an answer: all but those that the requester declared. They count as sent (spec D.3).
+  struct Batch {
     std::vector<ringpop::Change> changes;
-    std::size_t filtered = 0;  // omitted changes that the requester declared
+    std::size_t filtered = 0;  // number of changes omitted because the requester declared them
+    bool full_sync = false;    // the caller has replaced the changes by the whole member list
   };
-  Told answer_to(std::string_view requester, std::int64_t requester_incarnation);
+  Batch answer_to(std::string_view requester, std::int64_t requester_incarnation);
 
   [[nodiscard]] std::size_t size() const { return changes_.size(); }
   [[nodiscard]] int limit() const { return limit_; }
@@ -50,10 +48,10 @@ class Dissemination {
   struct Recorded {
     ringpop::Change change;
     std::uint64_t serial;
-    int told = 0;
+    int sends = 0;
   };
   using Changes = std::map<std::string, Recorded, std::less<>>;  // by address
-  Changes::iterator told_once_more(Changes::iterator at);        // drops it at the limit; returns the next
+  Changes::iterator count_send(Changes::iterator at);  // erases a change at the limit; returns the next one
 
   Changes changes_;
   std::uint64_t last_serial_ = 0;
@@ -71,7 +69,7 @@ class UrgentGossip {
     if (due_ == never) due_ = std::max(now, quiet_until_);
   }
   [[nodiscard]] Instant next_deadline() const { return due_; }
-  void take(Instant now) {  // at next_deadline(): the changes are sent now
+  void take(Instant now) {  // call at next_deadline(), when the changes are sent
     due_ = never;
     quiet_until_ = now + period_;
   }
@@ -82,12 +80,11 @@ class UrgentGossip {
   Instant quiet_until_{};
 };
 
-// Limits whole member lists (decision 0049): those sent in answers to pings (full syncs, spec D.3) and those
-// fetched from peers (reverse ones, D.4).
+// Limits the whole member lists that are sent in answers to pings (full syncs, spec D.3; decision 0049).
 class FullSyncs {
  public:
-  // `at_once`: the burst size for sent lists, as when many members start together, and the limit of
-  // concurrent fetches. `pause`: the interval between two sent lists, per row of the list.
+  // `at_once`: the burst size for sent lists, as when many members start together. `pause`: the interval
+  // between two sent lists, per row of the list.
   FullSyncs(int at_once, Millis pause) : at_once_(at_once), pause_(pause) {}
 
   bool may_send(Instant now, std::size_t rows) {
@@ -97,20 +94,10 @@ class FullSyncs {
     paid_at_ = paid_at;
     return true;
   }
-  bool may_fetch() {  // true: end_fetch() has to follow
-    if (fetching_ >= at_once_) return false;
-    ++fetching_;
-    return true;
-  }
-  void end_fetch() {
-    assert(fetching_ > 0);
-    --fetching_;
-  }
 
  private:
   int at_once_;
   Millis pause_;
-  int fetching_ = 0;
   Instant paid_at_{};  // when the pauses for all lists sent so far are over
 };
 

@@ -3,18 +3,15 @@
 // members at the incarnation at which they are considered faulty. They refute with a higher one. Then the
 // lists are merged.
 //
-// Timing and comparison of lists are decided here; node_heal.cpp sends. Control thread only.
+// The timing is decided here; node_heal.cpp compares the lists and sends. Control thread only.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <optional>
-#include <set>
-#include <span>
-#include <string>
-#include <vector>
 
 #include "daemon/base/rng.hpp"
-#include "daemon/swim/membership.hpp"
+#include "daemon/swim/node_types.hpp"
 
 namespace ringside::swim {
 
@@ -23,15 +20,34 @@ namespace ringside::swim {
 // alive was most likely cut off itself. It checks every heal.lonely_period, and less often over time.
 class HealClock {
  public:
-  explicit HealClock(const Config& config);
+  explicit HealClock(const Config& config)
+      : period_(std::max(config.heal.period, Millis(1))),
+        lonely_period_(config.heal.lonely_period),
+        base_probability_(config.heal_base_probability) {}
   void start(Instant now) { next_ = now + period_; }
   [[nodiscard]] Instant next_deadline() const { return next_; }
-  // At next_deadline(): whether to check now. `members`: those that gossip, including this node.
-  bool take(Instant now, std::size_t members, Rng& rng);
-  void set_lonely(Instant now, bool lonely);
+  // Call at next_deadline(). Returns whether to check now. `members`: live members, including this node.
+  bool take(Instant now, std::size_t members, Rng& rng) {
+    if (lonely_since_) {
+      const Duration slower = (now - *lonely_since_) / 10;
+      next_ = now + std::clamp<Duration>(slower, lonely_period_, std::max(lonely_period_, period_));
+      return true;
+    }
+    next_ = now + period_;
+    const std::size_t of = std::max({std::size_t{1}, members, hosts_});
+    return rng.below(of) < static_cast<std::size_t>(std::max(base_probability_, 0));
+  }
+  void set_lonely(Instant now, bool lonely) {
+    if (next_ == never || lonely_period_ == Millis{} || lonely == lonely_since_.has_value()) return;
+    if (!lonely) return lonely_since_.reset();
+    lonely_since_ = now;
+    next_ = std::min(next_, now + lonely_period_);
+  }
   [[nodiscard]] bool lonely() const { return lonely_since_.has_value(); }
-  void repaired(Instant now);                            // members are about to refute: check again soon
-  void saw_hosts(std::size_t hosts) { hosts_ = hosts; }  // number of seeds
+  void repaired(Instant now) {  // accused members are about to refute, so the next check comes soon
+    if (lonely_since_) next_ = std::min<Instant>(next_, now + Millis(300));
+  }
+  void saw_hosts(std::size_t hosts) { hosts_ = hosts; }  // records the number of seeds
 
  private:
   Millis period_;
@@ -41,37 +57,5 @@ class HealClock {
   std::size_t hosts_ = 0;
   Instant next_ = never;
 };
-
-// One attempt: the targets that are still to be tried.
-class Heal {
- public:
-  // Targets are the hosts that are unknown, faulty or gone.
-  Heal(const Membership& members, std::span<const std::string> hosts, int failures_max, Rng& rng);
-  // Returns the next target; empty: the attempt is over.
-  [[nodiscard]] std::string take_target();
-  // The members that a reached target can ping itself need no attempt.
-  void reached(const std::string& target, std::span<const ringpop::Change> its_members);
-  void failed(std::string error);
-
-  [[nodiscard]] const std::vector<std::string>& targets_reached() const { return reached_; }
-  [[nodiscard]] std::size_t failures() const { return failures_; }
-  [[nodiscard]] const std::string& last_error() const { return last_error_; }
-
- private:
-  std::vector<std::string> targets_;  // taken from the back
-  std::vector<std::string> reached_;
-  std::size_t failures_ = 0;
-  std::size_t failures_max_;
-  std::string last_error_;
-};
-
-// The members that each side has to suspect before the two lists can be merged. The changes have no source:
-// gossip is not sent back to its source.
-struct Repair {
-  std::vector<ringpop::Change> for_us;
-  std::vector<ringpop::Change> for_them;
-  [[nodiscard]] bool needed() const { return !for_us.empty() || !for_them.empty(); }
-};
-[[nodiscard]] Repair repair(const Membership& ours, std::span<const ringpop::Change> theirs);
 
 }  // namespace ringside::swim

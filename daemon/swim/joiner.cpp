@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cassert>
-#include <iterator>
 
 namespace ringside::swim {
 namespace {
@@ -23,8 +22,8 @@ void Joiner::set_seeds(Instant now, std::string_view self, std::span<const std::
   if (!began_) began_ = now;
   std::vector<std::string> listed;
   for (const std::string& address : seeds) {
-    const bool twice = std::find(listed.begin(), listed.end(), address) != listed.end();
-    named_ourselves_ = named_ourselves_ || address == self;
+    const bool twice = std::ranges::count(listed, address) > 0;
+    results_.named_ourselves = results_.named_ourselves || address == self;
     if (address != self && !twice) listed.push_back(address);
   }
   if (active() && listed == listed_) return;
@@ -32,9 +31,9 @@ void Joiner::set_seeds(Instant now, std::string_view self, std::span<const std::
   std::vector<Seed> fresh;
   for (const std::string& address : listed) {
     const Seed* known = active() ? find(address) : nullptr;
-    const bool under_way = known != nullptr && known->state == SeedState::asked;
+    const bool in_flight = known != nullptr && known->state == SeedState::asked;
     fresh.push_back(
-        {address, host_of(address) == host_of(self), under_way ? SeedState::asked : SeedState::untried});
+        {address, host_of(address) == host_of(self), in_flight ? SeedState::asked : SeedState::untried});
   }
   seeds_ = std::move(fresh);
   listed_ = std::move(listed);
@@ -79,18 +78,14 @@ std::vector<std::string> Joiner::take_group(Rng& rng) {
     if (seed.state == SeedState::untried) untried.push_back(&seed);
   }
   rng.shuffle(std::span(untried));
-  std::vector<Seed*> pool;  // those on other hosts first
-  for (const bool same_host : {false, true}) {
-    std::copy_if(untried.begin(), untried.end(), std::back_inserter(pool),
-                 [&](const Seed* seed) { return seed->same_host == same_host; });
-  }
   const auto most = static_cast<std::size_t>((wanted() - count(SeedState::joined)) * parallelism_);
-  if (pool.size() > most) pool.resize(most);
-
   std::vector<std::string> group;
-  for (Seed* seed : pool) {
-    seed->state = SeedState::asked;
-    group.push_back(seed->address);
+  for (const bool same_host : {false, true}) {  // seeds on other hosts are asked first
+    for (Seed* seed : untried) {
+      if (seed->same_host != same_host || group.size() == most) continue;
+      seed->state = SeedState::asked;
+      group.push_back(seed->address);
+    }
   }
   assert(!group.empty());
   phase_ = Phase::asking;
@@ -102,14 +97,14 @@ Joiner::Step Joiner::on_answer(Instant now, Rng& rng, std::string_view address, 
   Seed* seed = find(address);
   if (phase_ != Phase::asking || seed == nullptr || seed->state != SeedState::asked) return {};
   seed->state = error.empty() ? SeedState::joined : SeedState::failed;
-  turned_away_ = turned_away || (turned_away_ && !error.empty());
-  if (!error.empty()) last_error_ = std::move(error);
+  results_.turned_away = turned_away || (results_.turned_away && !error.empty());
+  if (!error.empty()) results_.last_error = std::move(error);
   return group_moved_on(now, rng);
 }
 
 Joiner::Step Joiner::on_own_address(Instant now, Rng& rng, std::string_view address) {
   if (phase_ != Phase::asking) return {};
-  named_ourselves_ = true;
+  results_.named_ourselves = true;
   std::erase_if(seeds_, [&](const Seed& seed) { return seed.address == address; });
   return group_moved_on(now, rng);
 }
@@ -117,14 +112,14 @@ Joiner::Step Joiner::on_own_address(Instant now, Rng& rng, std::string_view addr
 Joiner::Step Joiner::group_moved_on(Instant now, Rng& rng) {
   Step step;
   step.joined = count(SeedState::joined);
-  step.complete = step.joined >= wanted();  // also without any seed left: this node is alone
+  step.complete = step.joined >= wanted();  // also true if no seed is left: this node is alone
   if (!step.complete && count(SeedState::asked) > 0) return step;
 
   const bool round_over = count(SeedState::untried) == 0;
   if (step.complete || round_over) {
     ++rounds_;
     const int failed = count(SeedState::failed);
-    step.round = JoinRound{step.joined + failed, step.joined, failed, failed > 0 ? last_error_ : ""};
+    step.round = JoinRound{step.joined + failed, step.joined, failed, failed > 0 ? results_.last_error : ""};
     step.complete = step.complete || step.joined > 0;
   }
   if (step.complete) {
@@ -135,7 +130,7 @@ Joiner::Step Joiner::group_moved_on(Instant now, Rng& rng) {
   return step;
 }
 
-// Spec E.4, as Go does it: each sleep lies between the last cap and the next, which is twice as high.
+// Backs off as ringpop-go does (spec E.4): the cap doubles, and the sleep lies between the old and new cap.
 void Joiner::back_off(Instant now, Rng& rng) {
   const Millis next_cap = backoff_cap_ == Millis(0) ? backoff_min_ : std::min(2 * backoff_cap_, backoff_max_);
   const auto spread = static_cast<std::uint64_t>((next_cap - backoff_cap_).count()) + 1;
@@ -147,8 +142,7 @@ void Joiner::back_off(Instant now, Rng& rng) {
 }
 
 int Joiner::count(SeedState state) const {
-  return static_cast<int>(
-      std::count_if(seeds_.begin(), seeds_.end(), [&](const Seed& seed) { return seed.state == state; }));
+  return static_cast<int>(std::ranges::count(seeds_, state, &Seed::state));
 }
 
 int Joiner::wanted() const {
@@ -156,8 +150,7 @@ int Joiner::wanted() const {
 }
 
 Joiner::Seed* Joiner::find(std::string_view address) {
-  const auto at =
-      std::find_if(seeds_.begin(), seeds_.end(), [&](const Seed& seed) { return seed.address == address; });
+  const auto at = std::ranges::find(seeds_, address, &Seed::address);
   return at == seeds_.end() ? nullptr : &*at;
 }
 

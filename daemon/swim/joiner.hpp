@@ -12,9 +12,15 @@
 
 #include "daemon/base/rng.hpp"
 #include "daemon/base/time.hpp"
-#include "daemon/swim/node.hpp"
+#include "daemon/swim/node_types.hpp"
 
 namespace ringside::swim {
+
+struct Joining {                 // what the seeds have answered so far
+  bool named_ourselves = false;  // one of the seeds is this node itself
+  bool turned_away = false;      // a seed has rejected this node, and no seed has answered since
+  std::string last_error;        // why the last failed seed failed: one sentence with its address
+};
 
 // Seeds are asked in parallel groups, those on other hosts first, with a back-off between groups, until
 // join_size of them have answered. Retries are unlimited. Unlike in Ringpop, the join also completes after a
@@ -26,18 +32,18 @@ class Joiner {
   // Starts the join, or continues it with another list. This node's own address is skipped. During a join,
   // the same list has no effect, and another list keeps only the calls in flight.
   void set_seeds(Instant now, std::string_view self, std::span<const std::string> seeds);
-  // Offers a peer that called this node between two rounds. The peer is alive, so it is asked at once.
+  // Adds a peer that called this node between two rounds as a seed. It is alive, so it is asked at once.
   void offer(Instant now, std::string_view self, std::string_view address, std::size_t seeds_max);
-  // Called when the members have become known in another way.
+  // Ends the join early, when this node has got a member list in another way.
   void stop() { phase_ = Phase::idle; }
   [[nodiscard]] bool was_offered(std::string_view address) const;
 
   [[nodiscard]] bool active() const { return phase_ != Phase::idle; }
   [[nodiscard]] Instant next_deadline() const { return phase_ == Phase::waiting ? next_group_ : never; }
-  std::vector<std::string> take_group(Rng& rng);  // at next_deadline()
+  std::vector<std::string> take_group(Rng& rng);  // call at next_deadline(); returns the seeds to ask now
 
   struct Step {
-    std::optional<JoinRound> round;  // a round has ended
+    std::optional<JoinRound> round;  // set if a round over the seeds has ended
     bool complete = false;
     int joined = 0;
   };
@@ -47,14 +53,9 @@ class Joiner {
   // The seed is this member itself under another address: it is removed from the list.
   Step on_own_address(Instant now, Rng& rng, std::string_view seed);
 
-  [[nodiscard]] std::optional<Instant> began() const { return began_; }  // of the first set_seeds()
+  [[nodiscard]] std::optional<Instant> began() const { return began_; }  // time of the first set_seeds()
   [[nodiscard]] int rounds() const { return rounds_; }                   // completed rounds
-  [[nodiscard]] bool named_ourselves() const { return named_ourselves_; }
-  [[nodiscard]] const std::string& last_error() const {
-    return last_error_;
-  }  // one sentence with the address
-  // Whether a seed rejected this node and no seed has answered since.
-  [[nodiscard]] bool was_turned_away() const { return turned_away_; }
+  [[nodiscard]] const Joining& results() const { return results_; }
 
  private:
   enum class Phase : std::uint8_t { idle, waiting, asking };
@@ -80,8 +81,7 @@ class Joiner {
   std::vector<Seed> seeds_;          // listed_ and the offered peers
   Instant next_group_ = never;
   Millis backoff_cap_{0};
-  std::string last_error_;
-  bool named_ourselves_ = false, turned_away_ = false;
+  Joining results_;
 };
 
 // Schedules the fetches of whole member lists after a join (decision 0049). The node's list is as old as its
@@ -92,25 +92,25 @@ class CatchUp {
  public:
   CatchUp(bool enabled, Duration period) : enabled_(enabled), left_(enabled ? 8 : 0), period_(period) {}
 
-  void start(Instant now) {  // the join is complete
+  void start(Instant now) {  // call when the join is complete
     ends_at_ = now + 50 * period_;
     grew(now);
   }
-  void grew(Instant now) {  // there is a new member
+  void grew(Instant now) {  // call when the list has got a new member
     calm_since_ = now;
     if (now < ends_at_ && left_ > 0) plan(now);
   }
-  void differs(Instant now) {  // a peer has another checksum
+  void differs(Instant now) {  // call when a peer reports a different checksum
     if (enabled_ && now < ends_at_ && now - calm_since_ >= 5 * period_) plan(now);
   }
   [[nodiscard]] Instant next_deadline() const { return next_; }
-  void take() {  // at next_deadline(): a peer is asked now
+  void take() {  // call at next_deadline(), when a peer is asked for its list
     calm_since_ = next_;
     next_ = never;
     --left_;
   }
 
-  std::string last_peer;  // the last peer asked; two members' lists vouch for a new member (newcomers.hpp)
+  std::string last_peer;  // not asked twice in a row: a new member needs two vouchers (newcomers.hpp)
 
  private:
   void plan(Instant now) {

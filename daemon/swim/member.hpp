@@ -14,13 +14,13 @@ namespace ringside::swim {
 
 struct Member {
   ringpop::Status status = ringpop::Status::alive;
-  std::int32_t label_checksum = 0;  // of `labels`; every change is compared by it
+  std::int32_t label_checksum = 0;  // cached checksum of `labels`; incoming changes are compared with it
   std::int64_t incarnation = 0;
   ringpop::Labels labels;
   bool unverified = false;       // known by gossip only, not reached yet (newcomers.hpp)
   bool holds_place = false;      // dead, but in the ring until its successor with the same name is reached
-  std::uint32_t rtt_micros = 0;  // of direct pings, smoothed; 0: none was answered yet
-  bool has_served = false;       // it has been in the ring
+  std::uint32_t rtt_micros = 0;  // smoothed round-trip time of direct pings; 0: none was answered yet
+  bool has_served = false;       // the member is or has been in the ring
 };
 
 [[nodiscard]] inline Standing standing(const Member& member) {
@@ -78,7 +78,7 @@ inline constexpr const char* weight_label = "__weight";
   return weight && *weight >= 1 && *weight <= limits::weight ? static_cast<int>(*weight) : 1;
 }
 
-// The identity label, else the address (spec C.7).
+// Returns the member's name: its identity label, or its address if it has no such label (spec C.7).
 [[nodiscard]] inline std::string_view name_of(std::string_view address, const ringpop::Labels& labels) {
   const std::string_view identity = label_of(labels, ringpop::identity_label);
   return identity.empty() ? address : identity;

@@ -1,8 +1,5 @@
 #include "daemon/swim/membership.hpp"
 
-#include <algorithm>
-#include <cassert>
-
 #include "daemon/base/address.hpp"
 #include "daemon/base/network.hpp"
 #include "daemon/swim/checksum.hpp"
@@ -67,9 +64,12 @@ Applied Membership::apply(std::span<const ringpop::Change> changes, std::int64_t
 }
 
 bool Membership::may_enter(const ringpop::Change& change, bool too_many, ChangesRefused& refused) const {
+  // Dead members are kept so that old gossip does not bring them back, but they must not keep live ones out.
+  const std::size_t room =
+      members_max_ - (lives(change.status, change.labels) ? 0 : members_max_ / live_share);
   if (!dialable(change.address)) {
     ++refused.bad_address;
-  } else if (rows_.size() >= room_for(change)) {
+  } else if (rows_.size() >= room) {
     ++refused.above_cap;
   } else if (too_many) {
     ++refused.too_many_new;
@@ -80,9 +80,11 @@ bool Membership::may_enter(const ringpop::Change& change, bool too_many, Changes
   return false;
 }
 
-// Dead members are kept so that old gossip does not bring them back, but they must not keep live ones out.
-std::size_t Membership::room_for(const ringpop::Change& change) const {
-  return members_max_ - (lives(change.status, change.labels) ? 0 : members_max_ / live_share);
+void Membership::count(const Member& member, int sign) {
+  const auto step = static_cast<std::size_t>(sign);
+  if (reachable(member.status)) pingable_count_ += step;
+  if (lives(member.status, member.labels)) living_count_ += step;
+  if (member.status == ringpop::Status::faulty) faulty_count_ += step;
 }
 
 std::vector<std::string> Membership::in_the_way_of(std::span<const ringpop::Change> changes) const {
@@ -92,7 +94,7 @@ std::vector<std::string> Membership::in_the_way_of(std::span<const ringpop::Chan
   if (rows_.size() + changes.size() <= members_max_) return {};
   const auto newcomers = static_cast<std::size_t>(std::ranges::count_if(changes, is_newcomer));
   const std::size_t room = members_max_ - std::min(members_max_, rows_.size());
-  std::vector<std::pair<int, std::string>> dead;  // the least important first
+  std::vector<std::pair<int, std::string>> dead;  // (rank, address); the lowest rank is removed first
   for (const auto& [address, member] : rows_) {
     if (lives(member.status, member.labels) || member.status == ringpop::Status::leave || &member == me_ ||
         member.holds_place)
@@ -113,10 +115,8 @@ void Membership::write(const ringpop::Change& change, const Standing& incoming, 
   const bool is_new = known == nullptr;
   auto& [address, row] = is_new ? rows_.add(change.address) : *known;
   if (is_new) row.unverified = !is_vouched(change, newcomers);
-  const bool was_in = !is_new && reachable(row.status);
+  if (!is_new) count(row, -1);
   const bool is_in = reachable(change.status);
-  const bool was_faulty = !is_new && row.status == ringpop::Status::faulty;
-  const bool lived = !is_new && lives(row.status, row.labels);
   const bool was_in_ring = !is_new && in_ring(row);
   const bool moves_points = name_of(address, row.labels) != name_of(address, change.labels) ||
                             weight_of(row.labels) != weight_of(change.labels);
@@ -138,13 +138,8 @@ void Membership::write(const ringpop::Change& change, const Standing& incoming, 
          .has_served = row.has_served || is_in};
   applied.updates.back().says_unreachable = !was_unreachable && says_unreachable(row);
 
-  pingable_count_ += is_in ? 1 : 0;
-  pingable_count_ -= was_in ? 1 : 0;
-  living_count_ += lives(row.status, row.labels) ? 1 : 0;
-  living_count_ -= lived ? 1 : 0;
-  faulty_count_ += row.status == ringpop::Status::faulty ? 1 : 0;
-  faulty_count_ -= was_faulty ? 1 : 0;
-  if (row.unverified) return;  // it is not in the ring
+  count(row, 1);
+  if (row.unverified) return;  // an unverified member is not in the ring, so the ring is unchanged
   if (was_in_ring != is_in || (is_in && moves_points)) {
     applied.ring_changed = true;
   } else if (is_in && raised && shares_its_name(address, name_of(address, row.labels))) {
@@ -165,10 +160,8 @@ bool Membership::set_self(ringpop::Status status, std::int64_t incarnation, cons
   const bool ring_changed = reachable(me_->status) != reachable(status) || moves_points ||
                             shares_its_name(self_, name_of(self_, me_->labels));
   me_->status = status;
-  if (me_->labels != labels) {
-    me_->labels = labels;
-    me_->label_checksum = label_checksum(labels);
-  }
+  me_->labels = labels;
+  me_->label_checksum = label_checksum(labels);
   me_->incarnation = incarnation;
   cache_.reset();
   return ring_changed;
@@ -177,9 +170,9 @@ bool Membership::set_self(ringpop::Status status, std::int64_t incarnation, cons
 void Membership::move_self(const std::string& address, std::int64_t incarnation) {
   assert(incarnation > me_->incarnation && find(address) == nullptr);
   const Member present = *me_;
-  // At one incarnation `leave` wins over `faulty`, and would stay.
+  // An old row with status `leave` becomes a tombstone: at the same incarnation, `faulty` would lose.
   me_->status = reachable(present.status) ? ringpop::Status::faulty : ringpop::Status::tombstone;
-  faulty_count_ += me_->status == ringpop::Status::faulty ? 1 : 0;
+  count(*me_, 1);
   me_ = &rows_.add(address).member;
   *me_ = present;
   me_->incarnation = incarnation;
@@ -224,10 +217,7 @@ void Membership::measured(std::string_view address, Duration took) {
 void Membership::evict(std::string_view address) {
   Rows::Row* const row = rows_.find(address);
   assert(row != nullptr && address != self_);
-  const Member& member = row->member;
-  pingable_count_ -= reachable(member.status) ? 1 : 0;
-  living_count_ -= lives(member.status, member.labels) ? 1 : 0;
-  faulty_count_ -= member.status == ringpop::Status::faulty ? 1 : 0;
+  count(row->member, -1);
   rows_.remove(*row);
   cache_.reset();
 }

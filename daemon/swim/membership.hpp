@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "daemon/swim/member.hpp"
-#include "daemon/swim/node.hpp"
+#include "daemon/swim/node_types.hpp"
 
 namespace ringside::swim {
 
@@ -35,7 +35,7 @@ class Rows {
     const auto at = index_.find(address);
     return at == index_.end() ? nullptr : at->second;
   }
-  // No row may have this address.
+  // Adds an empty row and returns it. The address must not be in the list yet.
   Row& add(std::string address) {
     assert(find(address) == nullptr);
     const auto place = std::ranges::lower_bound(order_, address, {}, address_of);
@@ -66,11 +66,11 @@ class Rows {
 // a second member.
 [[nodiscard]] bool dialable(std::string_view address);
 
-struct Update {  // one change that won; `change` points into the batch
+struct Update {  // a change that apply() has accepted; `change` points into the batch
   const ringpop::Change* change;
   std::optional<ringpop::Status> before;  // empty: the member is new
   bool returned = false;                  // back in the ring after an involuntary absence
-  bool says_unreachable = false;          // newly reports itself unreachable
+  bool says_unreachable = false;          // the member has just begun to report itself unreachable
 };
 
 struct Applied {
@@ -79,7 +79,7 @@ struct Applied {
   bool ring_changed = false;
   // The highest incarnation of a wrong change about this node; refute with a higher one (spec C.4).
   std::optional<std::int64_t> refute_above;
-  bool called_faulty = false, called_alive = false;  // what these changes claimed about this node
+  bool called_faulty = false, called_alive = false;  // what the wrong changes said about this node
   ChangesRefused refused;
 };
 
@@ -102,7 +102,7 @@ class Membership {
                 Newcomers newcomers = Newcomers::vouched);
   // Marks the unverified member as reached. Returns whether the ring changed.
   bool verify(std::string_view address);
-  // The dead member keeps its place in the ring until give_up_places() with its name (Unverified).
+  // Keeps a dead member in the ring until give_up_places() is called with its name (see class Unverified).
   void hold_place(std::string_view address);
   bool give_up_places(std::string_view name);  // returns whether the ring changed
   // Records the round-trip time of a ping. Ignores an unknown address.
@@ -121,7 +121,8 @@ class Membership {
   [[nodiscard]] const Rows& rows() const { return rows_; }
   [[nodiscard]] const Member* find(std::string_view address) const;
   [[nodiscard]] bool pingable(std::string_view address) const;  // reachable and not this node
-  [[nodiscard]] std::vector<const std::string*> pingable_but(std::string_view address) const;  // the others
+  // Returns the addresses of all pingable members except `address`.
+  [[nodiscard]] std::vector<const std::string*> pingable_but(std::string_view address) const;
   [[nodiscard]] std::size_t pingable_count() const { return pingable_count_; }
   // The number of other members that gossip: in the ring, or out of it because their app is down.
   [[nodiscard]] std::size_t living_count() const { return living_count_; }
@@ -136,14 +137,14 @@ class Membership {
 
  private:
   [[nodiscard]] bool may_enter(const ringpop::Change& change, bool too_many, ChangesRefused& refused) const;
-  [[nodiscard]] std::size_t room_for(const ringpop::Change& change) const;
+  void count(const Member& member, int sign);  // adds another member to the counts (1) or removes it (-1)
   void write(const ringpop::Change& change, const Standing& incoming, Newcomers newcomers, Applied& applied);
   [[nodiscard]] bool shares_its_name(std::string_view address, std::string_view name) const;
 
   std::string self_;
   std::size_t members_max_;
   Rows rows_;
-  Member* me_;  // into rows_
+  Member* me_;  // this node's row; points into rows_
   std::size_t pingable_count_ = 0;
   std::size_t living_count_ = 0;
   std::size_t faulty_count_ = 0;

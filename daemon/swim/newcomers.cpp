@@ -1,6 +1,5 @@
 #include "daemon/swim/newcomers.hpp"
 
-#include <algorithm>
 #include <cassert>
 #include <limits>
 
@@ -18,29 +17,22 @@ constexpr Duration next_list_time = 400ms;  // new members ask for lists every 3
 
 }  // namespace
 
-NewcomerQuota::NewcomerQuota(int per_minute)
-    : per_minute_(static_cast<std::size_t>(std::max(per_minute, 0))) {}
-
 std::size_t NewcomerQuota::left(Instant now, std::string_view sender) const {
   if (per_minute_ == 0) return std::numeric_limits<std::size_t>::max();
   const auto at = minutes_.find(sender);
   if (at == minutes_.end()) return full(now) ? 0 : per_minute_;
-  return over(at->second, now) ? per_minute_ : per_minute_ - std::min(at->second.taken, per_minute_);
+  return at->second.over(now) ? per_minute_ : per_minute_ - std::min(at->second.taken, per_minute_);
 }
 
 void NewcomerQuota::take(Instant now, std::string_view sender, std::size_t newcomers) {
   if (per_minute_ == 0 || newcomers == 0) return;
-  std::erase_if(minutes_, [&](const auto& entry) { return over(entry.second, now); });
+  std::erase_if(minutes_, [&](const auto& entry) { return entry.second.over(now); });
   minutes_.try_emplace(std::string(sender), Minute{now, 0}).first->second.taken += newcomers;
-}
-
-bool NewcomerQuota::over(const Minute& minute, Instant now) {
-  return now - minute.began >= 1min;
 }
 
 bool NewcomerQuota::full(Instant now) const {
   return minutes_.size() >= limits::gossip_sources &&
-         std::ranges::none_of(minutes_, [&](const auto& entry) { return over(entry.second, now); });
+         std::ranges::none_of(minutes_, [&](const auto& entry) { return entry.second.over(now); });
 }
 
 void Unverified::add(Instant now, const std::string& address, bool vouched_soon) {
@@ -134,14 +126,11 @@ bool UntrustedReporters::must_soften(Instant now, const Membership& members,
   if (lasts_ == Millis(0) || change.address == members.self()) return false;
   if (change.status != Status::faulty && change.status != Status::tombstone) return false;
   const Member* accused = members.find(change.address);
-  return accused != nullptr && reachable(accused->status) && is_untrusted(now, members, change.source);
-}
-
-bool UntrustedReporters::is_untrusted(Instant now, const Membership& members, std::string_view source) const {
-  const Member* member = source == members.self() ? nullptr : members.find(source);
+  if (accused == nullptr || !reachable(accused->status)) return false;
+  const Member* member = change.source == members.self() ? nullptr : members.find(change.source);
   if (member == nullptr) return false;
   if (member->status != Status::alive && member->status != Status::leave) return true;
-  const auto at = until_.find(source);
+  const auto at = until_.find(change.source);
   return at != until_.end() && now < at->second;
 }
 

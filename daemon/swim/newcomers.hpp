@@ -2,6 +2,7 @@
 // exist, or report healthy members as dead. Control thread only.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <map>
 #include <optional>
@@ -21,7 +22,8 @@ namespace ringside::swim {
 // are also reported by others. Whole lists (joins, full syncs) do not count.
 class NewcomerQuota {
  public:
-  explicit NewcomerQuota(int per_minute);  // 0: no limit
+  // A `per_minute` of 0 means no limit.
+  explicit NewcomerQuota(int per_minute) : per_minute_(static_cast<std::size_t>(std::max(per_minute, 0))) {}
   [[nodiscard]] std::size_t left(Instant now, std::string_view sender) const;
   void take(Instant now, std::string_view sender, std::size_t newcomers);
 
@@ -29,9 +31,9 @@ class NewcomerQuota {
   struct Minute {
     Instant began;
     std::size_t taken;
+    [[nodiscard]] bool over(Instant now) const { return now - began >= std::chrono::minutes(1); }
   };
-  [[nodiscard]] static bool over(const Minute& minute, Instant now);
-  [[nodiscard]] bool full(Instant now) const;  // forged senders must not get a quota each
+  [[nodiscard]] bool full(Instant now) const;  // too many senders; forged ones must not get a quota each
 
   std::size_t per_minute_;
   std::map<std::string, Minute, std::less<>> minutes_;
@@ -47,23 +49,23 @@ class NewcomerQuota {
 // ping to its successor has ended.
 class Unverified {
  public:
-  explicit Unverified(std::size_t at_once) : at_once_(at_once) {}  // concurrent pings
+  explicit Unverified(std::size_t at_once) : at_once_(at_once) {}  // the most concurrent pings
 
-  // `vouched_soon`: the next list may make the ping unnecessary, so the ping is delayed.
+  // Schedules a ping to a new member. `vouched_soon` delays it, since the next list may make it unnecessary.
   void add(Instant now, const std::string& address, bool vouched_soon = false);
   // Records that the list of `sender` marks the member as reached. Returns true if another member's list did.
   [[nodiscard]] bool vouched(std::string_view address, std::string_view sender);
   // Returns the next member to ping now. Call it until it returns nullopt.
   [[nodiscard]] std::optional<std::string> take(Instant now);
   void failed(Instant now, std::string_view address);  // the ping after take() has failed
-  bool remove(Instant now, std::string_view address);  // returns whether it was present
+  bool remove(Instant now, std::string_view address);  // returns whether the member was present
 
   // Records that a dead member with this name keeps its place in the ring for this successor.
   void set_place(std::string_view successor, std::string name);
-  [[nodiscard]] std::string take_place(std::string_view successor);  // returns the name; empty: there is none
+  [[nodiscard]] std::string take_place(std::string_view successor);  // takes set_place()'s name, or ""
 
   [[nodiscard]] Instant next_deadline() const;
-  [[nodiscard]] bool is_promising(std::string_view address) const;  // no ping to it has failed yet
+  [[nodiscard]] bool is_promising(std::string_view address) const;  // no ping to the member has failed yet
   [[nodiscard]] bool contains(std::string_view address) const { return entries_.contains(address); }
   [[nodiscard]] std::size_t size() const { return entries_.size(); }
 
@@ -72,14 +74,14 @@ class Unverified {
     Instant next{};
     Duration pause{};
     bool pinging = false;
-    std::string voucher{};   // the first sender of a list that contains it
-    std::string place_of{};  // the name whose dead member keeps its place
+    std::string voucher{};   // the first member whose list marked this one as reached
+    std::string place_of{};  // name of the dead predecessor that stays in the ring meanwhile
   };
   void end_ping(Instant now, Entry& entry);
 
   std::size_t at_once_;
   std::map<std::string, Entry, std::less<>> entries_;
-  std::set<std::pair<Instant, std::string>> due_;  // without those that are being pinged
+  std::set<std::pair<Instant, std::string>> due_;  // next ping times; omits members being pinged now
   Instant freed_{};  // when a ping slot last became free; nothing is due earlier
 };
 
@@ -89,16 +91,15 @@ class Unverified {
 // timeout to refute.
 class UntrustedReporters {
  public:
-  explicit UntrustedReporters(Millis lasts) : lasts_(lasts) {}  // after a return; 0: all reports are trusted
+  explicit UntrustedReporters(Millis lasts) : lasts_(lasts) {}  // distrust after a return; 0: trust all
 
   void returned(Instant now, const std::string& address);  // a suspect or faulty member is alive again
-  // Returns the changes with `suspect` for deaths that only untrusted members report; empty: there are none.
+  // Returns a copy in which deaths reported by untrusted members are `suspect`; empty if there are none.
   [[nodiscard]] std::vector<ringpop::Change> soften(Instant now, const Membership& members,
                                                     std::span<const ringpop::Change> changes) const;
 
  private:
   [[nodiscard]] bool must_soften(Instant now, const Membership& members, const ringpop::Change& change) const;
-  [[nodiscard]] bool is_untrusted(Instant now, const Membership& members, std::string_view source) const;
 
   Millis lasts_;
   std::map<std::string, Instant, std::less<>> until_;

@@ -7,115 +7,46 @@
 // A shell has to complete every Send exactly once by on_response (it times calls out at Send::deadline). It
 // can rely on this: every on_request is answered exactly once, at once or later; after on_deadline(now) the
 // next deadline is later than now.
+//
+// The functions are defined in node.cpp (inputs, commands, changes of the member list), node_probe.cpp,
+// node_death.cpp, node_serve.cpp, node_join.cpp, node_self.cpp (this node's row) and node_heal.cpp.
 #pragma once
 
-#include <memory>
+#include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
+#include <variant>
 #include <vector>
 
-#include "daemon/base/ids.hpp"
-#include "daemon/base/limits.hpp"
 #include "daemon/base/result.hpp"
-#include "daemon/base/rng.hpp"
-#include "daemon/base/time.hpp"
-#include "daemon/swim/notice.hpp"
-#include "daemon/swim/settings.hpp"
-#include "proto/ringpop/messages.hpp"
+#include "daemon/swim/checksum.hpp"
+#include "daemon/swim/damping.hpp"
+#include "daemon/swim/death_probe.hpp"
+#include "daemon/swim/dissemination.hpp"
+#include "daemon/swim/healer.hpp"
+#include "daemon/swim/joiner.hpp"
+#include "daemon/swim/local_health.hpp"
+#include "daemon/swim/membership.hpp"
+#include "daemon/swim/newcomers.hpp"
+#include "daemon/swim/own_reach.hpp"
+#include "daemon/swim/prober.hpp"
+#include "daemon/swim/transitions.hpp"
 
 namespace ringside::swim {
 
-// State of the app beside a member. Only members whose app is ready own keys.
-enum class App : std::uint8_t { ready, down, none };
+[[nodiscard]] inline std::int64_t micros(Duration time) {
+  return std::chrono::duration_cast<std::chrono::microseconds>(time).count();
+}
 
-struct Config : Settings {
-  std::string app = "ringside";  // name of the cluster; joins and pings with another name are refused
-  std::string name;            // identity label; empty: the ring hashes the address (ring.identity: address)
-  ringpop::Labels labels;      // the operator's labels, without internal ones
-  int weight = 1;              // times the ring's points; a weight other than 1 needs a name
-  App app_state = App::ready;  // at the start
-  std::string store{};         // names the store of the keys' state; empty: there is none
-  std::string actor_types{};   // of the app, in label format; empty: none
-  std::string app_life{};      // changes with each life of the app; empty: not gossiped
-  Millis join_timeout{1000};
-  int join_size = 3;  // answers wanted from a join round
-  int join_parallelism = 2;
-  Millis join_backoff_min{100};
-  Millis join_backoff_max{60 * 1000};
-  int full_syncs_max = limits::full_syncs;
-  std::size_t members_max = limits::members;
-  int heal_base_probability = 3;  // attempts to heal in a period, in the whole cluster
-  int heal_failures_max = 10;     // unreachable targets after which an attempt ends
-  int evict_ping_percent = 40;    // share of the members notified of a self-eviction
-  Millis app_pause{2000};         // minimum time between two status changes caused by the app
-  Millis left_ping_pause{10 *
-                         1000};  // between pings of a member that has left or is silent with status `leave`
-};
+// Ringpop's answer to a ping of another cluster.
+inline constexpr std::string_view other_cluster_message = "Pinged ringpop has a different app name";
 
-struct Send {
-  CallId call;
-  std::string to;  // address
-  ringpop::Request body;
-  Instant deadline;
-  // The name of the member that is known at that address. Any other member must reject the call with
-  // other_member_rejection (decision 0081). Empty: any member at the address may answer.
-  std::string addressee{};
-  bool is_from_join = false;  // `to` was given to join() and has not called this node
-};
-inline constexpr std::string_view other_member_rejection = "ringside.other-member";  // a Rejection's type
-struct Reply {
-  ReplyId to;
-  ringpop::Response body;
-};
-// A command with a ticket has ended.
-struct Done {
-  TicketId ticket;
-  std::vector<std::string> targets;  // of heal(): members of lost partitions that were reached
-  std::string error;                 // empty: success
-};
-struct Outbox {
-  std::vector<Send> sends;
-  std::vector<Reply> replies;
-  std::vector<Notice> notices;
-  std::vector<Measure> measures;
-  std::vector<Done> done;
-  void clear() {
-    sends.clear();
-    replies.clear();
-    notices.clear();
-    measures.clear();
-    done.clear();
-  }
-  [[nodiscard]] bool empty() const {
-    return sends.empty() && replies.empty() && notices.empty() && measures.empty() && done.empty();
-  }
-};
-
-// A member's row, as shown to users and used to build the ring.
-struct MemberRow {
-  std::string address;
-  std::string name;  // identity label, else the address
-  ringpop::Status status = ringpop::Status::alive;
-  std::int64_t incarnation = 0;
-  ringpop::Labels labels;    // as gossiped, internal ones included
-  App app = App::ready;      // by its label; no information if the member is faulty or has left
-  bool silent = false;       // has status `leave` and did not answer the last ping
-  bool damped = false;       // out of the ring for a while: flap damping
-  bool unreachable = false;  // out of the ring: it reports that no member can connect to it
-  bool unverified = false;   // not in this node's ring yet: known by gossip only
-  bool holds_place = false;  // dead, but in the ring until its successor has answered a ping
-  int weight = 1;            // times the ring's points
-  friend bool operator==(const MemberRow&, const MemberRow&) = default;
-};
-
-class Node {  // not thread-safe, no hidden inputs, never calls out
+class Node {  // not thread-safe; does no I/O, reads no clock and invokes no callbacks
  public:
   // `self` is this node's ipv4:port as peers dial it. The first incarnation is now.wall.
   Node(std::string self, Config config, Rng rng, Now now);
-  ~Node();
-  Node(Node&&) noexcept;
-  Node& operator=(Node&&) noexcept;
 
   // Joins through these addresses, skipping this node's own. Rounds repeat with a back-off until join_size of
   // them, or all, have answered. Another call replaces the list. With no other address the node is ready at
@@ -137,20 +68,20 @@ class Node {  // not thread-safe, no hidden inputs, never calls out
   // change within app_pause of the last one is delayed until the pause ends.
   void set_app(Now, App, Outbox&);
 
-  void set_app_life(Now, std::string life, Outbox&);      // Config::app_life
-  void set_store(Now, std::string store, Outbox&);        // Config::store
-  void set_actor_types(Now, std::string types, Outbox&);  // Config::actor_types
+  void set_app_life(Now, std::string life, Outbox&);      // sets Config::app_life
+  void set_store(Now, std::string store, Outbox&);        // sets Config::store
+  void set_actor_types(Now, std::string types, Outbox&);  // sets Config::actor_types
   // Replaces Config::labels and weight. A change is gossiped with a new incarnation.
   void set_words(Now, ringpop::Labels labels, int weight, Outbox&);
 
-  // Ringpop's /admin/* commands. A ticket comes back in Outbox::done, exactly once.
-  void stop_gossip();  // stops the protocol periods; peers are still answered and timers run
+  // Ringpop's /admin/* commands. A command with a TicketId reports its end in Outbox::done, exactly once.
+  void stop_gossip() { prober_.stop(); }  // no more protocol periods; peers are still answered and timers run
   void start_gossip(Now);
   // Runs one protocol period now, even when stopped. A period in progress is used instead.
   void tick(Now, TicketId, Outbox&);
   // Makes all faulty members tombstones (spec I.3). Returns how many.
   std::size_t reap(Now, Outbox&);
-  // Makes any other member a tombstone. If it is alive it will refute.
+  // Makes another member a tombstone, whatever its status. If that member is alive, it will refute.
   void evict(Now, const std::string& address, Outbox&);
   // Looks for members of lost partitions at these addresses and merges the lists (spec H). HealDue asks for
   // it from time to time. With a ticket it also joins a node whose seeds have not answered.
@@ -158,23 +89,19 @@ class Node {  // not thread-safe, no hidden inputs, never calls out
   // Declares this node faulty and notifies some of the members at once (spec I.2).
   void evict_self(Now, TicketId, Outbox&);
 
-  [[nodiscard]] Instant next_deadline() const;  // `never` when idle
-  [[nodiscard]] bool ready() const;             // join is complete; pings are answered
-  [[nodiscard]] bool first_round_done() const;  // one join round over all seeds has ended (or ready)
-  struct Joining {                              // results of the seeds so far
-    bool named_ourselves = false;               // one of them is this member itself
-    bool turned_away = false;                   // one rejects this node, and none has answered
-    std::string last_error;                     // of the last seed that failed, with its address
-  };
-  [[nodiscard]] Joining joining() const;
-  [[nodiscard]] const std::string& self() const;
-  [[nodiscard]] ringpop::Status status() const;  // of this node
-  [[nodiscard]] bool left() const;               // by leave()
-  // The live member that uses this node's name and for which this node left the ring; empty: none.
+  [[nodiscard]] Instant next_deadline() const;         // `never` when idle
+  [[nodiscard]] bool ready() const { return ready_; }  // join is complete; pings are answered
+  // Whether the node is ready, or at least one join round over all seeds has ended.
+  [[nodiscard]] bool first_round_done() const { return joiner_.rounds() > 0 || ready_; }
+  [[nodiscard]] Joining joining() const { return joiner_.results(); }
+  [[nodiscard]] const std::string& self() const { return members_.self(); }
+  [[nodiscard]] ringpop::Status status() const { return me().status; }  // this node's own status
+  [[nodiscard]] bool left() const { return own_.left; }                 // leave() was called
+  // If this node has left the ring because a live member has the same name, returns that member; else empty.
   [[nodiscard]] std::string yielded_to() const;
-  [[nodiscard]] std::int64_t incarnation() const;
+  [[nodiscard]] std::int64_t incarnation() const { return me().incarnation; }
   [[nodiscard]] std::vector<MemberRow> members() const;  // sorted by address, including this node
-  [[nodiscard]] std::size_t member_count() const;
+  [[nodiscard]] std::size_t member_count() const { return members_.rows().size(); }
   // Whether the member owns keys in this node's ring. If several share a name, ring_servers() picks one.
   [[nodiscard]] bool is_in_ring(const std::string& address) const;
   // Smoothed round-trip time of this node's direct pings; empty: none was answered yet.
@@ -182,18 +109,226 @@ class Node {  // not thread-safe, no hidden inputs, never calls out
   // The member's flap score (damping.hpp), as counted by this node.
   [[nodiscard]] int damp_score(Instant now, const std::string& address) const;
   [[nodiscard]] std::size_t unverified_count() const;
-  [[nodiscard]] std::uint32_t checksum() const;       // of the member list, in the configured format
-  [[nodiscard]] std::size_t pending_changes() const;  // still being spread
-  [[nodiscard]] int health() const;                   // Lifeguard's local health score; 0 is healthy
-  [[nodiscard]] bool gossips() const;                 // protocol periods are run
-  [[nodiscard]] std::span<const Duration> period_times() const;  // of the last protocol periods
+  // The checksum of the member list, in the configured format.
+  [[nodiscard]] std::uint32_t checksum() const { return members_.checksum(config_.checksum); }
+  [[nodiscard]] std::size_t pending_changes() const { return dissemination_.size(); }  // changes to gossip
+  [[nodiscard]] int health() const { return health_.score(); }      // Lifeguard's local score; 0 is healthy
+  [[nodiscard]] bool gossips() const { return prober_.started(); }  // whether protocol periods are run
+  // The durations of the last protocol periods.
+  [[nodiscard]] std::span<const Duration> period_times() const { return prober_.times(); }
 
  private:
-  struct State;
-  std::unique_ptr<State> state_;
-};
+  struct Call;
+  using Answer = Result<ringpop::Response>;
+  struct Requester {  // the sender of a ping-req for which this node is the helper
+    ReplyId reply{};
+    std::string address{};
+    std::int64_t incarnation = 0;
+    std::uint32_t checksum = 0;
+    bool again = false;  // the target is being pinged a second time, over a fresh connection
+  };
+  // Why a call was made: the function that takes its answer, and what this function needs to know.
+  struct Purpose {
+    void (Node::*on_answer)(Now, const Call&, const Answer&, Outbox&);
+    std::uint64_t number = 0;  // identifies the probe, reachability check or heal that made the call
+    std::string target{};      // for a death probe's ping-req: the member that is probed
+    Requester requester{};
+  };
+  struct Call : Purpose {
+    std::string to;
+    Instant sent;
+    Dissemination::Mark carried;  // changes that the request carried
+  };
 
-// Checksum of any member list (spec F.1). Tombstones are skipped.
-[[nodiscard]] std::uint32_t membership_checksum(std::span<const MemberRow> members, ChecksumDialect);
+  // Returns nullptr if the call has failed or the response has another type.
+  template <class Body>
+  [[nodiscard]] static const Body* body_of(const Answer& answer) {
+    return answer ? std::get_if<Body>(&*answer) : nullptr;
+  }
+
+  // How changes became known. Those of a join or while catching up are not gossiped (spec C.3). The sender of
+  // a list is the source of all its rows, so it does not count as an accuser.
+  enum class Learned : std::uint8_t { by_gossip, by_list, by_join, by_catch_up };
+
+  // node.cpp
+  // Merges the changes of a message from `sender` into the member list. Returns whether any change was new.
+  bool apply(Now now, std::span<const ringpop::Change> changes, Learned how, std::string_view sender,
+             Outbox& out);
+  void follow_up(Now now, const Update& update, Learned how, Newcomers newcomers, Outbox& out);
+  void keep_places(std::span<const Update> updates);
+  void take_vouched(Now now, std::span<const ringpop::Change> changes, Learned how, std::string_view sender,
+                    Outbox& out);
+  void spread(const ringpop::Change& change, Learned how);
+  void take_confirmations(std::span<const ringpop::Change> changes);
+  // Declares another member's status at this incarnation, as if by gossip from this node.
+  void declare(Now now, const std::string& address, ringpop::Status status, std::int64_t incarnation,
+               Outbox& out);
+  void run_transition(Now now, const Transitions::Due& due, Outbox& out);
+  void remove(Now now, const std::string& address, Outbox& out);  // the member must be in the list
+  void detect_pause(Now now, Outbox& out);
+  Send& send(Now now, Purpose purpose, const std::string& to, ringpop::Request body, Duration wait,
+             Outbox& out);
+  Send& request_list(Now now, Purpose purpose, const std::string& to, Outbox& out);  // sends a join
+  [[nodiscard]] const Member& me() const { return members_.me(); }
+  // The member's row as a change with this node as the source.
+  [[nodiscard]] ringpop::Change change_of(const std::string& address, const Member& member) const;
+  void on_eviction_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void end_eviction(Now now, Outbox& out);
+
+  // node_probe.cpp
+  void start_period(Now now, Outbox& out);
+  void end_period(Now now, Outbox& out, bool reached = true);
+  [[nodiscard]] Duration ping_wait() const;   // the adaptive ping timeout
+  [[nodiscard]] bool unheard(Now now) const;  // no recent message from any peer: probably cut off
+  void send_ping(Now now, Purpose purpose, const std::string& target, Duration wait, Outbox& out);
+  // Processes the answer to a ping of any kind. Returns false unless the pinged member answered validly.
+  bool take_pong(Now now, const Call& call, const Answer& answer, Outbox& out, Stat time = Stat::ping_time);
+  // Returns up to `most` pingable, verified members other than `but`, in random order.
+  [[nodiscard]] std::vector<const std::string*> pick_others(std::string_view but, int most);
+  void send_ping_reqs(Now now, const Purpose& purpose, std::span<const std::string* const> helpers,
+                      const std::string& target, Duration wait, Outbox& out);
+  // Processes the answer to a ping-req of any kind. Returns what the helper reports about the target.
+  HelperSays take_help(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void ask_helpers(Now now, std::uint64_t probe, Outbox& out);
+  void conclude(Now now, Prober::Outcome outcome, Outbox& out);
+  void on_probe_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void on_probe_help(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void ping_newcomers(Now now, Outbox& out);
+  void on_newcomer_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void reached(Now now, const std::string& address, Outbox& out);  // marks a new member as verified
+  void not_reached(Now now, const std::string& newcomer, Outbox& out);
+  void give_up_place(std::string_view successor, Outbox& out);
+  void send_urgent(Now now, Outbox& out);
+  void on_urgent_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
+
+  // node_death.cpp
+  [[nodiscard]] bool may_probe_death(const std::string& address) const;
+  bool continue_as_death_probe(Now now, const Prober::Target& target, DeathProbe::PingResult result,
+                               Outbox& out);
+  void advance(Now now, const std::string& address, DeathProbe& probe, DeathProbe::Next next, Outbox& out);
+  // Returns nullptr if the member has a death probe already or too many run; normal probes then cover it.
+  [[nodiscard]] DeathProbe* start_death_probe(const std::string& address, std::int64_t incarnation);
+  [[nodiscard]] DeathProbe* find_death_probe(const std::string& address, std::uint64_t number);
+  void run_death_probes(Now now, Outbox& out);
+  [[nodiscard]] bool alone_with(const std::string& address) const;  // there is no third member to ask
+  [[nodiscard]] static DeathProbe::PingResult result_of(const Call& call, const Answer& failed);
+  void on_death_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void on_death_help(Now now, const Call& call, const Answer& answer, Outbox& out);
+
+  // node_serve.cpp
+  void serve(Now now, ReplyId id, const ringpop::Join& join, Outbox& out);
+  void serve(Now now, ReplyId id, const ringpop::Ping& ping, Outbox& out);
+  void serve(Now now, ReplyId id, const ringpop::PingReq& ping_req, Outbox& out);
+  void on_pong_for_other(Now now, const Call& call, const Answer& answer, Outbox& out);
+  Dissemination::Batch answer_to(Now now, const std::string& requester, std::int64_t incarnation,
+                                 std::uint32_t their_checksum, Outbox& out);
+  void fetch_list(Now now, const std::string& peer, Outbox& out);
+  void on_fetched_list(Now now, const Call& call, const Answer& answer, Outbox& out);
+
+  // node_join.cpp
+  void ask_seeds(Now now, Outbox& out);
+  void offer_to_joiner(Now now, const std::string& peer);
+  void on_seed_list(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void take_first_list(Now now, const std::string& peer, const ringpop::JoinResponse& response, Outbox& out);
+  void become_ready(Now now, int joined, Outbox& out);
+  void catch_up_now(Now now, Outbox& out);
+  void on_catch_up_list(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void note_dialect(const std::string& peer, const ringpop::JoinResponse& response, Outbox& out);
+
+  // node_self.cpp
+  [[nodiscard]] static Member first_self(const Config& config, Now now);
+  // Gives this node's row a new incarnation: above the last one, above `above`, and at least the wall time.
+  void set_self(Now now, ringpop::Status status, std::int64_t above, Outbox& out);
+  void update_self(Now now, Outbox& out);  // derives this node's status and labels from own_
+  [[nodiscard]] ringpop::Labels labels_in(ringpop::Status status) const;
+  void announce_self(Now now);
+  void take_app(Now now, Outbox& out);
+  void count_own_return(Now now, Outbox& out);
+  void consider_damping(Now now, Outbox& out);
+  void end_damping(Now now, Outbox& out);
+  void check_own_reach(Now now, Outbox& out);
+  void on_reach_help(Now now, const Call& call, const Answer& answer, Outbox& out);
+  [[nodiscard]] bool is_kept_out() const;  // out of the ring because no member can connect
+  // Whether `member` is another member that is in the ring and has this node's name.
+  [[nodiscard]] bool is_namesake(const std::string& address, const Member& member) const;
+  [[nodiscard]] std::vector<std::string> namesakes() const;
+  void meet_namesake(Now now, const std::string& address, Outbox& out);
+
+  // node_heal.cpp
+  void next_heal_target(Now now, std::uint64_t number, Outbox& out);
+  void on_heal_list(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void on_heal_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
+
+  Config config_;
+  Rng rng_;
+  Membership members_;
+  bool ready_ = false;  // the join is complete
+
+  std::map<CallId, Call> calls_;  // outgoing calls that have no answer yet
+  std::uint64_t last_call_ = 0;
+
+  // Failure detection
+  Rotation rotation_;
+  LeftMembers left_members_{config_.left_ping_pause, config_.reap.faulty};
+  Prober prober_{config_.period};
+  std::map<std::string, DeathProbe> death_probes_;  // in progress, by address; at most limits::inquests
+  std::uint64_t last_death_probe_ = 0;
+  Transitions transitions_{config_};
+  LocalHealth health_{config_.lifeguard.health_max};
+  PauseDetector pauses_;
+  Instant heard_at_;  // when the last message from any peer arrived
+
+  // Dissemination
+  Dissemination dissemination_;
+  UrgentGossip urgent_{config_.period};
+  FullSyncs full_syncs_{config_.full_syncs_max, config_.full_sync_pause};
+  NewcomerQuota quota_{config_.newcomers};
+  Unverified unverified_{limits::newcomer_pings};
+  UntrustedReporters reporters_{config_.heal.doubt};
+  FlapMemory flaps_{config_.damping.half_life, config_.members_max};  // other members' flap scores
+  std::map<std::string, std::int64_t> met_;  // members with this node's name -> incarnation last compared
+  std::set<std::string> other_dialect_;      // peers already reported for their checksum format
+
+  // Joining
+  Joiner joiner_{config_};
+  CatchUp catch_up_{config_.catch_up, config_.period};
+  struct {  // what the join answers said about this node and the current time
+    std::int64_t highest_incarnation = 0;
+    std::vector<int> damp_scores;
+    bool was_faulty = false;
+  } past_;
+
+  struct {
+    std::int64_t born;    // the first incarnation of this process
+    App app, wanted_app;  // wanted_app takes effect at next_app_change
+    bool app_was_ready;   // the app has been ready at least once since this process started
+    DampScore score;      // this node's flap score; each return to the ring raises it
+    OwnReach reach;
+    Instant next_app_change{};
+    Instant damped_until = never;
+    bool damped = false;   // flap damping keeps this node out of the ring
+    bool left = false;     // leave() was called
+    bool yielded = false;  // this node left the ring because another member has the same name
+  } own_;
+
+  struct Heal {  // one attempt to merge partitions
+    std::optional<TicketId> ticket;
+    std::vector<std::string> seeds;
+    std::vector<std::string> targets{};  // still to be tried; taken from the back
+    std::vector<std::string> reached{};
+    std::vector<std::string> errors{};
+  };
+  HealClock heal_clock_{config_};
+  std::map<std::uint64_t, Heal> heals_;  // in progress, by number
+  std::uint64_t last_heal_ = 0;
+
+  struct Eviction {
+    TicketId ticket;
+    Instant began;
+    std::size_t unanswered = 0;
+  };
+  std::optional<Eviction> eviction_;
+  std::vector<TicketId> ticks_;  // tickets of tick() calls; they complete when the period ends
+};
 
 }  // namespace ringside::swim

@@ -1,53 +1,61 @@
 // Death probes (death_probe.hpp): their pings and ping-reqs, and the effects of the verdict.
-#include "daemon/swim/node_state.hpp"
+#include "daemon/swim/node.hpp"
 
 namespace ringside::swim {
 
-bool Node::State::may_probe_death(const std::string& address) const {
-  return config.proof_of_death && ready && prober.started() && members.pingable(address);
+bool Node::may_probe_death(const std::string& address) const {
+  return config_.proof_of_death && ready_ && prober_.started() && members_.pingable(address);
 }
 
-void Node::State::connection_lost(Now now, const std::string& address, Outbox& out) {
-  left_members.doubt(now.steady, address);
+DeathProbe* Node::start_death_probe(const std::string& address, std::int64_t incarnation) {
+  if (death_probes_.size() >= limits::inquests || death_probes_.contains(address)) return nullptr;
+  return &death_probes_.try_emplace(address, ++last_death_probe_, incarnation).first->second;
+}
+
+DeathProbe* Node::find_death_probe(const std::string& address, std::uint64_t number) {
+  const auto at = death_probes_.find(address);
+  return at == death_probes_.end() || at->second.number() != number ? nullptr : &at->second;
+}
+
+void Node::connection_lost(Now now, const std::string& address, Outbox& out) {
+  detect_pause(now, out);
+  left_members_.doubt(now.steady, address);
   if (!may_probe_death(address)) return;
-  if (DeathProbe* probe = death_probes.start(address, members.find(address)->incarnation))
-    ping_for_death(now, address, *probe, out);
+  if (DeathProbe* probe = start_death_probe(address, members_.find(address)->incarnation))
+    advance(now, address, *probe, DeathProbe::Next::ping, out);
 }
 
 // The ping of a protocol period was refused or its connection broke: it counts as the first ping of a death
 // probe. Returns false if no death probe can start.
-bool Node::State::continue_as_death_probe(Now now, const Prober::Target& target,
-                                          DeathProbe::PingResult result, Outbox& out) {
+bool Node::continue_as_death_probe(Now now, const Prober::Target& target, DeathProbe::PingResult result,
+                                   Outbox& out) {
   if (!may_probe_death(target.address)) return false;
-  if (death_probes.contains(target.address)) return true;
-  DeathProbe* probe = death_probes.start(target.address, target.incarnation);
+  if (death_probes_.contains(target.address)) return true;
+  DeathProbe* probe = start_death_probe(target.address, target.incarnation);
   if (probe == nullptr) return false;
   advance(now, target.address, *probe, probe->on_ping(now.steady, result, alone_with(target.address)), out);
   return true;
 }
 
-bool Node::State::alone_with(const std::string& address) const {
-  return members.pingable_count() == (members.pingable(address) ? 1 : 0);
+bool Node::alone_with(const std::string& address) const {
+  return members_.pingable_count() == (members_.pingable(address) ? 1 : 0);
 }
 
-void Node::State::ping_for_death(Now now, const std::string& address, DeathProbe& probe, Outbox& out) {
-  probe.pinging();
-  send_ping(now, DeathPing{probe.number()}, address, local.health.stretch(ping_wait()), out);
-}
-
-void Node::State::on_answer(Now now, DeathPing& purpose, const Call& call, const Answer& answer,
-                            Outbox& out) {
+void Node::on_death_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
   const bool answered = take_pong(now, call, answer, out);
-  DeathProbe* probe = death_probes.find(call.to, purpose.number);
+  DeathProbe* probe = find_death_probe(call.to, call.number);
   if (probe == nullptr) return;
-  if (!answered && local.pauses.paused_since(call.sent)) return death_probes.erase(call.to);
+  if (!answered && pauses_.paused_since(call.sent)) {
+    death_probes_.erase(call.to);
+    return;
+  }
   if (!answered) out.notices.emplace_back(ProbeFailed{call.to});
   const auto result = answered ? DeathProbe::PingResult::alive : result_of(call, answer);
   advance(now, call.to, *probe, probe->on_ping(now.steady, result, alone_with(call.to)), out);
 }
 
-// Addresses are reused: the answer of another member or cluster proves a death as a refused connection does.
-DeathProbe::PingResult Node::State::result_of(const Call& call, const Answer& failed) {
+// Classifies a failed ping. Addresses are reused, so another member's or cluster's answer counts as refused.
+DeathProbe::PingResult Node::result_of(const Call& call, const Answer& failed) {
   using enum DeathProbe::PingResult;
   if (failed) {
     const auto* rejection = std::get_if<ringpop::Rejection>(&*failed);
@@ -63,53 +71,57 @@ DeathProbe::PingResult Node::State::result_of(const Call& call, const Answer& fa
   return silent;
 }
 
-void Node::State::on_answer(Now now, DeathHelp& purpose, const Call& call, const Answer& answer,
-                            Outbox& out) {
+void Node::on_death_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
   HelperSays says = take_help(now, call, answer, out);
-  DeathProbe* probe = death_probes.find(purpose.target, purpose.number);
+  DeathProbe* probe = find_death_probe(call.target, call.number);
   if (probe == nullptr) return;  // there is a verdict already
   const bool heard = says == HelperSays::reachable || says == HelperSays::refused;
-  if (!heard && local.pauses.paused_since(call.sent)) says = HelperSays::nothing;
-  advance(now, purpose.target, *probe, probe->on_helper(says), out);
+  if (!heard && pauses_.paused_since(call.sent)) says = HelperSays::nothing;
+  advance(now, call.target, *probe, probe->on_helper(says), out);
 }
 
-void Node::State::advance(Now now, const std::string& address, DeathProbe& probe, DeathProbe::Next next,
-                          Outbox& out) {
+void Node::advance(Now now, const std::string& address, DeathProbe& probe, DeathProbe::Next next,
+                   Outbox& out) {
   using Next = DeathProbe::Next;
-  const Member* member = members.find(address);
-  if (!members.pingable(address) || member->incarnation != probe.incarnation())
-    return death_probes.erase(address);  // it has come back, or left
+  const Member* member = members_.find(address);
+  if (!members_.pingable(address) || member->incarnation != probe.incarnation()) {
+    death_probes_.erase(address);  // the member has come back or left, so the probe is obsolete
+    return;
+  }
   if (next == Next::wait) return;
-  if (next == Next::ping) return ping_for_death(now, address, probe, out);
+  if (next == Next::ping) {
+    probe.pinging();
+    return send_ping(now, {&Node::on_death_pong, probe.number()}, address, health_.stretch(ping_wait()), out);
+  }
   if (next == Next::ask) {
-    const auto helpers = pick_others(address, config.ping_req_size);
+    const auto helpers = pick_others(address, config_.ping_req_size);
     if (helpers.empty()) return advance(now, address, probe, Next::unreachable, out);
     probe.ask(helpers.size());
-    return send_ping_reqs(now, DeathHelp{probe.number(), address}, helpers, address, config.ping_req_timeout,
-                          out);
+    return send_ping_reqs(now, {&Node::on_death_help, probe.number(), address}, helpers, address,
+                          config_.ping_req_timeout, out);
   }
   const DeathProbe ended = probe;
-  death_probes.erase(address);
+  death_probes_.erase(address);
   if (next == Next::inconclusive) {
-    local.health.add(ended.silent_helpers());
+    health_.add(ended.silent_helpers());
     out.notices.emplace_back(ProbeInconclusive{address});
   } else if (next == Next::unreachable) {
-    local.health.add(alone_with(address) ? 1 : ended.silent_helpers());
+    health_.add(alone_with(address) ? 1 : ended.silent_helpers());
     declare(now, address, ringpop::Status::suspect, ended.incarnation(), out);
-    // No member is left to confirm the suspicion, but a refusal cannot be caused by slowness.
-    if (ended.refused()) transitions.confirm_all(address, ended.incarnation());
+    // Slowness cannot cause a refusal, so the suspicion counts as confirmed even without other members.
+    if (ended.refused()) transitions_.confirm_all(address, ended.incarnation());
   } else if (next == Next::dead) {
     out.notices.emplace_back(DeathProved{address, ended.incarnation(), ended.refused_helpers()});
     declare(now, address, ringpop::Status::faulty, ended.incarnation(), out);
   }
 }
 
-void Node::State::run_death_probes(Now now, Outbox& out) {
-  for (const auto& [address, number] : death_probes.due(now.steady)) {
-    DeathProbe& probe = *death_probes.find(address, number);
-    probe.pinging();
-    advance(now, address, probe, DeathProbe::Next::ping, out);
-  }
+void Node::run_death_probes(Now now, Outbox& out) {
+  std::vector<std::string> due;  // collected first, because advance() may erase a probe
+  for (const auto& [address, probe] : death_probes_)
+    if (probe.next_ping() <= now.steady) due.push_back(address);
+  for (const std::string& address : due)
+    advance(now, address, death_probes_.at(address), DeathProbe::Next::ping, out);
 }
 
 }  // namespace ringside::swim

@@ -1,9 +1,9 @@
 // Merging partitions (healer.hpp). Each target gets a join, whose answer is its member list, and then one
 // ping with the changes that it needs. Several attempts may be in progress; each has a number.
 #include <algorithm>
-#include <cassert>
+#include <utility>
 
-#include "daemon/swim/node_state.hpp"
+#include "daemon/swim/node.hpp"
 
 namespace ringside::swim {
 namespace {
@@ -16,84 +16,112 @@ std::string why(const std::string& target, const Result<ringpop::Response>& answ
   return target + ": " + (rejection != nullptr ? rejection->message : "not the answer that was asked for");
 }
 
-}  // namespace
-
-void Node::State::consider_heal(Now now, Outbox& out) {
-  if (heals.clock.take(now.steady, members.living_count() + 1, rng)) out.notices.emplace_back(HealDue{});
+ringpop::Change suspicion(const std::string& address, std::int64_t incarnation) {
+  return {address, ringpop::Status::suspect, incarnation, "", 0, {}};
 }
 
-void Node::State::start_heal(Now now, std::optional<TicketId> ticket, std::span<const std::string> hosts,
-                             Outbox& out) {
+// The members that each side has to suspect before the two lists can be merged. The changes have no source:
+// gossip is not sent back to its source.
+struct Repair {
+  std::vector<ringpop::Change> for_us;
+  std::vector<ringpop::Change> for_them;
+};
+
+Repair repair(const Membership& ours, std::span<const ringpop::Change> theirs) {
+  Repair found;
+  for (const ringpop::Change& row : theirs) {
+    const Member* known = ours.find(row.address);
+    if (known == nullptr) continue;
+    const Standing here{known->status, known->incarnation};  // precedence (spec C.2) ignores labels here
+    const Standing there{row.status, row.incarnation};
+    if (reachable(there.status) && !reachable(here.status) && overrides(here, there))
+      found.for_them.push_back(suspicion(row.address, here.incarnation));
+    if (reachable(here.status) && !reachable(there.status) && overrides(there, here))
+      found.for_us.push_back(suspicion(row.address, there.incarnation));
+  }
+  return found;
+}
+
+}  // namespace
+
+void Node::heal(Now now, std::optional<TicketId> ticket, std::span<const std::string> hosts, Outbox& out) {
   out.measures.push_back({Stat::heal_started});
-  heals.clock.saw_hosts(hosts.size());
-  if ((!ready && !ticket) || heals.running.size() >= heals_max) {
+  heal_clock_.saw_hosts(hosts.size());
+  if ((!ready_ && !ticket) || heals_.size() >= heals_max) {
     if (ticket) out.done.push_back({*ticket, {}, "too many heals are under way"});
     return;
   }
-  std::vector<std::string> wanted(hosts.begin(), hosts.end());
-  if (heals.clock.lonely()) {  // the lost members may not be among the seeds
-    for (const auto& [address, member] : members.rows())
-      if (member.status == ringpop::Status::faulty) wanted.push_back(address);
+  std::set<std::string> wanted(hosts.begin(), hosts.end());
+  if (heal_clock_.lonely()) {  // the lost members may not be among the seeds
+    for (const auto& [address, member] : members_.rows())
+      if (member.status == ringpop::Status::faulty) wanted.insert(address);
   }
-  const std::uint64_t number = ++heals.last;
-  heals.running.emplace(number, RunningHeal{Heal(members, wanted, config.heal_failures_max, rng),
-                                            ticket,
-                                            {hosts.begin(), hosts.end()}});
-  next_heal_target(now, number, out);
+  Heal attempt{ticket, {hosts.begin(), hosts.end()}};
+  for (const std::string& host : wanted) {  // targets are the hosts that are unknown, faulty or gone
+    const Member* member = members_.find(host);
+    if (host != self() && (member == nullptr || !lives(member->status, member->labels)))
+      attempt.targets.push_back(host);
+  }
+  rng_.shuffle(std::span(attempt.targets));
+  heals_.emplace(++last_heal_, std::move(attempt));
+  next_heal_target(now, last_heal_, out);
 }
 
-void Node::State::next_heal_target(Now now, std::uint64_t number, Outbox& out) {
-  const auto at = heals.running.find(number);
-  assert(at != heals.running.end());
-  const std::string target = at->second.heal.take_target();
-  if (!target.empty()) {
+void Node::next_heal_target(Now now, std::uint64_t number, Outbox& out) {
+  Heal& attempt = heals_.at(number);
+  const std::size_t failures = attempt.errors.size();
+  if (!attempt.targets.empty() && std::cmp_less(failures, std::max(config_.heal_failures_max, 1))) {
     out.measures.push_back({Stat::heal_attempted});
-    const bool to_seed = std::ranges::find(at->second.seeds, target) != at->second.seeds.end();
-    return send(now, HealJoin{number, to_seed}, target, join_request(), config.join_timeout, out);
+    Send& sent = request_list(now, {&Node::on_heal_list, number}, attempt.targets.back(), out);
+    if (std::ranges::count(attempt.seeds, sent.to) > 0) sent.addressee.clear();
+    return attempt.targets.pop_back();
   }
-  const Heal& heal = at->second.heal;
-  if (!heal.targets_reached().empty() || heal.failures() > 0)
-    out.notices.emplace_back(HealEnded{heal.targets_reached().size(), heal.failures(), heal.last_error()});
-  if (at->second.ticket) out.done.push_back({*at->second.ticket, heal.targets_reached(), ""});
-  heals.running.erase(at);
+  if (!attempt.reached.empty() || failures > 0)
+    out.notices.emplace_back(
+        HealEnded{attempt.reached.size(), failures, failures > 0 ? attempt.errors.back() : ""});
+  if (attempt.ticket) out.done.push_back({*attempt.ticket, attempt.reached, ""});
+  heals_.erase(number);
 }
 
-void Node::State::on_answer(Now now, HealJoin& purpose, const Call& call, const Answer& answer, Outbox& out) {
-  Heal& heal = heals.running.at(purpose.heal).heal;
-  const auto* response = answer ? std::get_if<ringpop::JoinResponse>(&*answer) : nullptr;
+void Node::on_heal_list(Now now, const Call& call, const Answer& answer, Outbox& out) {
+  Heal& attempt = heals_.at(call.number);
+  const auto* response = body_of<ringpop::JoinResponse>(answer);
   if (response == nullptr) {
-    heal.failed(why(call.to, answer));
-    return next_heal_target(now, purpose.heal, out);
+    attempt.errors.push_back(why(call.to, answer));
+    return next_heal_target(now, call.number, out);
   }
   note_dialect(call.to, *response, out);
-  heal.reached(call.to, response->membership);
-  if (!ready) {  // no seed has answered, and an operator has named this member instead
+  attempt.reached.push_back(call.to);
+  // The members that a reached target can ping itself need no attempt.
+  for (const ringpop::Change& row : response->membership)
+    if (lives(row.status, row.labels)) std::erase(attempt.targets, row.address);
+  if (!ready_) {  // no seed has answered, and an operator has named this member instead
     take_first_list(now, call.to, *response, out);
-    joiner.stop();
+    joiner_.stop();
     become_ready(now, 1, out);
   }
 
   std::vector<ringpop::Change> tell;
-  const Repair first = repair(members, response->membership);
-  if (first.needed()) {
-    heals.clock.repaired(now.steady);
+  const Repair first = repair(members_, response->membership);
+  if (!first.for_us.empty() || !first.for_them.empty()) {
+    heal_clock_.repaired(now.steady);
     apply(now, first.for_us, Learned::by_gossip, call.to, out);
     tell = first.for_them;
   } else {
     apply(now, response->membership, Learned::by_list, call.to, out);
-    tell = members.as_changes();
+    tell = members_.as_changes();
   }
-  if (tell.empty()) return next_heal_target(now, purpose.heal, out);
-  // Not through the dissemination: these changes are for the target only.
-  send(now, HealPing{purpose.heal}, call.to,
-       ringpop::Ping{config.app, members.self(), members.me().incarnation, checksum(), std::move(tell)},
-       config.ping_timeout, out);
+  if (tell.empty()) return next_heal_target(now, call.number, out);
+  // The ping bypasses dissemination_, because these changes are for the target only.
+  send(now, {&Node::on_heal_pong, call.number}, call.to,
+       ringpop::Ping{config_.app, self(), me().incarnation, checksum(), std::move(tell)},
+       config_.ping_timeout, out);
 }
 
-void Node::State::on_answer(Now now, HealPing& purpose, const Call& call, const Answer& answer, Outbox& out) {
-  if (!answer || !std::holds_alternative<ringpop::PingResponse>(*answer))
-    heals.running.at(purpose.heal).heal.failed(why(call.to, answer));
-  next_heal_target(now, purpose.heal, out);
+void Node::on_heal_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
+  if (body_of<ringpop::PingResponse>(answer) == nullptr)
+    heals_.at(call.number).errors.push_back(why(call.to, answer));
+  next_heal_target(now, call.number, out);
 }
 
 }  // namespace ringside::swim

@@ -1,28 +1,30 @@
 // Joining through the seeds (spec E.4), and the lists that are fetched from other members afterwards.
-#include "daemon/swim/checksum.hpp"
-#include "daemon/swim/node_state.hpp"
+#include "daemon/swim/node.hpp"
 
 namespace ringside::swim {
 
-void Node::State::join(Now now, std::span<const std::string> seeds, Outbox& out) {
-  // Once this node knows other members, gossip finds all members that they know.
-  if (ready && members.living_count() > 0) return;
-  joiner.set_seeds(now.steady, members.self(), seeds);
-  if (joiner.next_deadline() <= now.steady) ask_seeds(now, out);
-  if (!joiner.active() && !ready) become_ready(now, 0, out);
+void Node::join(Now now, std::span<const std::string> seeds, Outbox& out) {
+  // Seeds are not needed once this node knows live members: gossip finds the rest.
+  if (ready_ && members_.living_count() > 0) return;
+  joiner_.set_seeds(now.steady, self(), seeds);
+  if (joiner_.next_deadline() <= now.steady) ask_seeds(now, out);
+  if (!joiner_.active() && !ready_) become_ready(now, 0, out);
 }
 
-void Node::State::ask_seeds(Now now, Outbox& out) {
-  for (const std::string& seed : joiner.take_group(rng))
-    send(now, JoinSeed{}, seed, join_request(), config.join_timeout, out);
+void Node::ask_seeds(Now now, Outbox& out) {
+  for (const std::string& seed : joiner_.take_group(rng_)) {
+    Send& sent = request_list(now, {&Node::on_seed_list}, seed, out);
+    sent.addressee.clear();
+    sent.is_from_join = !joiner_.was_offered(seed);
+  }
 }
 
 // A peer that calls this node is alive and in the same cluster, so it can serve as a seed during the join.
-void Node::State::offer_to_joiner(Now now, const std::string& peer) {
-  if (dialable(peer)) joiner.offer(now.steady, members.self(), peer, config.members_max);
+void Node::offer_to_joiner(Now now, const std::string& peer) {
+  if (dialable(peer)) joiner_.offer(now.steady, self(), peer, config_.members_max);
 }
 
-void Node::State::on_answer(Now now, JoinSeed&, const Call& call, const Answer& answer, Outbox& out) {
+void Node::on_seed_list(Now now, const Call& call, const Answer& answer, Outbox& out) {
   const std::string& seed = call.to;
   std::string error;
   bool turned_away = false;
@@ -34,7 +36,7 @@ void Node::State::on_answer(Now now, JoinSeed&, const Call& call, const Answer& 
     error = seed + ": " + answer.error().message();
   } else if (const auto* rejection = std::get_if<ringpop::Rejection>(&*answer)) {
     is_ourselves = rejection->type == "ringpop.self-join";
-    // Another member at a remembered address does not show that this cluster is running.
+    // A different member at a remembered address is no sign of a running cluster, so it does not count.
     turned_away = rejection->type != other_member_rejection;
     error = seed + ": " + rejection->message;
   } else if (const auto* response = std::get_if<ringpop::JoinResponse>(&*answer)) {
@@ -43,78 +45,71 @@ void Node::State::on_answer(Now now, JoinSeed&, const Call& call, const Answer& 
   } else {
     error = seed + ": not an answer to a join";
   }
-  take_step(now,
-            is_ourselves ? joiner.on_own_address(now.steady, rng, seed)
-                         : joiner.on_answer(now.steady, rng, seed, std::move(error), turned_away),
-            out);
+  const Joiner::Step step = is_ourselves
+                                ? joiner_.on_own_address(now.steady, rng_, seed)
+                                : joiner_.on_answer(now.steady, rng_, seed, std::move(error), turned_away);
+  if (step.round) {
+    out.measures.push_back({Stat::join_rounds, joiner_.rounds()});
+    out.notices.emplace_back(*step.round);
+  }
+  if (step.complete) become_ready(now, step.joined, out);
 }
 
-void Node::State::take_first_list(Now now, const std::string& peer, const ringpop::JoinResponse& response,
-                                  Outbox& out) {
-  if (!ready) {
-    past.damp_scores.push_back(
+void Node::take_first_list(Now now, const std::string& peer, const ringpop::JoinResponse& response,
+                           Outbox& out) {
+  if (!ready_) {
+    past_.damp_scores.push_back(
         static_cast<int>(std::clamp<std::int64_t>(response.damp_score, 0, DampScore::most)));
-    past.was_faulty = past.was_faulty || std::ranges::any_of(response.membership, [&](const auto& row) {
-                        return row.address == members.self() && row.status == ringpop::Status::faulty;
-                      });
+    past_.was_faulty = past_.was_faulty || std::ranges::any_of(response.membership, [&](const auto& row) {
+                         return row.address == self() && row.status == ringpop::Status::faulty;
+                       });
   }
   apply(now, response.membership, Learned::by_join, peer, out);
 }
 
 // Members with different checksum formats still converge, but every ping without changes ends in a full sync
 // (spec F.1), so the mismatch is reported. A list without a checksum is skipped.
-void Node::State::note_dialect(const std::string& peer, const ringpop::JoinResponse& response, Outbox& out) {
-  if (response.membership_checksum == 0 || other_dialect.size() >= config.members_max) return;
-  std::vector<ChecksumLine> lines;
-  lines.reserve(response.membership.size());
-  for (const ringpop::Change& row : response.membership)
-    lines.push_back({row.address, {row.status, row.incarnation, label_checksum(row.labels)}});
-  const bool ours_is_go = config.checksum == ChecksumDialect::go;
-  const auto of = [&](ChecksumDialect dialect) { return checksum_of(lines, dialect); };
+void Node::note_dialect(const std::string& peer, const ringpop::JoinResponse& response, Outbox& out) {
+  if (response.membership_checksum == 0 || other_dialect_.size() >= config_.members_max) return;
+  const bool ours_is_go = config_.checksum == ChecksumDialect::go;
+  const auto of = [&](ChecksumDialect dialect) { return membership_checksum(response.membership, dialect); };
   const bool differs =
-      of(config.checksum) != response.membership_checksum &&
+      of(config_.checksum) != response.membership_checksum &&
       of(ours_is_go ? ChecksumDialect::node : ChecksumDialect::go) == response.membership_checksum;
-  if (differs && other_dialect.insert(peer).second) out.notices.emplace_back(OtherDialect{peer, !ours_is_go});
+  if (differs && other_dialect_.insert(peer).second)
+    out.notices.emplace_back(OtherDialect{peer, !ours_is_go});
 }
 
-void Node::State::take_step(Now now, const Joiner::Step& step, Outbox& out) {
-  if (step.round) {
-    out.measures.push_back({Stat::join_rounds, joiner.rounds()});
-    out.notices.emplace_back(*step.round);
-  }
-  if (step.complete) become_ready(now, step.joined, out);
-}
-
-void Node::State::become_ready(Now now, int joined, Outbox& out) {
+void Node::become_ready(Now now, int joined, Outbox& out) {
   out.notices.emplace_back(JoinComplete{joined});
-  if (ready) return;  // this node was alone and has found others
-  ready = true;
-  out.measures.push_back({Stat::join_time, micros(now.steady - joiner.began().value_or(now.steady))});
-  catch_up.start(now.steady);
-  heals.clock.start(now.steady);
-  own.reach.request(now.steady);
+  if (ready_) return;  // this node was alone and has found others
+  ready_ = true;
+  out.measures.push_back({Stat::join_time, micros(now.steady - joiner_.began().value_or(now.steady))});
+  catch_up_.start(now.steady);
+  heal_clock_.start(now.steady);
+  own_.reach.request(now.steady);
   announce_self(now);
   const auto first =
-      static_cast<std::int64_t>(rng.below(static_cast<std::uint64_t>(config.period.count()) + 1));
-  prober.start(now.steady + Millis(first));
+      static_cast<std::int64_t>(rng_.below(static_cast<std::uint64_t>(config_.period.count()) + 1));
+  prober_.start(now.steady + Millis(first));
   for (const std::string& address : namesakes()) meet_namesake(now, address, out);
-  own.score.raise_to(now.steady, agreed_score(past.damp_scores));
-  if (past.was_faulty) own.score.add(now.steady, DampScore::penalty);
+  own_.score.raise_to(now.steady, agreed_score(past_.damp_scores));
+  if (past_.was_faulty) own_.score.add(now.steady, DampScore::penalty);
   consider_damping(now, out);
 }
 
-void Node::State::catch_up_now(Now now, Outbox& out) {
-  catch_up.take();
-  auto others = pick_others(catch_up.last_peer, 1);
-  if (others.empty()) others = members.pingable_but("");
+void Node::catch_up_now(Now now, Outbox& out) {
+  catch_up_.take();
+  auto others = pick_others(catch_up_.last_peer, 1);
+  if (others.empty()) others = members_.pingable_but("");
   if (others.empty()) return;
-  catch_up.last_peer = *others[rng.below(others.size())];
-  send(now, CatchUpList{}, catch_up.last_peer, join_request(), config.join_timeout, out);
+  catch_up_.last_peer = *others[rng_.below(others.size())];
+  request_list(now, {&Node::on_catch_up_list}, catch_up_.last_peer, out);
 }
 
 // A failure is harmless: gossip delivers the same changes later.
-void Node::State::on_answer(Now now, CatchUpList&, const Call& call, const Answer& answer, Outbox& out) {
-  const auto* response = answer ? std::get_if<ringpop::JoinResponse>(&*answer) : nullptr;
+void Node::on_catch_up_list(Now now, const Call& call, const Answer& answer, Outbox& out) {
+  const auto* response = body_of<ringpop::JoinResponse>(answer);
   if (response == nullptr) return;
   note_dialect(call.to, *response, out);
   apply(now, response->membership, Learned::by_catch_up, call.to, out);

@@ -5,23 +5,15 @@
 #include <cassert>
 #include <utility>
 
-#include "daemon/swim/node_state.hpp"
+#include "daemon/swim/node.hpp"
 
 namespace ringside::swim {
 namespace {
 
 using namespace std::chrono_literals;
 
-// "Not ready" is the answer of a member that has just started: it is alive and will gossip soon. Ringpop
-// would suspect it, which only makes it refute.
-bool is_not_ready(const Result<ringpop::Response>& answer) {
-  if (!answer) return false;
-  const auto* rejection = std::get_if<ringpop::Rejection>(&*answer);
-  return rejection != nullptr && rejection->type == "ringpop.not-ready";
-}
-
-// A whole list as an answer (spec D.3) has its sender as the source of every row, also of `alive` rows, which
-// only the member itself can declare.
+// Whether the changes are a whole member list (spec D.3). A list has its sender as the source of every row,
+// whereas in gossip the source of an `alive` change is always the member itself.
 bool is_list(std::span<const ringpop::Change> changes) {
   return std::ranges::any_of(changes, [](const ringpop::Change& change) {
     return change.status == ringpop::Status::alive && change.source != change.address;
@@ -30,126 +22,124 @@ bool is_list(std::span<const ringpop::Change> changes) {
 
 }  // namespace
 
-void Node::State::start_period(Now now, Outbox& out) {
-  const std::string* target = rotation.next(rng, [&](const std::string& address) {
-    return members.pingable(address) || left_members.wants_ping(now.steady, address);
+void Node::start_period(Now now, Outbox& out) {
+  const std::string* target = rotation_.next(rng_, [&](const std::string& address) {
+    return members_.pingable(address) || left_members_.wants_ping(now.steady, address);
   });
   if (target == nullptr) return end_period(now, out);
-  const Duration wait = unheard(now) ? Duration(config.ping_timeout_min) : local.health.stretch(ping_wait());
-  const Prober::Target probed{*target, members.find(*target)->incarnation};
-  const std::uint64_t probe = prober.begin(now.steady, probed, now.steady + wait);
-  send_ping(now, ProbePing{probe}, *target, wait, out);
+  const Duration wait = unheard(now) ? Duration(config_.ping_timeout_min) : health_.stretch(ping_wait());
+  const Prober::Target probed{*target, members_.find(*target)->incarnation};
+  const std::uint64_t probe = prober_.begin(now.steady, probed, now.steady + wait);
+  send_ping(now, {&Node::on_probe_pong, probe}, *target, wait, out);
 }
 
-// Ten times the usual duration of a period, which includes any ping-reqs.
-Duration Node::State::ping_wait() const {
-  const Duration least = std::min(config.ping_timeout_min, config.ping_timeout);
-  return std::clamp<Duration>(10 * prober.usual_time(), least, config.ping_timeout);
+// Returns the ping timeout: ten times the usual duration of a probe with its ping-reqs, within the limits.
+Duration Node::ping_wait() const {
+  const Duration least = std::min(config_.ping_timeout_min, config_.ping_timeout);
+  return std::clamp<Duration>(10 * prober_.usual_time(), least, config_.ping_timeout);
 }
 
 // If this node is cut off, every probe fails, and the normal timeouts would make each last many seconds. No
 // helper answers, so no member is accused. Frequent pings restore contact as soon as the network is back.
-bool Node::State::unheard(Now now) const {
+bool Node::unheard(Now now) const {
   constexpr auto a_while = 3s;
-  return config.ping_timeout_min < config.ping_timeout && now.steady - local.heard_at > a_while;
+  return config_.ping_timeout_min < config_.ping_timeout && now.steady - heard_at_ > a_while;
 }
 
-void Node::State::end_period(Now now, Outbox& out, bool reached) {
-  const bool probed = !prober.resting();
+void Node::end_period(Now now, Outbox& out, bool reached) {
+  const bool probed = !prober_.resting();
   if (unheard(now))
-    prober.end_unheard(now.steady);
+    prober_.end_unheard(now.steady);
   else
-    prober.end(now.steady, reached, 1 + local.health.score());
+    prober_.end(now.steady, reached, 1 + health_.score());
   if (probed) {
-    out.measures.push_back({Stat::period_time, micros(prober.last_time())});
-    out.measures.push_back({Stat::period_delay, micros(prober.delay())});
+    out.measures.push_back({Stat::period_time, micros(prober_.last_time())});
+    out.measures.push_back({Stat::period_delay, micros(prober_.delay())});
   }
-  for (const TicketId ticket : admin.ticks) out.done.push_back({ticket, {}, ""});
-  admin.ticks.clear();
+  for (const TicketId ticket : ticks_) out.done.push_back({ticket, {}, ""});
+  ticks_.clear();
 }
 
-void Node::State::send_ping(Now now, Purpose purpose, const std::string& target, Duration wait, Outbox& out) {
-  std::vector<ringpop::Change> changes = dissemination.all();
+void Node::send_ping(Now now, Purpose purpose, const std::string& target, Duration wait, Outbox& out) {
+  std::vector<ringpop::Change> changes = dissemination_.all();
   // Buddy system (Lifeguard): a suspect is notified by every ping, even after the retransmit limit.
-  const Member* member = config.lifeguard.buddy ? members.find(target) : nullptr;
+  const Member* member = config_.lifeguard.buddy ? members_.find(target) : nullptr;
   if (member != nullptr && member->status == ringpop::Status::suspect &&
       std::ranges::find(changes, target, &ringpop::Change::address) == changes.end())
-    changes.push_back({target, member->status, member->incarnation, members.self(), members.me().incarnation,
-                       member->labels});
+    changes.push_back(change_of(target, *member));
   out.measures.push_back({Stat::changes_issued, static_cast<std::int64_t>(changes.size())});
   send(now, std::move(purpose), target,
-       ringpop::Ping{config.app, members.self(), members.me().incarnation, checksum(), std::move(changes)},
-       wait, out);
+       ringpop::Ping{config_.app, self(), me().incarnation, checksum(), std::move(changes)}, wait, out);
 }
 
-// Another member may answer at the address of one that is gone.
-bool Node::State::take_pong(Now now, const Call& call, const Answer& answer, Outbox& out, Stat time) {
-  if (!is_not_ready(answer)) {
-    const auto* response = answer ? std::get_if<ringpop::PingResponse>(&*answer) : nullptr;
+// Addresses are reused, so an answer counts only if it comes from the member that was pinged.
+bool Node::take_pong(Now now, const Call& call, const Answer& answer, Outbox& out, Stat time) {
+  // "Not ready" is the answer of a member that has just started: it is alive and will gossip soon. Ringpop
+  // would suspect it, which only makes it refute.
+  const auto* rejection = body_of<ringpop::Rejection>(answer);
+  if (rejection == nullptr || rejection->type != "ringpop.not-ready") {
+    const auto* response = body_of<ringpop::PingResponse>(answer);
     if (response == nullptr) return false;
-    dissemination.delivered(call.told);
+    dissemination_.delivered(call.carried);
     apply(now, response->changes, is_list(response->changes) ? Learned::by_list : Learned::by_gossip,
           response->source, out);
-    if (response->checksum != checksum()) catch_up.differs(now.steady);
+    if (response->checksum != checksum()) catch_up_.differs(now.steady);
     if (!response->source.empty() && response->source != call.to) return false;
   }
   out.measures.push_back({time, micros(now.steady - call.sent)});
-  if (!local.pauses.paused_since(call.sent)) members.measured(call.to, now.steady - call.sent);
+  if (!pauses_.paused_since(call.sent)) members_.measured(call.to, now.steady - call.sent);
   reached(now, call.to, out);
   return true;
 }
 
-void Node::State::on_answer(Now now, ProbePing& purpose, const Call& call, const Answer& answer,
-                            Outbox& out) {
+void Node::on_probe_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
   const std::string& target = call.to;
   const bool answered = take_pong(now, call, answer, out);
-  if (!prober.pinging(purpose.probe)) return;
+  if (!prober_.pinging(call.number)) return;
   if (answered) {
-    left_members.answered(now.steady, target);
-    local.health.add(-1);
+    left_members_.answered(now.steady, target);
+    health_.add(-1);
     return end_period(now, out);
   }
-  if (local.pauses.paused_since(call.sent))
-    return end_period(now, out, false);  // the answer may have been missed
+  if (pauses_.paused_since(call.sent)) return end_period(now, out, false);  // the answer may have been missed
   out.notices.emplace_back(ProbeFailed{target});
   const DeathProbe::PingResult result = result_of(call, answer);
-  if (result == DeathProbe::PingResult::silent) own.reach.own_ping_failed();
-  if (!members.pingable(target)) {  // it has status `leave` and cannot become suspect
+  if (result == DeathProbe::PingResult::silent) own_.reach.own_ping_failed();
+  if (!members_.pingable(target)) {  // a target with status `leave` cannot become suspect
     end_period(now, out, false);
-    const Member* member = members.find(target);
-    if (left_members.failed(now.steady, target) && member != nullptr)
+    const Member* member = members_.find(target);
+    if (left_members_.failed(now.steady, target) && member != nullptr)
       declare(now, target, ringpop::Status::tombstone, member->incarnation, out);
     return;
   }
-  if (result != DeathProbe::PingResult::silent && continue_as_death_probe(now, prober.target(), result, out))
+  if (result != DeathProbe::PingResult::silent && continue_as_death_probe(now, prober_.target(), result, out))
     return end_period(now, out, false);
-  ask_helpers(now, purpose.probe, out);
+  ask_helpers(now, call.number, out);
 }
 
-std::vector<const std::string*> Node::State::pick_others(std::string_view but, int most) {
-  std::vector<const std::string*> others = members.pingable_but(but);
-  std::erase_if(others, [this](const std::string* address) { return trust.unverified.contains(*address); });
-  rng.shuffle(std::span(others));
+std::vector<const std::string*> Node::pick_others(std::string_view but, int most) {
+  std::vector<const std::string*> others = members_.pingable_but(but);
+  std::erase_if(others, [this](const std::string* address) { return unverified_.contains(*address); });
+  rng_.shuffle(std::span(others));
   others.resize(std::min(others.size(), static_cast<std::size_t>(std::max(most, 0))));
   return others;
 }
 
-void Node::State::send_ping_reqs(Now now, const Purpose& purpose, std::span<const std::string* const> helpers,
-                                 const std::string& target, Duration wait, Outbox& out) {
+void Node::send_ping_reqs(Now now, const Purpose& purpose, std::span<const std::string* const> helpers,
+                          const std::string& target, Duration wait, Outbox& out) {
   out.measures.push_back({Stat::helpers_asked, static_cast<std::int64_t>(helpers.size())});
   for (const std::string* helper : helpers) {
-    out.measures.push_back({Stat::changes_issued, static_cast<std::int64_t>(dissemination.size())});
+    out.measures.push_back({Stat::changes_issued, static_cast<std::int64_t>(dissemination_.size())});
     send(now, purpose, *helper,
-         ringpop::PingReq{members.self(), members.me().incarnation, target, checksum(), dissemination.all()},
-         wait, out);
+         ringpop::PingReq{self(), me().incarnation, target, checksum(), dissemination_.all()}, wait, out);
   }
 }
 
-HelperSays Node::State::take_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
+HelperSays Node::take_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
   if (!answer && answer.error() == make_error_code(Errc::refused)) return HelperSays::gone;
-  const auto* response = answer ? std::get_if<ringpop::PingReqResponse>(&*answer) : nullptr;
+  const auto* response = body_of<ringpop::PingReqResponse>(answer);
   if (response == nullptr) return HelperSays::nothing;
-  dissemination.delivered(call.told);
+  dissemination_.delivered(call.carried);
   out.measures.push_back({Stat::ping_req_time, micros(now.steady - call.sent)});
   apply(now, response->changes, is_list(response->changes) ? Learned::by_list : Learned::by_gossip, call.to,
         out);
@@ -157,101 +147,91 @@ HelperSays Node::State::take_help(Now now, const Call& call, const Answer& answe
   return response->refused ? HelperSays::refused : HelperSays::unreachable;
 }
 
-void Node::State::ask_helpers(Now now, std::uint64_t probe, Outbox& out) {
-  const std::string& target = prober.target().address;
-  const auto helpers = pick_others(target, config.ping_req_size);
+void Node::ask_helpers(Now now, std::uint64_t probe, Outbox& out) {
+  const std::string& target = prober_.target().address;
+  const auto helpers = pick_others(target, config_.ping_req_size);
   if (helpers.empty()) {
-    local.health.add(1);  // without helpers this node may be at fault
+    health_.add(1);  // no helper can confirm the failure, so this node may be at fault
     return conclude(now, Prober::Outcome::unreachable, out);
   }
-  const Duration wait = unheard(now) ? 2 * config.ping_timeout_min : config.ping_req_timeout;
-  prober.ask(now.steady, helpers.size(), now.steady + wait);
-  send_ping_reqs(now, ProbeHelp{probe}, helpers, target, wait, out);
+  const Duration wait = unheard(now) ? 2 * config_.ping_timeout_min : config_.ping_req_timeout;
+  prober_.ask(now.steady, helpers.size(), now.steady + wait);
+  send_ping_reqs(now, {&Node::on_probe_help, probe}, helpers, target, wait, out);
 }
 
-void Node::State::on_answer(Now now, ProbeHelp& purpose, const Call& call, const Answer& answer,
-                            Outbox& out) {
+void Node::on_probe_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
   HelperSays says = take_help(now, call, answer, out);
-  if (!prober.asking(purpose.probe)) return;  // there is a verdict already
-  if (local.pauses.paused_since(call.sent) && says != HelperSays::reachable) says = HelperSays::nothing;
-  const auto outcome = prober.on_helper(now.steady, call.to, says);
+  if (!prober_.asking(call.number)) return;  // there is a verdict already
+  if (pauses_.paused_since(call.sent) && says != HelperSays::reachable) says = HelperSays::nothing;
+  const auto outcome = prober_.on_helper(now.steady, call.to, says);
   if (outcome) conclude(now, *outcome, out);
 }
 
-void Node::State::stop_waiting(Now now, Outbox& out) {
-  prober.stop_waiting();
-  conclude(now, Prober::Outcome::unreachable, out);
-}
-
-void Node::State::conclude(Now now, Prober::Outcome outcome, Outbox& out) {
+void Node::conclude(Now now, Prober::Outcome outcome, Outbox& out) {
   // If the helpers are silent too, this node may be at fault.
   const bool reached = outcome == Prober::Outcome::reachable;
-  if (!reached) local.health.add(prober.silent_helpers());
-  const Prober::Target target = prober.target();
+  if (!reached) health_.add(prober_.silent_helpers());
+  const Prober::Target target = prober_.target();
   end_period(now, out, reached);
-  switch (outcome) {
-    case Prober::Outcome::reachable: break;
-    case Prober::Outcome::inconclusive: out.notices.emplace_back(ProbeInconclusive{target.address}); break;
-    case Prober::Outcome::unreachable:
-      declare(now, target.address, ringpop::Status::suspect, target.incarnation, out);
-      // A helper that also failed to reach the target confirms the suspicion (Lifeguard). So the suspicion
-      // does not have to wait until the helper probes the target in its own rotation.
-      for (const std::string& witness : prober.witnesses())
-        transitions.confirm(target.address, target.incarnation, witness);
-      break;
-  }
+  if (outcome == Prober::Outcome::inconclusive) out.notices.emplace_back(ProbeInconclusive{target.address});
+  if (outcome != Prober::Outcome::unreachable) return;
+  declare(now, target.address, ringpop::Status::suspect, target.incarnation, out);
+  // A helper that also failed to reach the target confirms the suspicion (Lifeguard). So the suspicion
+  // does not have to wait until the helper probes the target in its own rotation.
+  for (const std::string& witness : prober_.witnesses())
+    transitions_.confirm(target.address, target.incarnation, witness);
 }
 
-void Node::State::ping_newcomers(Now now, Outbox& out) {
-  while (const auto address = trust.unverified.take(now.steady)) {
-    const Member* member = members.find(*address);
+void Node::ping_newcomers(Now now, Outbox& out) {
+  while (const auto address = unverified_.take(now.steady)) {
+    const Member* member = members_.find(*address);
     assert(member != nullptr);
-    // Also while its app is down: it will own keys as soon as the app is ready.
+    // A member whose app is down is pinged too, so that it can own keys as soon as the app is ready.
     if (lives(member->status, member->labels))
-      send_ping(now, NewcomerPing{}, *address, ping_wait(), out);
+      send_ping(now, {&Node::on_newcomer_pong}, *address, ping_wait(), out);
     else
       not_reached(now, *address, out);
   }
 }
 
 // A timeout causes no suspicion: the member may be starting, and the rotation will probe it too.
-void Node::State::on_answer(Now now, NewcomerPing&, const Call& call, const Answer& answer, Outbox& out) {
+void Node::on_newcomer_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
   if (!take_pong(now, call, answer, out)) not_reached(now, call.to, out);
 }
 
-void Node::State::reached(Now now, const std::string& address, Outbox& out) {
-  if (!trust.unverified.contains(address)) return;
+void Node::reached(Now now, const std::string& address, Outbox& out) {
+  if (!unverified_.contains(address)) return;
   give_up_place(address, out);
-  trust.unverified.remove(now.steady, address);
-  if (members.verify(address)) out.notices.emplace_back(RingInputChanged{});
-  if (!ready || config.name.empty()) return;
-  // It may share this node's name and have yielded already. Then only the conflict is reported.
-  const Member* member = members.find(address);
+  unverified_.remove(now.steady, address);
+  if (members_.verify(address)) out.notices.emplace_back(RingInputChanged{});
+  if (!ready_ || config_.name.empty()) return;
+  // A member with this node's name may have left the ring already. Then the conflict is only reported.
+  const Member* member = members_.find(address);
   const bool has_yielded = member != nullptr && member->status == ringpop::Status::leave &&
-                           address != members.self() && name_of(address, member->labels) == config.name;
-  if (has_yielded) out.notices.emplace_back(NameConflict{config.name, members.self(), address});
+                           address != self() && name_of(address, member->labels) == config_.name;
+  if (has_yielded) out.notices.emplace_back(NameConflict{config_.name, self(), address});
   meet_namesake(now, address, out);
 }
 
-void Node::State::not_reached(Now now, const std::string& newcomer, Outbox& out) {
-  trust.unverified.failed(now.steady, newcomer);
+void Node::not_reached(Now now, const std::string& newcomer, Outbox& out) {
+  unverified_.failed(now.steady, newcomer);
   give_up_place(newcomer, out);
 }
 
 // The first ping to the successor has ended: the dead member with its name leaves the ring.
-void Node::State::give_up_place(std::string_view successor, Outbox& out) {
-  const std::string name = trust.unverified.take_place(successor);
-  if (!name.empty() && members.give_up_places(name)) out.notices.emplace_back(RingInputChanged{});
+void Node::give_up_place(std::string_view successor, Outbox& out) {
+  const std::string name = unverified_.take_place(successor);
+  if (!name.empty() && members_.give_up_places(name)) out.notices.emplace_back(RingInputChanged{});
 }
 
-void Node::State::send_urgent(Now now, Outbox& out) {
-  urgent.take(now.steady);
-  for (const std::string* address : pick_others("", config.death_fanout))
-    send_ping(now, UrgentPing{}, *address, ping_wait(), out);
+void Node::send_urgent(Now now, Outbox& out) {
+  urgent_.take(now.steady);
+  for (const std::string* address : pick_others("", config_.death_fanout))
+    send_ping(now, {&Node::on_urgent_pong}, *address, ping_wait(), out);
 }
 
-// A timeout causes no suspicion here either.
-void Node::State::on_answer(Now now, UrgentPing&, const Call& call, const Answer& answer, Outbox& out) {
+// A failed urgent ping causes no suspicion: its only purpose is to spread changes.
+void Node::on_urgent_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
   take_pong(now, call, answer, out);
 }
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <tuple>
 
-#include "daemon/swim/node_state.hpp"
+#include "daemon/swim/node.hpp"
 
 namespace ringside::swim {
 namespace {
@@ -33,192 +33,184 @@ ringpop::Labels own_labels(const Config& config, const char* reason) {
   return with_nonce;
 }
 
+const char* reason_of(App app) {
+  return app == App::ready ? nullptr : app == App::down ? app_is_down : app_is_absent;
+}
+
 }  // namespace
 
-Node::State::OwnLabels::OwnLabels(const Config& config)
-    : plain(own_labels(config, nullptr)),
-      app_down(own_labels(config, app_is_down)),
-      no_app(own_labels(config, app_is_absent)),
-      damped(own_labels(config, is_damped)),
-      unreachable(own_labels(config, is_unreachable)) {}
-
-const ringpop::Labels& Node::State::OwnLabels::with(App app) const {
-  return app == App::ready ? plain : app == App::down ? app_down : no_app;
+Member Node::first_self(const Config& config, Now now) {
+  const ringpop::Labels labels = own_labels(config, reason_of(config.app_state));
+  return {.status = config.app_state == App::ready ? ringpop::Status::alive : ringpop::Status::leave,
+          .label_checksum = label_checksum(labels),
+          .incarnation = now.wall.time_since_epoch().count(),
+          .labels = labels};
 }
 
-const ringpop::Labels& Node::State::labels_in(ringpop::Status status) const {
-  if (status != ringpop::Status::leave || own.left || own.yielded) return own.labels.plain;
-  if (own.reach.unreachable()) return own.labels.unreachable;
-  return own.app == App::ready && own.damped ? own.labels.damped : own.labels.with(own.app);
+ringpop::Labels Node::labels_in(ringpop::Status status) const {
+  if (status != ringpop::Status::leave || own_.left || own_.yielded) return own_labels(config_, nullptr);
+  if (own_.reach.unreachable()) return own_labels(config_, is_unreachable);
+  return own_labels(config_, own_.app == App::ready && own_.damped ? is_damped : reason_of(own_.app));
 }
 
-ringpop::Change Node::State::self_change() const {
-  const Member& me = members.me();
-  return {members.self(), me.status, me.incarnation, members.self(), me.incarnation, me.labels};
-}
-
-void Node::State::set_self(Now now, ringpop::Status status, std::int64_t above, Outbox& out) {
-  const ringpop::Status before = members.me().status;
+void Node::set_self(Now now, ringpop::Status status, std::int64_t above, Outbox& out) {
+  const ringpop::Status before = me().status;
   const std::int64_t incarnation =
-      std::max({now.wall.time_since_epoch().count(), members.me().incarnation + 1, above + 1});
-  const bool ring_changed = members.set_self(status, incarnation, labels_in(status));
-  dissemination.record(self_change());
+      std::max({now.wall.time_since_epoch().count(), me().incarnation + 1, above + 1});
+  const bool ring_changed = members_.set_self(status, incarnation, labels_in(status));
+  dissemination_.record(change_of(self(), me()));
   out.measures.push_back({Stat::changes_declared, 1, status});
-  out.notices.emplace_back(MemberChanged{members.self(),
-                                         std::string(name_of(members.self(), members.me().labels)), before,
-                                         status, incarnation, members.self()});
+  out.notices.emplace_back(
+      MemberChanged{self(), std::string(name_of(self(), me().labels)), before, status, incarnation, self()});
   if (ring_changed) out.notices.emplace_back(RingInputChanged{});
 }
 
-void Node::State::update_self(Now now, Outbox& out) {
-  const bool out_of_ring = own.left || own.yielded || own.damped || is_kept_out() || own.app != App::ready;
+void Node::update_self(Now now, Outbox& out) {
+  const bool out_of_ring =
+      own_.left || own_.yielded || own_.damped || is_kept_out() || own_.app != App::ready;
   const auto status = out_of_ring ? ringpop::Status::leave : ringpop::Status::alive;
-  if (members.me().status == status && members.me().labels == labels_in(status)) return;
+  if (me().status == status && me().labels == labels_in(status)) return;
   set_self(now, status, 0, out);
-  if (out_of_ring || !ready) return;
+  if (out_of_ring || !ready_) return;
   announce_self(now);
   for (const std::string& address : namesakes()) meet_namesake(now, address, out);
 }
 
-// Until the other members know that this node owns keys, their rings differ from its ring.
-void Node::State::announce_self(Now now) {
-  if (config.death_fanout > 0 && reachable(members.me().status)) urgent.add(now.steady);
+// Gossips this node's row at once: until the others know that it owns keys, their rings differ from its own.
+void Node::announce_self(Now now) {
+  if (config_.death_fanout > 0 && reachable(me().status)) urgent_.add(now.steady);
 }
 
-void Node::State::take_app(Now now, Outbox& out) {
-  if (own.app == own.wanted_app) return;
-  own.app = own.wanted_app;
-  own.next_app_change = now.steady + config.app_pause;
-  if (own.app == App::ready && std::exchange(own.app_was_ready, true)) count_own_return(now, out);
+void Node::take_app(Now now, Outbox& out) {
+  if (own_.app == own_.wanted_app) return;
+  own_.app = own_.wanted_app;
+  own_.next_app_change = now.steady + config_.app_pause;
+  if (own_.app == App::ready && std::exchange(own_.app_was_ready, true)) count_own_return(now, out);
   update_self(now, out);
 }
 
-void Node::State::count_own_return(Now now, Outbox& out) {
-  own.score.add(now.steady, DampScore::penalty);
+void Node::count_own_return(Now now, Outbox& out) {
+  own_.score.add(now.steady, DampScore::penalty);
   consider_damping(now, out);
 }
 
-void Node::State::consider_damping(Now now, Outbox& out) {
-  if (!config.damping.enabled || !ready || own.damped || own.left) return;
-  const int score = own.score.at(now.steady);
-  if (score < config.damping.suppress) return;
+void Node::consider_damping(Now now, Outbox& out) {
+  if (!config_.damping.enabled || !ready_ || own_.damped || own_.left) return;
+  const int score = own_.score.at(now.steady);
+  if (score < config_.damping.suppress) return;
   const auto others = static_cast<std::size_t>(
-      std::ranges::count_if(members.rows(), [](const auto& row) { return damped(row.member); }));
-  if (!may_damp(members.living_count() + 1, others, members.pingable_count(), config.damping.max_share.value))
-    return;  // checked again at the next return
-  own.damped = true;
-  own.damped_until = std::max(own.score.falls_to(config.damping.reuse), now.steady + Millis(1));
+      std::ranges::count_if(members_.rows(), [](const auto& row) { return damped(row.member); }));
+  if (!may_damp(members_.living_count() + 1, others, members_.pingable_count(),
+                config_.damping.max_share.value))
+    return;  // damping is considered again at this node's next return to the ring
+  own_.damped = true;
+  own_.damped_until = std::max(own_.score.falls_to(config_.damping.reuse), now.steady + Millis(1));
   out.notices.emplace_back(
-      Damped{score, std::chrono::duration_cast<Millis>(own.damped_until - now.steady).count()});
+      Damped{score, std::chrono::duration_cast<Millis>(own_.damped_until - now.steady).count()});
   update_self(now, out);
 }
 
-void Node::State::end_damping(Now now, Outbox& out) {
-  own.damped = false;
-  own.damped_until = never;
+void Node::end_damping(Now now, Outbox& out) {
+  own_.damped = false;
+  own_.damped_until = never;
   out.notices.emplace_back(DampingEnded{});
   update_self(now, out);
 }
 
-// Asks verified members; if there are none, any live member, in the ring or not.
-void Node::State::check_own_reach(Now now, Outbox& out) {
-  std::vector<const std::string*> helpers = pick_others("", config.ping_req_size);
+// Asks helpers to ping this node. They are verified members or, if there are none, any live members.
+void Node::check_own_reach(Now now, Outbox& out) {
+  std::vector<const std::string*> helpers = pick_others("", config_.ping_req_size);
   if (helpers.empty()) {
-    for (const auto& [address, member] : members.rows())
-      if (address != members.self() && lives(member.status, member.labels)) helpers.push_back(&address);
-    rng.shuffle(std::span(helpers));
-    helpers.resize(std::min(helpers.size(), static_cast<std::size_t>(std::max(config.ping_req_size, 0))));
+    for (const auto& [address, member] : members_.rows())
+      if (address != self() && lives(member.status, member.labels)) helpers.push_back(&address);
+    rng_.shuffle(std::span(helpers));
+    helpers.resize(std::min(helpers.size(), static_cast<std::size_t>(std::max(config_.ping_req_size, 0))));
   }
-  const std::uint64_t check = own.reach.begin(now.steady, helpers.size());
-  send_ping_reqs(now, ReachHelp{check}, helpers, members.self(), config.ping_req_timeout, out);
+  const std::uint64_t check = own_.reach.begin(now.steady, helpers.size());
+  send_ping_reqs(now, {&Node::on_reach_help, check}, helpers, self(), config_.ping_req_timeout, out);
 }
 
-void Node::State::on_answer(Now now, ReachHelp& purpose, const Call& call, const Answer& answer,
-                            Outbox& out) {
+void Node::on_reach_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
   HelperSays says = take_help(now, call, answer, out);
-  // No helper could reach this node while the process was paused.
-  if (local.pauses.paused_since(call.sent) && says != HelperSays::reachable) says = HelperSays::nothing;
-  const auto verdict = own.reach.on_helper(now.steady, purpose.check, says);
+  // A failure proves nothing if this process was paused meanwhile, so it is ignored.
+  if (pauses_.paused_since(call.sent) && says != HelperSays::reachable) says = HelperSays::nothing;
+  const auto verdict = own_.reach.on_helper(now.steady, call.number, says);
   if (!verdict) return;
   const bool is_reachable = *verdict == OwnReach::Verdict::reachable;
-  out.notices.emplace_back(
-      OwnAddressJudged{members.self(), is_reachable, call.to, says == HelperSays::refused});
-  if (ready) update_self(now, out);
+  out.notices.emplace_back(OwnAddressJudged{self(), is_reachable, call.to, says == HelperSays::refused});
+  if (ready_) update_self(now, out);
 }
 
 // The last member stays in the ring even if nobody can connect to it: an empty ring serves no request.
-bool Node::State::is_kept_out() const {
-  return own.reach.unreachable() && std::ranges::any_of(members.rows(), [this](const auto& row) {
-           return row.address != members.self() && in_ring(row.member);
+bool Node::is_kept_out() const {
+  return own_.reach.unreachable() && std::ranges::any_of(members_.rows(), [this](const auto& row) {
+           return row.address != self() && in_ring(row.member);
          });
 }
 
 // The other members learn in one message that the old address is faulty, at the incarnation that this node
 // had there, and that the new one is alive. A new member at the old address is not affected.
-void Node::State::move(Now now, const std::string& address, Outbox& out) {
-  if (address == members.self()) return;
-  const std::string old = members.self();
-  const Member* there = members.find(address);
+void Node::move(Now now, const std::string& address, Outbox& out) {
+  if (address == self()) return;
+  const std::string old = self();
+  const Member* there = members_.find(address);
   const std::int64_t theirs = there == nullptr ? 0 : there->incarnation;
   if (there != nullptr) remove(now, address, out);
   const std::int64_t incarnation =
-      std::max({now.wall.time_since_epoch().count(), members.me().incarnation + 1, theirs + 1});
-  members.move_self(address, incarnation);
-  own.reach.moved(now.steady);
+      std::max({now.wall.time_since_epoch().count(), me().incarnation + 1, theirs + 1});
+  members_.move_self(address, incarnation);
+  own_.reach.moved(now.steady);
   out.notices.emplace_back(RingInputChanged{});
-  if (!ready) {  // no member knows the old address
-    members.evict(old);
-    dissemination.forget(old);
-    dissemination.record(self_change());
+  if (!ready_) {  // no member knows the old address
+    members_.evict(old);
+    dissemination_.forget(old);
+    dissemination_.record(change_of(self(), me()));
     return;
   }
-  const Member& past_self = *members.find(old);
-  dissemination.record({old, past_self.status, past_self.incarnation, members.self(),
-                        members.me().incarnation, past_self.labels});
-  dissemination.record(self_change());
-  rotation.add(old, rng);
-  transitions.on_status(now.steady, old, past_self.status, past_self.incarnation, {});
-  const std::string name(name_of(address, members.me().labels));
+  const Member& past_self = *members_.find(old);
+  dissemination_.record(change_of(old, past_self));
+  dissemination_.record(change_of(self(), me()));
+  rotation_.add(old, rng_);
+  transitions_.on_status(now.steady, old, past_self.status, past_self.incarnation, {});
+  const std::string name(name_of(address, me().labels));
   out.notices.emplace_back(
-      MemberChanged{old, name, members.me().status, past_self.status, past_self.incarnation, members.self()});
-  out.notices.emplace_back(
-      MemberChanged{address, name, std::nullopt, members.me().status, incarnation, members.self()});
+      MemberChanged{old, name, me().status, past_self.status, past_self.incarnation, self()});
+  out.notices.emplace_back(MemberChanged{address, name, std::nullopt, me().status, incarnation, self()});
 }
 
-std::vector<std::string> Node::State::namesakes() const {
+bool Node::is_namesake(const std::string& address, const Member& member) const {
+  return address != self() && in_ring(member) && name_of(address, member.labels) == config_.name;
+}
+
+std::vector<std::string> Node::namesakes() const {
   std::vector<std::string> found;
-  if (config.name.empty()) return found;
-  for (const auto& [address, member] : members.rows()) {
-    if (address != members.self() && in_ring(member) && name_of(address, member.labels) == config.name)
-      found.push_back(address);
-  }
+  if (config_.name.empty()) return found;
+  for (const auto& [address, member] : members_.rows())
+    if (is_namesake(address, member)) found.push_back(address);
   return found;
 }
 
 // A member that returns under its name at another address finds its old row in the list, and declares it
 // faulty at that row's incarnation. If the other member is in fact alive it refutes, and both know that two
 // live members use one name. The one with the lower incarnation leaves the ring until the other is gone.
-void Node::State::meet_namesake(Now now, const std::string& address, Outbox& out) {
-  const Member* other = members.find(address);
-  const bool is_one = other != nullptr && address != members.self() && in_ring(*other) &&
-                      name_of(address, other->labels) == config.name;
-  if (!is_one || !reachable(members.me().status)) return;
+void Node::meet_namesake(Now now, const std::string& address, Outbox& out) {
+  const Member* other = members_.find(address);
+  if (other == nullptr || !is_namesake(address, *other) || !reachable(me().status)) return;
   const std::int64_t incarnation = other->incarnation;
-  const auto [last, is_new] = met.try_emplace(address, incarnation);
+  const auto [last, is_new] = met_.try_emplace(address, incarnation);
   if (!is_new && last->second >= incarnation) return;  // nothing has changed
   last->second = incarnation;
 
-  // Uses this node's first incarnation: refuting a newcomer's claim has raised the current one.
-  const bool is_past = std::tie(incarnation, address) < std::tie(own.born, members.self());
-  const bool other_is_later =
-      std::tie(incarnation, address) > std::tie(members.me().incarnation, members.self());
+  // Compares with this node's first incarnation, because a refutation may have raised the current one.
+  const bool is_past = std::tie(incarnation, address) < std::tie(own_.born, self());
+  const bool other_is_later = std::tie(incarnation, address) > std::tie(me().incarnation, self());
   if (is_new && is_past) return declare(now, address, ringpop::Status::faulty, incarnation, out);
-  out.notices.emplace_back(NameConflict{config.name, members.self(), address});
+  out.notices.emplace_back(NameConflict{config_.name, self(), address});
   if (!other_is_later) return;  // the other member will leave the ring
-  if (is_new) {                 // it takes this node for its predecessor: refute, and it will leave
-    set_self(now, members.me().status, incarnation, out);
+  if (is_new) {                 // it takes this node for its dead predecessor; a refutation makes it leave
+    set_self(now, me().status, incarnation, out);
   } else {
-    own.yielded = true;
+    own_.yielded = true;
     set_self(now, ringpop::Status::leave, incarnation, out);
   }
 }

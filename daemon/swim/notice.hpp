@@ -19,12 +19,12 @@ struct MemberChanged {
   std::optional<ringpop::Status> before;  // empty: the member is new
   std::optional<ringpop::Status> after;   // empty: the member was removed from the list
   std::int64_t incarnation = 0;
-  std::string source;  // the member that declared it
+  std::string source;  // the member that declared the change
 };
 struct RingInputChanged {};  // the ring has to be built again
 struct JoinRound {           // one round over the seeds has ended
   int asked = 0, joined = 0, failed = 0;
-  std::string last_error;  // of the last seed that failed
+  std::string last_error;  // the error of the last seed that failed
 };
 struct JoinComplete {  // enough seeds have answered, or there are no other members
   int joined = 0;
@@ -42,7 +42,7 @@ struct DeathProved {  // the target's host refused this node and `witnesses` hel
 };
 struct Refuted {  // gossip about this member was wrong; `incarnation` is the new one
   std::int64_t incarnation = 0;
-  bool was_alive = false;  // it said `alive` at an unknown incarnation: another process has this address
+  bool was_alive = false;  // gossip said `alive` at an unknown incarnation: another process has this address
 };
 struct FullSync {
   std::string peer;
@@ -62,7 +62,7 @@ struct OwnAddressJudged {
   std::string address;
   bool reachable = false;
   std::string helper;    // the member that tried last
-  bool refused = false;  // its connection was refused
+  bool refused = false;  // the helper's connection was refused
 };
 struct MemberUnreachable {  // another member reports itself unreachable
   std::string name, address;
@@ -79,9 +79,9 @@ struct OtherDialect {  // the peer uses the other checksum format (ringpop-go or
 struct Overslept {  // this process was not scheduled for `millis`
   std::int64_t millis = 0;
 };
-struct ChangesRefused {  // changes in one message that break a rule
+struct ChangesRefused {  // counts the refused changes of one message, by reason
   std::size_t above_cap = 0, ahead_of_time = 0, bad_address = 0, too_many_new = 0;
-  std::string source;  // of one of them
+  std::string source;  // the member that declared the last refused change
 };
 
 using Notice =
@@ -91,11 +91,11 @@ using Notice =
 
 // Ringpop's own statistics (spec J); obs/ knows their names.
 enum class Stat : std::uint8_t {
-  // by status; the value is a count
+  // The value is a number of changes with one status.
   changes_received,
   changes_applied,
-  changes_declared,  // by this member
-  // counts
+  changes_declared,  // changes that this node itself declared
+  // The value is a count.
   changes_issued,    // records in one message
   changes_filtered,  // records not sent back to their source
   changes_refused,
@@ -103,7 +103,7 @@ enum class Stat : std::uint8_t {
   piggyback_limit,
   helpers_asked,
   join_rounds,
-  // events; the value is 1
+  // Events: the value is always 1.
   not_ready_ping,
   not_ready_ping_req,
   full_sync_pull,
@@ -112,7 +112,7 @@ enum class Stat : std::uint8_t {
   full_sync_pull_failed,
   heal_started,
   heal_attempted,
-  // microseconds
+  // The value is a duration in microseconds.
   ping_time,
   ping_req_time,
   ping_for_other_time,
@@ -125,7 +125,7 @@ enum class Stat : std::uint8_t {
 struct Measure {
   Stat stat;
   std::int64_t value = 1;
-  ringpop::Status status = ringpop::Status::alive;  // for statistics by status
+  ringpop::Status status = ringpop::Status::alive;  // used only by statistics that count changes by status
 };
 
 }  // namespace ringside::swim

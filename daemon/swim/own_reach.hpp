@@ -52,7 +52,7 @@ class OwnReach {
     reached_ = refused_ = silent_ = false;
     return ++number_;
   }
-  // Returns the verdict if it is the first one or has changed.
+  // Records a helper's report. Returns the verdict if it is the first one or has changed, else nullopt.
   [[nodiscard]] std::optional<Verdict> on_helper(Instant now, std::uint64_t check, HelperSays says) {
     if (check != number_ || left_ == 0) return std::nullopt;
     --left_;

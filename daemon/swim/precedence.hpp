@@ -18,13 +18,25 @@ struct Standing {
 enum class Verdict : std::uint8_t {
   ignore,  // the known state is the same or newer
   apply,
-  refute,  // it would win, but is about this node: answer with a higher incarnation
+  refute,  // the change would win, but is about this node: answer with a higher incarnation
 };
 
-// `known` is null for a member never seen.
-[[nodiscard]] Verdict judge(const Standing* known, const Standing& incoming, bool about_self);
+[[nodiscard]] inline bool overrides(const Standing& incoming, const Standing& known) {
+  if (incoming.incarnation != known.incarnation) return incoming.incarnation > known.incarnation;
+  if (incoming.status != known.status)
+    return incoming.status > known.status;  // the enum is in order of precedence
+  // Signed as in ringpop-go: "no labels" is 0 and wins against a negative checksum.
+  return incoming.label_checksum > known.label_checksum;
+}
 
-// Spec F.2: a signed number; 0 for no labels.
-[[nodiscard]] std::int32_t label_checksum(const ringpop::Labels& labels);
+// Decides what to do with an incoming change. `known` is null for a member that is not in the list.
+[[nodiscard]] inline Verdict judge(const Standing* known, const Standing& incoming, bool about_self) {
+  if (known == nullptr) {
+    // A tombstone creates no member: else a full sync would bring removed members back (spec C.5).
+    return incoming.status == ringpop::Status::tombstone ? Verdict::ignore : Verdict::apply;
+  }
+  if (!overrides(incoming, *known)) return Verdict::ignore;
+  return about_self ? Verdict::refute : Verdict::apply;
+}
 
 }  // namespace ringside::swim

@@ -1,15 +1,8 @@
 #include "daemon/swim/prober.hpp"
 
-#include <algorithm>
 #include <cassert>
 
 namespace ringside::swim {
-namespace {
-
-using namespace std::chrono_literals;
-constexpr auto look_every = 1s;
-
-}  // namespace
 
 void LeftMembers::add(Instant now, std::string_view address, bool gossips, std::int64_t incarnation,
                       bool ping_now) {
@@ -67,7 +60,7 @@ Prober::Prober(Millis least_period)
 void Prober::start(Instant first_period) {
   started_ = true;
   next_period_ = first_period;
-  next_look_ = first_period + look_every;
+  next_delay_update_ = first_period + delay_update_interval;
 }
 
 Instant Prober::next_deadline() const {
@@ -114,14 +107,10 @@ std::optional<Prober::Outcome> Prober::on_helper(Instant now, const std::string&
 
 void Prober::end(Instant now, bool reached, int stretch) {
   if (phase_ != Phase::resting) last_ = now - began_;
-  if (phase_ != Phase::resting && reached) {
-    took_[oldest_] = last_;
-    taken_ = std::min(taken_ + 1, took_.size());
-    oldest_ = (oldest_ + 1) % took_.size();
-  }
-  if (now >= next_look_) {
+  if (phase_ != Phase::resting && reached) took_[measured_++ % took_.size()] = last_;
+  if (now >= next_delay_update_) {
     delay_ = std::max<Duration>(2 * median(took_.size()), least_period_);
-    next_look_ = now + look_every;
+    next_delay_update_ = now + delay_update_interval;
   }
   phase_ = Phase::resting;
   next_period_ = now + std::max<Duration>(delay_, least_period_ * stretch);
@@ -134,7 +123,7 @@ void Prober::end_unheard(Instant now) {
 
 Duration Prober::usual_time() const {
   constexpr std::size_t enough = 3;
-  return taken_ < enough ? least_period_ : median(taken_);
+  return measured_ < enough ? least_period_ : median(std::min(measured_, took_.size()));
 }
 
 Duration Prober::median(std::size_t periods) const {

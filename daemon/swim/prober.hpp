@@ -47,9 +47,9 @@ class Rotation {
   // The next member for which `wanted` is true; nullptr if there is none.
   template <class Wanted>
   const std::string* next(Rng& rng, Wanted wanted) {
-    const std::size_t last_look =
+    const std::size_t steps =
         order_.size() - next_ + order_.size();  // the rest of this round and a whole one
-    for (std::size_t look = 0; look < last_look; ++look) {
+    for (std::size_t step = 0; step < steps; ++step) {
       if (next_ == order_.size()) {
         rng.shuffle(std::span(order_));
         next_ = 0;
@@ -82,13 +82,13 @@ class LeftMembers {
   void remove(std::string_view address);
   [[nodiscard]] bool wants_ping(Instant now, std::string_view address) const;
   void answered(Instant now, std::string_view address);
-  // A connection with it has failed. It may have ended, so its next ping is not delayed.
+  // Call when a connection to the member has failed. The member may have exited, so it is pinged soon.
   void doubt(Instant now, std::string_view address);
   // The next ping of each member that has answered the last one is not delayed.
   void ping_all_soon(Instant now);
-  // Returns true if the member has been silent for so long that it can be forgotten.
+  // Records a failed ping. Returns true if the member has been silent for so long that it can be forgotten.
   [[nodiscard]] bool failed(Instant now, std::string_view address);
-  [[nodiscard]] bool silent(std::string_view address) const;  // it did not answer the last ping
+  [[nodiscard]] bool silent(std::string_view address) const;  // the member missed its last ping
 
  private:
   struct Left {
@@ -115,7 +115,7 @@ class Prober {
   enum class Outcome : std::uint8_t { reachable, unreachable, inconclusive };
   struct Target {
     std::string address;
-    std::int64_t incarnation = 0;  // when it was picked: a refutation in between must win
+    std::int64_t incarnation = 0;  // as of the probe's start, so that a later refutation wins
   };
 
   explicit Prober(Millis least_period);
@@ -124,7 +124,7 @@ class Prober {
   void stop() { started_ = false; }  // a probe in progress still completes
   [[nodiscard]] bool started() const { return started_; }
   [[nodiscard]] bool resting() const { return phase_ == Phase::resting; }
-  // Start of the next period, or overdue(). `never`: the probe in progress has to end first.
+  // When the next period starts or overdue() becomes true. `never`: the probe in progress has to end first.
   [[nodiscard]] Instant next_deadline() const;
 
   // Starts a probe; only while resting. Returns its number, which identifies late answers.
@@ -144,7 +144,7 @@ class Prober {
   [[nodiscard]] bool overdue(Instant now) const { return phase_ == Phase::asking && now >= hurry_until_; }
   void stop_waiting() { silent_helpers_ += static_cast<int>(helpers_left_); }
   [[nodiscard]] const Target& target() const { return target_; }
-  // Of the last probe with helpers: those that did not answer, and those that do not reach the target either.
+  // The last ping-reqs' results: how many helpers were silent, and which could not reach the target either.
   [[nodiscard]] int silent_helpers() const { return silent_helpers_; }
   [[nodiscard]] const std::vector<std::string>& witnesses() const { return witnesses_; }
   // Ends the period. The next one starts after the delay, and not before `stretch` minimum periods.
@@ -152,7 +152,7 @@ class Prober {
   void end(Instant now, bool reached, int stretch = 1);
   // Like end(), while no peer is heard: the next period starts soon, and this duration is not recorded.
   void end_unheard(Instant now);
-  [[nodiscard]] std::span<const Duration> times() const { return took_; }  // of the last periods
+  [[nodiscard]] std::span<const Duration> times() const { return took_; }  // durations of recent periods
   // Median duration of the periods so far; the minimum period until there are three.
   [[nodiscard]] Duration usual_time() const;
   [[nodiscard]] Duration last_time() const { return last_; }
@@ -160,7 +160,8 @@ class Prober {
 
  private:
   enum class Phase : std::uint8_t { resting, pinging, asking };
-  [[nodiscard]] Duration median(std::size_t periods) const;  // of the first `periods` in took_
+  static constexpr std::chrono::seconds delay_update_interval{1};
+  [[nodiscard]] Duration median(std::size_t periods) const;  // over took_[0, periods)
 
   Millis least_period_;
   bool started_ = false;
@@ -173,16 +174,15 @@ class Prober {
   int silent_helpers_ = 0;
   std::vector<std::string> witnesses_;
   Instant answer_due_ = never;
-  Instant asked_{}, hurry_until_ = never;  // ping-reqs
+  Instant asked_{}, hurry_until_ = never;  // when the ping-reqs were sent; when waiting for them ends
 
   // Durations of the last periods whose target was reached. The delay is twice their median, computed once a
   // second (spec E.1): a slow network is probed less often.
   std::array<Duration, 10> took_;
-  std::size_t taken_ = 0;  // number of measured entries in took_
-  std::size_t oldest_ = 0;
+  std::size_t measured_ = 0;  // periods recorded so far; each replaces the oldest entry of took_
   Instant began_{};
   Duration last_{};
-  Instant next_look_{};
+  Instant next_delay_update_{};
   Duration delay_;
 };
 

@@ -1,6 +1,6 @@
 // The settings of gossip. Their defaults are defined only here: both the daemon's configuration
 // (config/config.hpp) and that of the SWIM core hold this struct. Those that are options `gossip.*` are
-// described in config/options_cluster.cpp. Only gossip.profile, tests and the simulator change the others.
+// described in config/options.cpp. Only gossip.profile, tests and the simulator change the others.
 #pragma once
 
 #include <cstdint>
@@ -14,20 +14,20 @@ enum class ChecksumDialect : std::uint8_t { go, node };
 
 // Lifeguard (local_health.hpp): each part can be switched off by itself.
 struct Lifeguard {
-  int health_max = 3;      // of the local health score; period and ping_timeout are multiplied by 1 + score
-  int confirmations = 2;   // by other members, until a suspicion lasts only suspect_timeout
+  int health_max = 3;      // highest local health score; period and ping_timeout are multiplied by 1 + score
+  int confirmations = 2;   // this many confirmations shorten a suspicion to suspect_timeout
   int suspect_factor = 6;  // an unconfirmed suspicion lasts this many times as long; the paper's value
   bool buddy = true;       // every ping tells a suspect that it is suspected
   bool oversleep = true;   // responses that were missed while this process was paused cause no suspicion
 };
-inline constexpr Lifeguard plain_swim{0, 0, 1, false, false};  // all of it switched off
+inline constexpr Lifeguard plain_swim{0, 0, 1, false, false};  // Lifeguard switched off entirely
 
-struct Damping {  // damping.hpp
+struct Damping {  // flap damping; see damping.hpp
   bool enabled = true;
   int suppress = 5000;        // score from which a member is damped; each return to the ring adds 500
-  int reuse = 2500;           // score at which it returns to the ring
-  Millis half_life{300'000};  // of the score
-  Percent max_share{10};      // of the members that are damped at the same time
+  int reuse = 2500;           // score at which a damped member returns to the ring
+  Millis half_life{300'000};  // time in which the score decays by half
+  Percent max_share{10};      // largest share of the members that may be damped at the same time
 };
 
 struct Settings {
@@ -35,7 +35,7 @@ struct Settings {
   Millis ping_timeout{1500};
   Millis ping_timeout_min{300};  // lower limit of the adaptive timeout, which is ten round trips
   Millis ping_req_timeout{5000};
-  int ping_req_size = 3;  // helpers; at 1 % loss they leave one false suspicion in a million pings
+  int ping_req_size = 3;  // helpers per probe; at 1 % loss, 3 give one false suspicion in a million pings
   Millis suspect_timeout{5000};
   ChecksumDialect checksum = ChecksumDialect::go;
   struct {
@@ -44,17 +44,17 @@ struct Settings {
   } reap;
   struct {
     Millis period{30'000};
-    Millis lonely_period{1000};  // first period of a member that has lost half of the cluster; 0: none
-    Millis doubt{10'000};        // after a member's return, its reports of deaths only cause suspicion
+    Millis lonely_period{1000};  // initial period once half of the cluster is lost; 0: no faster checks
+    Millis doubt{10'000};  // for this long after a member returns, its death reports only cause suspicion
   } heal;
   bool catch_up = true;        // after the start, request full lists until they agree
   int death_fanout = 5;        // members that are told of a join or a death immediately
   int retransmit_mult = 10;    // a change is sent this many times log10 of the members
-  Millis full_sync_pause{10};  // between two full lists, for each row of the list
+  Millis full_sync_pause{10};  // pause between sending two full lists, per row of the list
   Lifeguard lifeguard;
   bool proof_of_death = true;
   Damping damping;
-  int newcomers = 60;            // new members a minute from one member's gossip; 0: no limit
+  int newcomers = 60;            // most new members accepted per minute from one sender; 0: no limit
   bool verify_newcomers = true;  // a member learned by gossip gets keys after it has answered a ping
   bool label_nonce = true;       // an internal label keeps the checksum of the labels positive
 };

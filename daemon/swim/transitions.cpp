@@ -1,6 +1,5 @@
 #include "daemon/swim/transitions.hpp"
 
-#include <algorithm>
 #include <array>
 
 namespace ringside::swim {
@@ -34,19 +33,9 @@ bool Suspicion::confirm(std::string_view accuser) {
   return true;
 }
 
-int Suspicion::confirmations() const {
-  return std::max(0, static_cast<int>(accusers_.size()) - 1);
-}
-
-Transitions::Transitions(const Settings& settings)
-    : suspect_timeout_(settings.suspect_timeout),
-      faulty_timeout_(settings.reap.faulty),
-      tombstone_timeout_(settings.reap.tombstone),
-      suspect_factor_(settings.lifeguard.suspect_factor),
-      confirmations_(settings.lifeguard.confirmations) {}
-
 Duration Transitions::suspect_time(const Suspicion& suspicion) const {
-  return suspicion_time(suspect_timeout_, suspect_factor_, suspicion.confirmations(), suspicion.wanted());
+  return suspicion_time(settings_.suspect_timeout, settings_.lifeguard.suspect_factor,
+                        suspicion.confirmations(), suspicion.wanted());
 }
 
 std::optional<Duration> Transitions::time_in(Status status, const Suspicion& suspicion) const {
@@ -54,8 +43,8 @@ std::optional<Duration> Transitions::time_in(Status status, const Suspicion& sus
     case Status::alive:
     case Status::leave: return std::nullopt;
     case Status::suspect: return suspect_time(suspicion);
-    case Status::faulty: return faulty_timeout_;
-    case Status::tombstone: return tombstone_timeout_;
+    case Status::faulty: return settings_.reap.faulty;
+    case Status::tombstone: return settings_.reap.tombstone;
   }
   return std::nullopt;
 }
@@ -66,7 +55,7 @@ void Transitions::on_status(Instant now, std::string_view address, Status status
   const bool runs = at != timers_.end() && at->second.from == status && at->second.incarnation == incarnation;
   if (runs) return;
   cancel(address);
-  Suspicion suspicion(accusation.accuser, confirmations_, accusation.others);
+  Suspicion suspicion(accusation.accuser, settings_.lifeguard.confirmations, accusation.others);
   const auto time = time_in(status, suspicion);
   if (!time) return;
   const Instant deadline = now + *time;
@@ -90,7 +79,8 @@ bool Transitions::confirm(std::string_view address, std::int64_t incarnation, st
 
 void Transitions::confirm_all(std::string_view address, std::int64_t incarnation) {
   const auto at = find_suspect(address, incarnation);
-  if (at != timers_.end()) move(at, std::min(at->second.deadline, at->second.began + suspect_timeout_));
+  if (at != timers_.end())
+    move(at, std::min(at->second.deadline, at->second.began + settings_.suspect_timeout));
 }
 
 void Transitions::paused(Instant now, Duration late, Duration grace) {
@@ -118,13 +108,8 @@ std::optional<Transitions::Due> Transitions::pop_due(Instant now) {
   if (next_deadline() > now) return std::nullopt;
   const auto at = timers_.find(order_.begin()->second);
   Due due{at->first, at->second.from, at->second.incarnation};
-  order_.erase(order_.begin());
-  timers_.erase(at);
+  cancel(due.address);
   return due;
-}
-
-Instant Transitions::next_deadline() const {
-  return order_.empty() ? never : order_.begin()->first;
 }
 
 }  // namespace ringside::swim

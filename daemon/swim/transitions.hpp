@@ -6,6 +6,7 @@
 // one quickly. Control thread only.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -31,7 +32,7 @@ class Suspicion {
   // `first` accuser: empty if unknown. `others`: number of members that could confirm it.
   Suspicion(std::string_view first, int wanted, std::size_t others);
   bool confirm(std::string_view accuser);  // returns true if it is a new confirmation
-  [[nodiscard]] int confirmations() const;
+  [[nodiscard]] int confirmations() const { return std::max(0, static_cast<int>(accusers_.size()) - 1); }
   [[nodiscard]] int wanted() const { return wanted_; }
 
  private:
@@ -47,11 +48,11 @@ class Transitions {
     std::int64_t incarnation;
   };
 
-  explicit Transitions(const Settings& settings);
+  explicit Transitions(const Settings& settings) : settings_(settings) {}
 
-  struct Accusation {  // of a suspect
+  struct Accusation {  // who accuses a suspect, and how many members could agree
     std::string_view accuser;
-    std::size_t others = 0;  // members that could confirm it
+    std::size_t others = 0;  // members that could confirm the suspicion
   };
   // Sets, restarts, keeps or cancels the member's timer for its new status.
   void on_status(Instant now, std::string_view address, ringpop::Status status, std::int64_t incarnation,
@@ -66,7 +67,7 @@ class Transitions {
   void paused(Instant now, Duration late, Duration grace);
   // Takes a timer that is due, if any; the caller applies the transition.
   std::optional<Due> pop_due(Instant now);
-  [[nodiscard]] Instant next_deadline() const;
+  [[nodiscard]] Instant next_deadline() const { return order_.empty() ? never : order_.begin()->first; }
   [[nodiscard]] std::size_t size() const { return timers_.size(); }
 
  private:
@@ -83,8 +84,7 @@ class Transitions {
   [[nodiscard]] Timers::iterator find_suspect(std::string_view address, std::int64_t incarnation);
   void move(Timers::iterator at, Instant deadline);
 
-  Millis suspect_timeout_, faulty_timeout_, tombstone_timeout_;
-  int suspect_factor_, confirmations_;
+  Settings settings_;
   Timers timers_;
   std::set<std::pair<Instant, std::string>> order_;
 };

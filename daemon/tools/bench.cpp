@@ -8,10 +8,11 @@
 #include <semaphore>
 #include <thread>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/rng.hpp"
 #include "daemon/base/text.hpp"
-#include "daemon/cli/api_client.hpp"
+#include "daemon/cli/http_client.hpp"
 #include "daemon/tools/latencies.hpp"
 #include "proto/http/syntax.hpp"
 
@@ -23,13 +24,12 @@ namespace {
 
 constexpr std::uint64_t key_seed = 1;  // the same keys each time
 constexpr auto progress_period = std::chrono::seconds(1);
-constexpr int progress_lines = 10;  // without a terminal
-constexpr int dials_at_once = 32;   // each takes three more descriptors for a moment
+constexpr int progress_lines = 10;  // progress lines per run if the output is no terminal
+constexpr int dials_at_once = 32;   // concurrent connects; each briefly takes three more descriptors
 
 struct Load {
   Endpoint at;
-  HttpRequest request;  // without its target
-  std::string path;
+  HttpRequest request;  // its target is the path at the app
   std::uint64_t keys = 1;
   int connections = 1;
   Millis time{};
@@ -50,63 +50,55 @@ struct Tally {
     if (!owner.empty()) ++owners[owner];
     latencies.add(took);
   }
-  void add_failure(const char* why) {
-    ++requests;
-    ++failed;
-    ++results[why];
-  }
 };
 
 // What the threads share.
 struct Shared {
-  explicit Shared(const Load& what)
-      : load(what), end(Clock::now() + what.time), last(end + limits::bench_patience) {}
-
   const Load& load;
-  const Instant end, last;  // deadlines for sending requests and for receiving responses
+  const Instant end = Clock::now() + load.time;       // deadline for sending requests
+  const Instant last = end + limits::bench_patience;  // deadline for receiving responses
   std::counting_semaphore<dials_at_once> dials{dials_at_once};
-  std::mutex mutex;  // guards what follows
+  std::mutex mutex{};  // guards what follows
   Rng rng{key_seed};
-  Tally tally;
+  Tally tally{};
 };
 
-// Whether there is a connection; failures are counted.
-bool connect(Connection& connection, Shared& shared) {
-  if (connection.is_open()) return true;
+// Sends requests over a new connection until it closes or the time is up. Returns what failed, or null.
+const char* use_connection(Shared& shared) {
   shared.dials.acquire();
-  const bool connected = connection.connect(limits::peer_connect_time).has_value();
+  auto connection = attempt([&] { return Connection(shared.load.at, limits::peer_connect_time); });
   shared.dials.release();
-  if (connected) return true;
-  const std::lock_guard lock(shared.mutex);
-  shared.tally.add_failure("not reached");
-  return false;
-}
-
-void send_requests(Shared& shared) {
-  Connection connection(shared.load.at);
+  if (!connection) return "not reached";
   HttpRequest request = shared.load.request;
   const Sink sink{.body = [](std::string_view) {},
                   .over = [&] { return Clock::now() >= shared.last; },
                   .end = shared.last};
+  std::unique_lock lock(shared.mutex);
+  do {
+    request.target =
+        "/v1/route/key:" + std::to_string(shared.rng.below(shared.load.keys)) + shared.load.request.target;
+    lock.unlock();
+    const Instant began = Clock::now();
+    connection->set_timeout(std::chrono::ceil<Millis>(shared.last - began));
+    const auto response = attempt([&] { return connection->ask(request, sink); });
+    const Instant now = Clock::now();
+    if (!response || now >= shared.last) return "no answer";
+    lock.lock();
+    shared.tally.add(*response, now - began);
+  } while (connection->is_open() && Clock::now() < shared.end);
+  return nullptr;
+}
+
+void send_requests(Shared& shared) {
   while (Clock::now() < shared.end) {
-    bool answered = connect(connection, shared);
-    if (answered) {
-      {
-        const std::lock_guard lock(shared.mutex);
-        request.target =
-            "/v1/route/key:" + std::to_string(shared.rng.below(shared.load.keys)) + shared.load.path;
-      }
-      const Instant began = Clock::now();
-      const auto response = connection.ask(request, std::chrono::ceil<Millis>(shared.last - began), sink);
-      const Instant now = Clock::now();
-      answered = response && now < shared.last;
-      const std::lock_guard lock(shared.mutex);
-      if (answered)
-        shared.tally.add(*response, now - began);
-      else
-        shared.tally.add_failure("no answer");
-    }
-    if (!answered) std::this_thread::sleep_for(limits::bench_redial_pause);
+    const char* const failure = use_connection(shared);
+    if (failure == nullptr) continue;
+    std::unique_lock lock(shared.mutex);
+    ++shared.tally.requests;
+    ++shared.tally.failed;
+    ++shared.tally.results[failure];
+    lock.unlock();
+    std::this_thread::sleep_for(limits::bench_redial_pause);
   }
 }
 
@@ -115,13 +107,13 @@ std::uint64_t per_second(std::uint64_t requests, Duration time) {
   return requests * 1000 / static_cast<std::uint64_t>(millis);
 }
 
-Tally run_load(Terminal& terminal, const Load& load) {
-  Shared shared(load);
+Tally run_load(const Context& cli, const Load& load) {
+  Shared shared{load};
   std::vector<std::jthread> threads;
   for (int i = 0; i < load.connections; ++i) threads.emplace_back([&shared] { send_requests(shared); });
-  Progress progress(terminal);
+  Progress progress(cli);
   const Duration period =
-      std::max<Duration>(progress_period, terminal.live ? Duration{} : load.time / progress_lines);
+      std::max<Duration>(progress_period, cli.live ? Duration{} : load.time / progress_lines);
   for (Duration passed = period; passed < load.time; passed += period) {
     std::this_thread::sleep_for(shared.end - load.time + passed - Clock::now());
     const std::lock_guard lock(shared.mutex);
@@ -161,50 +153,45 @@ std::string counts_table(const char* title, const std::map<std::string, std::uin
 }
 
 std::string render_bench(const Json& done, const Tally& tally) {
-  std::string times;
-  for (const auto& [name, time] : done.at("latency").items())
-    times += (times.empty() ? "" : ", ") + name + " " + time.get<std::string>();
+  const auto time = [](const auto& each) { return each.key() + " " + std::string(each.value()); };
   return table({{"requests", done.at("requests").dump() + " in " + text_at(done, "duration") + ", " +
                                  done.at("per_second").dump() + " per second"},
-                {"latency", times}}) +
+                {"latency", joined(done.at("latency").items(), ", ", time)}}) +
          counts_table("RESULT", tally.results) +
          (tally.owners.empty() ? "" : counts_table("OWNER", tally.owners));
 }
 
-Load read_load(const Terminal& terminal, const Arguments& arguments) {
-  Load load{
-      .at = api_address(terminal, arguments),
-      .request = request_for(terminal, {""}),
-      .path = arguments.get("--path").value_or("/"),
-      .keys = static_cast<std::uint64_t>(arguments.number("--keys", 10'000, 1, limits::bench_keys)),
-      .connections = static_cast<int>(arguments.number("--connections", 16, 1, limits::bench_connections)),
-      .time = arguments.duration("--duration", Millis{10'000}, Millis{1}, limits::bench_time_max)};
+Load read_load(const Context& cli) {
+  const std::string path = cli.get("--path").value_or("/");
+  Load load{.at = api_address(cli),
+            .request = {path},
+            .keys = static_cast<std::uint64_t>(cli.number("--keys", 10'000, 1, limits::bench_keys)),
+            .connections = static_cast<int>(cli.number("--connections", 16, 1, limits::bench_connections)),
+            .time = cli.duration("--duration", Millis{10'000}, Millis{1}, limits::bench_time_max)};
   if (load.at.tls) throw Stop(usage, "bench does not support https://; use a listener without TLS");
-  const std::string method = arguments.get("--method").value_or("GET");
+  const std::string method = cli.get("--method").value_or("GET");
   if (method.empty() || !http::all_of(method, http::token_byte))
     throw Stop(usage, "--method takes a word such as GET, not '" + method + "'");
-  if (!load.path.starts_with('/') || std::ranges::any_of(load.path, [](char c) {
-        return static_cast<unsigned char>(c) <= ' ' || c == 0x7F;
-      }))
-    throw Stop(usage,
-               "--path takes a path that begins with a slash, without blanks, not '" + load.path + "'");
+  if (!path.starts_with('/') ||
+      std::ranges::any_of(path, [](char c) { return static_cast<unsigned char>(c) <= ' ' || c == 0x7F; }))
+    throw Stop(usage, "--path takes a path that begins with a slash, without blanks, not '" + path + "'");
   load.request.method = method;
-  load.request.has_body = method == "POST" || method == "PUT" || method == "PATCH";
+  if (method == "POST" || method == "PUT" || method == "PATCH") load.request.body = "";
   load.request.keep_alive = true;
   return load;
 }
 
 }  // namespace
 
-int bench(Terminal& terminal, const Arguments& arguments) {
-  const Load load = read_load(terminal, arguments);
+void bench(const Context& cli) {
+  const Load load = read_load(cli);
   // If the node does not forward yet, only its refusals would be measured.
-  if (fetch_or_stop(load.at, request_for(terminal, {"/v1/outboundz"})).status != 204)
+  if (fetch(load.at, {"/v1/outboundz"}).status != 204)
     throw Stop(failed, "the node does not forward requests yet; use `ringside wait --for outbound` first");
-  const Tally tally = run_load(terminal, load);
+  const Tally tally = run_load(cli, load);
   const Json done = report(tally, load.time);
-  print(terminal, arguments, done.dump(), "", [&] { return render_bench(done, tally); });
-  return tally.failed == 0 && tally.requests > 0 ? ok : failed;
+  print(cli, done.dump(), "", [&] { return render_bench(done, tally); });
+  if (tally.failed > 0 || tally.requests == 0) throw Stop(failed);
 }
 
 }  // namespace ringside::tools

@@ -3,9 +3,6 @@
 #include <algorithm>
 #include <boost/algorithm/string/replace.hpp>
 #include <cctype>
-#include <string>
-#include <utility>
-#include <vector>
 
 #include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
@@ -24,7 +21,7 @@ struct Completions {
   std::vector<Flag> flags;
 };
 
-// "show|default" is a choice, "KEY" or "-c FILE" are none.
+// Returns the alternatives in a usage text such as "show|default"; none for "KEY" or "-c FILE".
 std::vector<std::string> choices(std::string_view form) {
   std::string_view first = form.substr(0, form.find(' '));
   if (first.starts_with('[') && first.ends_with(']')) first = first.substr(1, first.size() - 2);
@@ -35,13 +32,12 @@ std::vector<std::string> choices(std::string_view form) {
 }
 
 std::string first_sentence(std::string_view text) {
-  const auto end = text.find(". ");
-  std::string sentence(text.substr(0, end));
+  std::string sentence(text.substr(0, text.find(". ")));
   if (sentence.ends_with('.')) sentence.pop_back();
   return sentence;
 }
 
-// Empty: any value is valid.
+// Returns the values that a flag accepts; empty: any value is valid.
 std::vector<std::string> values_of(const Flag& flag) {
   if (flag.name == "--output") return {output_formats.begin(), output_formats.end()};
   return choices(flag.value);
@@ -70,8 +66,9 @@ std::string in_quotes(const std::string& text) {
   return "'" + boost::replace_all_copy(text, "'", "'\\''") + "'";
 }
 
-std::string letter_of(const Flag& flag) {
-  return flag.letter == 0 ? "" : std::string("-") + flag.letter;
+std::vector<std::string> spellings(const Flag& flag) {
+  if (flag.letter == 0) return {flag.name};
+  return {flag.name, std::string{'-', flag.letter}};
 }
 
 // `script` with each @NAME@ filled in.
@@ -114,33 +111,30 @@ complete -F _ringside ringside
 )";
 
 std::string bash(const std::vector<Completions>& all) {
-  std::vector<std::string> names_of_all;
   std::string taking, values, flags, words;
   for (const auto& one : all) {
-    names_of_all.push_back(one.command);
-    std::vector<std::string> names, with_value;
+    std::vector<std::string> with_value;
     for (const auto& flag : one.flags) {
-      names.push_back(flag.name);
       if (flag.value.empty()) continue;
-      for (const std::string& name : {flag.name, letter_of(flag)}) {
-        if (name.empty()) continue;
+      for (const std::string& name : spellings(flag)) {
         with_value.push_back("'" + name + "'");
         if (!values_of(flag).empty())
           values += "    '" + one.command + " " + name +
                     "') candidates=" + in_quotes(joined(values_of(flag), " ")) + " ;;\n";
       }
     }
-    flags += "    " + one.command + ") flags=" + in_quotes(joined(names, " ")) + " ;;\n";
+    flags += "    " + one.command + ") flags=" + in_quotes(joined(one.flags, " ", &Flag::name)) + " ;;\n";
     if (!with_value.empty())
       taking += "    " + one.command + ") [[ $before == @(" + joined(with_value, "|") + ") ]] ;;\n";
     if (!one.words.empty())
       words += "      " + one.command + ") candidates=" + in_quotes(joined(one.words, " ")) + " ;;\n";
   }
-  return filled(bash_script, {{"TAKING", taking},
-                              {"NAMES", in_quotes(joined(names_of_all, " ") + " --help --version")},
-                              {"VALUES", values},
-                              {"FLAGS", flags},
-                              {"WORDS", words}});
+  return filled(bash_script,
+                {{"TAKING", taking},
+                 {"NAMES", in_quotes(joined(all, " ", &Completions::command) + " --help --version")},
+                 {"VALUES", values},
+                 {"FLAGS", flags},
+                 {"WORDS", words}});
 }
 
 // Escapes the characters that are special to _arguments, inside [help] and after it.
@@ -180,10 +174,8 @@ std::string zsh(const std::vector<Completions>& all) {
   for (const auto& one : all) {
     names += "    " + in_quotes(one.command + ":" + for_arguments(one.summary)) + "\n";
     std::vector<std::string> specs;
-    for (const auto& flag : one.flags) {
-      specs.push_back(zsh_flag(flag.name, flag));
-      if (flag.letter != 0) specs.push_back(zsh_flag(letter_of(flag), flag));
-    }
+    for (const auto& flag : one.flags)
+      for (const std::string& name : spellings(flag)) specs.push_back(zsh_flag(name, flag));
     if (!one.words.empty()) specs.push_back(in_quotes("1:what:(" + joined(one.words, " ") + ")"));
     specs.emplace_back("'*: :_files'");
     cases += "    " + one.command + ")\n      _arguments -s \\\n        " + joined(specs, " \\\n        ") +
@@ -216,13 +208,12 @@ std::string fish(const std::vector<Completions>& all) {
 
 }  // namespace
 
-int completion(Terminal& terminal, const Arguments& arguments) {
-  const std::string& shell = arguments.words[0];
+void completion(const Context& cli) {
+  const std::string& shell = cli.words[0];
   if (shell != "bash" && shell != "zsh" && shell != "fish")
     throw Stop(usage, "no completion for '" + shell + "'; use bash, zsh or fish");
   const auto all = gather();
-  terminal.out << (shell == "bash" ? bash(all) : shell == "zsh" ? zsh(all) : fish(all));
-  return ok;
+  cli.out << (shell == "bash" ? bash(all) : shell == "zsh" ? zsh(all) : fish(all));
 }
 
 }  // namespace ringside::tools

@@ -5,7 +5,7 @@
 #include <chrono>
 
 #include "daemon/base/text.hpp"
-#include "daemon/cli/api_client.hpp"
+#include "daemon/cli/http_client.hpp"
 #include "daemon/tools/tar.hpp"
 
 namespace ringside::tools {
@@ -14,10 +14,7 @@ using namespace cli;
 
 namespace {
 
-struct Page {
-  const char* file;
-  const char* path;
-};
+using Page = std::pair<const char*, const char*>;  // a file name in the archive, and the API path to fetch
 constexpr std::array pages{Page{"self.json", "/v1/self"},
                            Page{"members.json", "/v1/members"},
                            Page{"ring.json", "/v1/ring"},
@@ -31,9 +28,9 @@ constexpr std::array pages{Page{"self.json", "/v1/self"},
                            Page{"events.txt", "/v1/events?follow=false"},
                            Page{"logs.txt", "/v1/logs?level=trace"}};
 
-constexpr std::size_t node_name_bytes = 40;  // in names of the archive, which have at most 100
+constexpr std::size_t node_name_bytes = 40;  // the name is cut to fit tar's 100-byte file names
 
-// "20250102T030405Z"
+// Returns the current UTC time in the form "20250102T030405Z".
 std::string now_text() {
   std::string text = rfc3339(std::chrono::floor<Millis>(std::chrono::system_clock::now()));
   std::erase_if(text, [](char c) { return c == '-' || c == ':'; });
@@ -42,36 +39,30 @@ std::string now_text() {
 
 }  // namespace
 
-int debug(Terminal& terminal, const Arguments& arguments) {
-  if (arguments.words[0] != "bundle") throw Stop(usage, "use `ringside debug bundle [--file FILE]`");
-  const Endpoint api = api_address(terminal, arguments);
+void debug(const Context& cli) {
+  if (cli.words[0] != "bundle") throw Stop(usage, "use `ringside debug bundle [--file FILE]`");
+  const Endpoint api = api_address(cli);
   std::vector<TarFile> files;
   Json self;
   for (const Page& page : pages) {
-    const auto response = fetch(api, request_for(terminal, {page.path}), ask_timeout);
-    if (!response && files.empty()) throw response.error().stop();
+    const auto response = attempt([&] { return fetch(api, {page.second}); });
+    if (!response && files.empty()) throw response.error();
     const bool good = response && response->status == 200;
     if (good && files.empty()) self = Json::parse(response->body, nullptr, false);
-    if (good)
-      files.push_back({page.file, response->body});
-    else
-      files.push_back({page.file + std::string(".failed"),
-                       (response ? problem_text(*response) : response.error().text) + "\n"});
+    const std::string text = good ? response->body : failure_of(response).what() + std::string("\n");
+    files.push_back({page.first + std::string(good ? "" : ".failed"), text});
   }
   const std::string time = now_text();
-  files.push_back({"versions.json", Json{{"command_line", RINGSIDE_VERSION},
-                                         {"node", text_or(self, "ringside_version", "")},
-                                         {"made", time}}
-                                            .dump() +
-                                        "\n"});
+  const Json versions{
+      {"command_line", RINGSIDE_VERSION}, {"node", text_or(self, "ringside_version", "")}, {"made", time}};
+  files.push_back({"versions.json", versions.dump() + "\n"});
   std::string name = text_or(self, "name", "").substr(0, node_name_bytes);
   std::ranges::replace(name, '/', '-');
   const std::string folder = "ringside-" + (name.empty() ? "node" : name) + "-" + time;
   for (TarFile& file : files) file.name = folder + "/" + file.name;
-  const std::string to = arguments.get("--file").value_or(folder + ".tar");
+  const std::string to = cli.get("--file").value_or(folder + ".tar");
   write_new(to, tar(files), 0600);
-  print(terminal, arguments, Json{{"file", to}}.dump(), "", [&] { return to + "\n"; });
-  return ok;
+  print(cli, Json{{"file", to}}.dump(), "", [&] { return to + "\n"; });
 }
 
 }  // namespace ringside::tools

@@ -1,27 +1,28 @@
 // dev: a cluster in one terminal. The shell around DevCluster: processes, keys or lines, the clock and the
-// screen. It runs on one thread, plus the threads of dev_probe.hpp.
+// screen. It runs on one thread, plus those that wait for responses of the nodes.
 #include <poll.h>
 #include <termios.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <condition_variable>
 #include <csignal>
 #include <deque>
 #include <filesystem>
 #include <fstream>
 #include <future>
+#include <map>
 #include <optional>
 #include <set>
+#include <thread>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
-#include "daemon/cli/api_client.hpp"
-#include "daemon/run/plan.hpp"
-#include "daemon/run/ports.hpp"
+#include "daemon/cli/http_client.hpp"
 #include "daemon/run/process.hpp"
 #include "daemon/tools/dev_cluster.hpp"
-#include "daemon/tools/dev_probe.hpp"
 
 namespace ringside::tools {
 
@@ -33,14 +34,137 @@ using namespace std::chrono_literals;
 
 constexpr std::array handled_signals{SIGCHLD, SIGTERM, SIGINT, SIGHUP};
 constexpr Millis sample_period = 1000ms;
-constexpr Millis result_period = 20ms;  // between two checks whether a request in flight has ended
+constexpr Millis result_period = 20ms;  // how often a request in flight is checked for its result
+constexpr Millis sample_timeout = 500ms;
+constexpr Millis load_timeout = 1000ms;
+constexpr Millis load_pause = 40ms;  // pause of each load thread between two requests
+constexpr std::uint64_t load_threads = 4;
 constexpr std::size_t messages_shown = 6;
 constexpr char interrupt_key = 3, escape_key = 27;
+constexpr std::array state_names{"running", "stopped", "draining", "ended"};  // by NodeState
+constexpr const char* keys_help =
+    "1-9 select  k kill  s stop  c continue  p partition  h heal  l load  + add  - drain  q quit";
 
 template <class T>
 bool has_result(const std::future<T>& result) {
   return result.valid() && result.wait_for(0s) == std::future_status::ready;
 }
+
+// --- The requests to the nodes. They wait for responses, so they run on other threads.
+
+using Nodes = std::map<int, Address>;  // API addresses by number
+
+// The state of the cluster as the nodes report it at one time.
+struct Sample {
+  struct Member {
+    std::string status, app;
+    double share = 0;        // the member's share of the ring, 0 to 1
+    bool from_self = false;  // only its own report is known, in which it is always alive
+  };
+  std::map<int, std::uint64_t>
+      requests;  // by responding node: the requests that its app got since the daemon started
+  std::map<std::string, Member> members;  // by name
+  std::set<std::string> checksums;        // the nodes' membership checksums; one if they all agree
+};
+
+// Returns how many requests a node's app got from clients and other nodes, according to its metrics.
+std::uint64_t count_requests(const std::string& metrics) {
+  std::uint64_t all = 0;
+  for (const std::string& line : split(metrics, '\n'))
+    if (line.starts_with(R"(ringside_requests_total{path="local"})") ||
+        line.starts_with(R"(ringside_requests_total{path="received"})"))
+      all += std::strtoull(line.c_str() + line.rfind(' '), nullptr, 10);
+  return all;
+}
+
+// Drops what a node sends to `peer`, or no longer drops it. Throws Stop.
+void set_fault(const Address& at, const std::string& peer, bool drop) {
+  const HttpRequest request{"/v1/faults/" + peer, drop ? "PUT" : "DELETE",
+                            drop ? Json{{"drop", true}} : Json()};
+  body_of(fetch({at}, request, sample_timeout));
+}
+
+Sample take_sample(const Nodes& nodes) {
+  Sample sample;
+  for (const auto& [number, at] : nodes) {
+    try {
+      const Json view = Json::parse(body_of(fetch({at}, {"/v1/members"}, sample_timeout)));
+      const std::string metrics = body_of(fetch({at}, {"/metrics"}, sample_timeout));
+      sample.checksums.insert(view.at("checksum").get<std::string>());
+      sample.requests[number] = count_requests(metrics);
+      for (const Json& member : view.at("members")) {
+        const std::string name = member.at("name");
+        const bool self = member.at("self");
+        Sample::Member& known = sample.members[name];
+        if (known.status.empty() || (known.from_self && !self))
+          known = {member.at("status"), member.at("app"), member.at("share"), self};
+      }
+    } catch (const std::exception&) {  // the node is down, or another program has responded
+    }
+  }
+  return sample;
+}
+
+// Makes the nodes of `side` and the others drop what they send to each other; an empty side connects all.
+// Returns what failed, as one sentence; empty: nothing.
+std::string apply_partition(const Nodes& nodes, const std::set<int>& side) {
+  std::string faults;
+  for (const auto& [number, at] : nodes) {
+    try {
+      set_fault(at, "*", false);
+      for (const auto& [other, ignored] : nodes)
+        if (side.contains(other) != side.contains(number)) set_fault(at, "n" + std::to_string(other), true);
+    } catch (const Stop& stop) {
+      faults += (faults.empty() ? "n" : "; n") + std::to_string(number) + ": " + stop.what();
+    }
+  }
+  return faults;
+}
+
+// Sends requests for random keys to some nodes, from a few threads.
+class LoadGenerator {
+ public:
+  struct Count {
+    std::uint64_t good = 0, failed = 0;  // good: a status below 500; failed: all others
+  };
+
+  LoadGenerator() {
+    for (std::uint64_t i = 0; i < load_threads; ++i)
+      threads_.emplace_back([this, i](const std::stop_token& stop) { work(stop, i * 131); });
+  }
+
+  void set_nodes(const Nodes& nodes) {  // empty: pauses the load
+    const std::lock_guard lock(mutex_);
+    nodes_.clear();
+    for (const auto& [number, at] : nodes) nodes_.push_back(at);
+    changed_.notify_all();
+  }
+
+  Count take_count() {  // returns the counts since the last call
+    const std::lock_guard lock(mutex_);
+    return std::exchange(count_, {});
+  }
+
+ private:
+  void work(const std::stop_token& stop, std::uint64_t key) {
+    std::unique_lock lock(mutex_);
+    while (changed_.wait(lock, stop, [this] { return !nodes_.empty(); }) && !stop.stop_requested()) {
+      const Address at = nodes_[++key % nodes_.size()];
+      lock.unlock();
+      const HttpRequest request{"/v1/route/key:" + std::to_string(key % 1000) + "/load"};
+      const auto response = attempt([&] { return fetch({at}, request, load_timeout); });
+      lock.lock();
+      ++(response && response->status < 500 ? count_.good : count_.failed);
+      changed_.wait_for(lock, stop, load_pause, [] { return false; });
+    }
+  }
+
+  std::mutex mutex_;  // guards what follows
+  std::condition_variable_any changed_;
+  std::vector<Address> nodes_;
+  Count count_;
+  std::vector<std::jthread> threads_;  // declared last, because the threads use the other members
+};
 
 // Reads single keys, without echo, until it is destroyed; without a terminal it does nothing.
 class KeyInput {
@@ -89,20 +213,19 @@ class TempFolder {
 // The processes of one node, and how they are started.
 struct Host {
   run::Command daemon, app;
-  std::string api;  // as a URL
-  Address api_address;
+  std::string api;              // as a URL
   std::array<pid_t, 2> pids{};  // by Child; 0: not running
-  bool ready = false;           // its API has answered since it was started
-  bool partitioned = false;     // it knows of the present partition
-  std::uint64_t requests = 0;   // at the last sample
+  bool ready = false;           // the node's API has responded since its start
+  bool partitioned = false;     // the current partition has been sent to the node
+  std::uint64_t requests = 0;   // the node's request count at the last sample
   std::optional<std::uint64_t> requests_per_second{};
+  pid_t& pid(Child child) { return pids[static_cast<std::size_t>(child)]; }
 };
 
 class Dev {
  public:
-  Dev(Terminal& terminal, const Arguments& arguments, const config::Loaded& loaded, int nodes)
-      : terminal_(terminal),
-        arguments_(arguments),
+  Dev(const Context& cli, const config::Loaded& loaded, int nodes)
+      : cli_(cli),
         has_dev_flag_(loaded.config.dev),
         cluster_(nodes, loaded.config.drain.timeout),
         signals_(run::take_signals(handled_signals)) {}
@@ -113,7 +236,7 @@ class Dev {
     cluster_.start(out);
     perform_all(out);
     while (!code_) turn();
-    if (keys_.active()) terminal_.out << "\n" << std::flush;
+    if (keys_.active()) cli_.out << "\n" << std::flush;
     return *code_;
   }
 
@@ -137,20 +260,16 @@ class Dev {
     if (keys_.active()) draw();
   }
 
-  Host& host(int node) { return hosts_[static_cast<std::size_t>(node - 1)]; }
-
   // --- inputs
 
   void on_end(pid_t pid, run::End end) {
-    for (int node = 1; node <= static_cast<int>(hosts_.size()); ++node)
+    for (auto& [node, one] : hosts_)
       for (const Child child : run::children) {
-        pid_t& known = host(node).pids[static_cast<std::size_t>(child)];
-        if (known != pid) continue;
+        if (one.pid(child) != pid) continue;
         if (run::group_lives(pid)) run::signal_group(pid, SIGKILL);  // the app's child processes
-        known = 0;
-        if (child == Child::daemon) host(node).ready = host(node).partitioned = false;
-        step(&DevCluster::on_ended, node, child, end);
-        return;
+        one.pid(child) = 0;
+        if (child == Child::daemon) one.ready = one.partitioned = false;
+        return step(&DevCluster::on_ended, node, child, end);
       }
   }
 
@@ -162,16 +281,15 @@ class Dev {
       return input({Operation::quit});
     }
     const std::string_view typed(bytes.data(), static_cast<std::size_t>(size));
-    keys_.active() ? take_keys(typed) : take_commands(typed);
+    if (keys_.active()) return take_keys(typed);
+    take_lines(typed_, typed, std::bind_front(&Dev::take_command, this));
+    if (typed_.size() > limits::dev_line_bytes) typed_.clear();
   }
 
-  void take_commands(std::string_view bytes) {
-    take_lines(typed_, bytes, [this](std::string_view line) {
-      if (line.empty()) return;
-      const auto wanted = parse_dev_input(line);
-      wanted ? input(*wanted) : say(wanted.error());
-    });
-    if (typed_.size() > limits::dev_line_bytes) typed_.clear();
+  void take_command(std::string_view line) {
+    if (line.empty()) return;
+    const auto wanted = parse_dev_input(line);
+    wanted ? input(*wanted) : say(wanted.error());
   }
 
   // An arrow key is an escape, '[' and a letter.
@@ -211,80 +329,68 @@ class Dev {
   }
 
   void perform(const StartChild& start) {
-    while (hosts_.size() < static_cast<std::size_t>(start.node)) add_host();
-    Host& one = host(start.node);
+    if (!hosts_.contains(start.node)) add_host(start.node);
+    Host& one = hosts_.at(start.node);
     const run::Command& command = start.child == Child::daemon ? one.daemon : one.app;
     const auto pid = run::start_process(command);
-    if (pid) {
-      one.pids[static_cast<std::size_t>(start.child)] = *pid;
-      return;
-    }
+    one.pid(start.child) = pid ? *pid : 0;
+    if (pid) return;
     say(command.words.front() + " cannot be started: " + pid.error().message());
     step(&DevCluster::on_ended, start.node, start.child, run::End{run::code_of(pid.error()), false});
   }
   void perform(const SignalChild& signal) {
-    const pid_t pid = host(signal.node).pids[static_cast<std::size_t>(signal.child)];
+    const pid_t pid = hosts_.at(signal.node).pid(signal.child);
     if (pid != 0) run::signal_group(pid, signal.number);
   }
-  void perform(const SwitchLoad&) { load_.set_nodes(load_targets()); }
+  void perform(const SwitchLoad&) { load_.set_nodes(cluster_.loading() ? running_nodes() : Nodes()); }
   void perform(const Partition&) { partition_changed_ = true; }
   void perform(const ShowStatus&) {
-    if (!keys_.active()) terminal_.out << status_table() << std::flush;
+    if (!keys_.active()) cli_.out << status_table() << std::flush;
   }
   void perform(const run::Say& message) { say(message.text); }
   void perform(const run::Exit& exit) { code_ = exit.code; }
 
-  void add_host() {
-    const int number = static_cast<int>(hosts_.size()) + 1;
-    const std::string name = "n" + std::to_string(number), seeds_file = folder_.path() + "/seeds";
-    std::vector<std::string> flags = arguments_.rest;
+  void add_host(int number) {
+    const std::string name = node_name(number), seeds_file = folder_.path() + "/seeds";
+    std::vector<std::string> flags = cli_.rest;
     flags.insert(flags.end(), {"--name", name});
     if (!has_dev_flag_) flags.emplace_back("--dev");
     const auto take_port = [this](std::uint16_t port) {
       return run::port_is_free(port) && ports_.insert(port).second;
     };
-    const run::Ports ports{take_port, [&] {
-                             std::uint16_t port = 0;
-                             do port = run::free_port();
-                             while (!take_port(port));
-                             return port;
-                           }};
-    // The flags were valid without the name, so they are valid with it.
-    const auto loaded = config::load(flags, terminal_.environment, config::read_file);
-    const auto plan =
-        run::make_plan({flags, *loaded, terminal_.environment, "dev", "dev", "", number, seeds_file}, ports);
+    const auto any_port = [&] {
+      for (;;)
+        if (const std::uint16_t port = run::free_port(); take_port(port)) return port;
+    };
+    // The flags were checked without the node's name, so loading them with it cannot fail.
+    const auto loaded = config::load(flags, cli_.environment, config::read_file);
+    const auto plan = plan_instance({flags, *loaded, cli_.environment, "dev", "dev", "", number, seeds_file},
+                                    {take_port, any_port});
     const std::string log = folder_.path() + "/" + name + ".log";
-    Host added{.daemon = {{run::own_program(), "agent"}, terminal_.environment, SIGKILL, log},
-               .app = {arguments_.command, plan->app_environment, SIGKILL, log},
-               .api = plan->api,
-               .api_address = *parse_api_address(plan->api)};
-    auto& words = added.daemon.words;
-    words.insert(words.end(), plan->daemon_arguments.begin(), plan->daemon_arguments.end());
+    Host added{.daemon = {plan.daemon_arguments, cli_.environment, SIGKILL, log},
+               .app = {cli_.command, plan.app_environment, SIGKILL, log},
+               .api = plan.api};
+    added.daemon.words.insert(added.daemon.words.begin(), {run::own_program(), "agent"});
     if (added.app.words.empty()) added.app.words = {run::own_program(), "echo"};
-    hosts_.push_back(std::move(added));
-    std::ofstream(seeds_file, std::ios::app) << plan->peer << "\n";
-    if (number == 1) say(plan->api + "/ui shows the cluster in a browser");
+    hosts_.emplace(number, std::move(added));
+    std::ofstream(seeds_file, std::ios::app) << plan.peer << "\n";
+    if (number == 1) say(plan.api + "/ui shows the cluster in a browser");
   }
 
   // --- requests to the nodes
 
   [[nodiscard]] Nodes running_nodes(bool only_ready = false) const {
     Nodes nodes;
-    for (std::size_t i = 0; i < hosts_.size(); ++i)
-      if (cluster_.nodes()[i].state != NodeState::stopped && hosts_[i].pids[0] != 0 &&
-          (hosts_[i].ready || !only_ready))
-        nodes[static_cast<int>(i) + 1] = hosts_[i].api_address;
+    for (const auto& [number, one] : hosts_)
+      if (cluster_.state(number) != NodeState::stopped && one.pids[0] != 0 && (one.ready || !only_ready))
+        nodes[number] = *parse_api_address(one.api);
     return nodes;
-  }
-
-  [[nodiscard]] Nodes load_targets() const {
-    return cluster_.loading() && !cluster_.quitting() ? running_nodes() : Nodes();
   }
 
   void start_sample() {
     next_sample_ = Clock::now() + sample_period;
     if (!sampling_.valid()) sampling_ = std::async(std::launch::async, take_sample, running_nodes());
-    if (cluster_.loading()) load_.set_nodes(load_targets());  // other nodes may run now
+    if (cluster_.loading()) load_.set_nodes(running_nodes());  // the set of running nodes may have changed
   }
 
   void on_sample(const Sample& sample) {
@@ -292,29 +398,27 @@ class Dev {
     const Instant now = Clock::now();
     const auto passed =
         static_cast<std::uint64_t>(std::max<std::int64_t>(1, (now - std::exchange(sampled_, now)) / 1ms));
-    for (Host& each : hosts_) each.requests_per_second.reset();
-    for (const auto& [number, node] : sample_.nodes) {
-      Host& one = host(number);
+    for (auto& [number, each] : hosts_) each.requests_per_second.reset();
+    for (const auto& [number, requests] : sample_.requests) {
+      Host& one = hosts_.at(number);
       if (one.pids[0] == 0) continue;
-      const std::uint64_t more = node.requests - std::min(node.requests, one.requests);
+      const std::uint64_t more = requests - std::min(requests, one.requests);
       one.requests_per_second = one.ready ? (more * 1000 + 500) / passed : 0;
-      one.requests = node.requests;
+      one.requests = requests;
       one.ready = true;
     }
     // Nodes that started after the partition must also be assigned to a side.
-    if (!cluster_.partition().empty() && std::ranges::any_of(sample_.nodes, [this](const auto& node) {
-          return !host(node.first).partitioned;
-        }))
-      partition_changed_ = true;
+    for (const auto& [number, requests] : sample_.requests)
+      if (!cluster_.partition().empty() && !hosts_.at(number).partitioned) partition_changed_ = true;
     load_shown_ = load_.take_count();
     const std::string seen = summary(true);
     if (!keys_.active() && !cluster_.quitting() && std::exchange(summary_, seen) != seen) say(seen);
   }
 
-  // Only nodes that have answered: the others do not know the members' names yet.
+  // Sends the partition only to nodes that have responded: the others do not know the members' names yet.
   void start_partition() {
     const Nodes nodes = running_nodes(true);
-    for (const auto& [number, ignored] : nodes) host(number).partitioned = true;
+    for (const auto& [number, ignored] : nodes) hosts_.at(number).partitioned = true;
     partitioning_ = std::async(std::launch::async, apply_partition, nodes, cluster_.partition());
   }
 
@@ -323,16 +427,16 @@ class Dev {
   [[nodiscard]] std::string status_table() const {
     std::vector<std::vector<std::string>> rows{
         {"", "NODE", "STATE", "SEEN AS", "APP", "KEYS", "REQ/S", "API"}};
-    for (std::size_t i = 0; i < hosts_.size(); ++i) {
-      const int number = static_cast<int>(i) + 1;
-      const std::string name = "n" + std::to_string(number);
+    for (const auto& [number, one] : hosts_) {
+      const std::string name = node_name(number);
       const auto member = sample_.members.find(name);
       const bool known = member != sample_.members.end();
-      const auto& rate = hosts_[i].requests_per_second;
+      const auto& rate = one.requests_per_second;
       rows.push_back({number == cluster_.selected() ? ">" : " ", name,
-                      std::string(to_string(cluster_.nodes()[i].state)), known ? member->second.status : "-",
-                      known ? member->second.app : "-", known ? percent(member->second.share) : "-",
-                      rate ? std::to_string(*rate) : "-", hosts_[i].api});
+                      state_names[static_cast<std::size_t>(cluster_.state(number))],
+                      known ? member->second.status : "-", known ? member->second.app : "-",
+                      known ? percent(member->second.share) : "-", rate ? std::to_string(*rate) : "-",
+                      one.api});
     }
     return table(rows);
   }
@@ -341,20 +445,15 @@ class Dev {
   [[nodiscard]] std::string summary(bool members) const {
     const auto running = std::ranges::count(cluster_.nodes(), NodeState::running, &DevCluster::Node::state);
     std::string text = plural(static_cast<std::uint64_t>(running), "node") + " running, " +
-                       std::to_string(sample_.nodes.size()) + " answering";
-    if (!sample_.nodes.empty()) text += sample_.agreed() ? ", one view" : ", different views";
-    if (!members) return text;
-    std::string seen;
-    for (const auto& [name, member] : sample_.members)
-      seen += (seen.empty() ? ": " : ", ") + name + " " + member.status;
-    return text + seen;
+                       std::to_string(sample_.requests.size()) + " answering";
+    if (!sample_.requests.empty()) text += sample_.checksums.size() == 1 ? ", one view" : ", different views";
+    if (!members || sample_.members.empty()) return text;
+    const auto seen = [](const auto& member) { return member.first + " " + member.second.status; };
+    return text + ": " + joined(sample_.members, ", ", seen);
   }
 
   void say(const std::string& text) {
-    if (!keys_.active()) {
-      terminal_.out << text << "\n" << std::flush;
-      return;
-    }
+    if (!keys_.active()) cli_.out << text << "\n" << std::flush;
     messages_.push_back(text);
     if (messages_.size() > messages_shown) messages_.pop_front();
   }
@@ -364,23 +463,22 @@ class Dev {
     if (cluster_.loading())
       text += "; load per second: " + std::to_string(load_shown_.good) + " good, " +
               std::to_string(load_shown_.failed) + " failed";
-    text += "\n" + status_table() + std::string(keys_help()) + "\n";
+    text += "\n" + status_table() + keys_help + "\n";
     for (const std::string& message : messages_) text += message + "\n";
     std::string screen = "\x1b[H";
     for (const std::string& line : split(text, '\n')) screen += line + "\x1b[K\r\n";
     screen += "\x1b[J";
-    if (drawn_.empty()) terminal_.out << "\x1b[2J";
-    if (std::exchange(drawn_, screen) != screen) terminal_.out << screen << std::flush;
+    if (drawn_.empty()) cli_.out << "\x1b[2J";
+    if (std::exchange(drawn_, screen) != screen) cli_.out << screen << std::flush;
   }
 
-  Terminal& terminal_;
-  const Arguments& arguments_;
+  const Context& cli_;
   KeyInput keys_;
   TempFolder folder_;
   bool has_dev_flag_;
   DevCluster cluster_;
-  run::Descriptor signals_;  // blocked before the threads below begin
-  std::vector<Host> hosts_;
+  run::Descriptor signals_;    // blocks the signals, so it must precede the threads below
+  std::map<int, Host> hosts_;  // by number
   std::set<std::uint16_t> ports_;
   std::string typed_;  // an incomplete line
   bool input_open_ = true;
@@ -393,7 +491,7 @@ class Dev {
   LoadGenerator load_;
   std::future<Sample> sampling_;
   std::future<std::string> partitioning_;  // one at a time, so that the nodes get the changes in order
-  bool partition_changed_ = false;         // since partitioning_ began
+  bool partition_changed_ = false;         // the partition has changed since partitioning_ began
 };
 
 // Options that differ from node to node cannot be set for all of them.
@@ -401,21 +499,22 @@ void refuse_per_node_options(const config::Loaded& loaded) {
   for (const std::string_view path :
        {"node.name", "listen.api", "listen.peer", "listen.ingress", "listen.tchannel", "advertise",
         "join.seeds", "app.address", "node.data_dir"})
-    if (const auto& origin = loaded.origin_of(path); origin.source != config::Source::built_in)
-      throw Stop(usage, std::string(path) + " (" + origin.to_string() +
+    if (run::is_set(loaded, path))
+      throw Stop(usage, std::string(path) + " (" + loaded.origin_of(path).to_string() +
                             ") differs from node to node; leave it out, `ringside dev` sets it");
 }
 
 }  // namespace
 
-int dev(Terminal& terminal, const Arguments& arguments) {
+void dev(const Context& given) {
+  Context cli = given;
   // The container image sets this variable for its single daemon. These daemons are many and store nothing.
-  std::erase_if(terminal.environment,
+  std::erase_if(cli.environment,
                 [](const auto& variable) { return variable.first == "RINGSIDE_NODE_DATA_DIR"; });
-  const config::Loaded loaded = load_settings(terminal, arguments.rest);
+  const config::Loaded loaded = load_settings(cli, cli.rest);
   refuse_per_node_options(loaded);
-  const auto nodes = static_cast<int>(arguments.number("--nodes", 3, 1, limits::dev_nodes));
-  return Dev(terminal, arguments, loaded, nodes).run();
+  const auto nodes = static_cast<int>(cli.number("--nodes", 3, 1, limits::dev_nodes));
+  throw Stop(Exit{Dev(cli, loaded, nodes).run()});
 }
 
 }  // namespace ringside::tools

@@ -34,15 +34,10 @@ void say(DevOutbox& out, std::string text) {
   out.emplace_back(run::Say{std::move(text)});
 }
 void say_of(DevOutbox& out, int node, const std::string& text) {
-  say(out, "n" + std::to_string(node) + " " + text);
+  say(out, node_name(node) + " " + text);
 }
 
 }  // namespace
-
-std::string_view to_string(NodeState state) noexcept {
-  constexpr std::array<std::string_view, 4> names{"running", "stopped", "draining", "ended"};
-  return names[static_cast<std::size_t>(state)];
-}
 
 std::optional<Operation> operation_of_key(char key) noexcept {
   for (const OperationRow& row : operations)
@@ -70,15 +65,8 @@ Result<DevInput, std::string> parse_dev_input(std::string_view line) {
   return DevInput{row->operation, static_cast<int>(*node)};
 }
 
-std::string_view keys_help() noexcept {
-  return "1-9 select  k kill  s stop  c continue  p partition  h heal  l load  + add  - drain  q quit";
-}
-
-DevCluster::DevCluster(int nodes, Millis drain_timeout)
-    : nodes_(static_cast<std::size_t>(nodes)), drain_timeout_(drain_timeout) {}
-
 void DevCluster::start(DevOutbox& out) {
-  for (int node = 1; node <= static_cast<int>(nodes_.size()); ++node) begin(node, out);
+  for (int node = 1; node <= count(); ++node) begin(node, out);
 }
 
 // Starts the processes of a node that do not run.
@@ -99,7 +87,7 @@ void DevCluster::signal(int node, int number, DevOutbox& out) {
 void DevCluster::on_input(Instant now, const DevInput& input, DevOutbox& out) {
   const int node = input.node == 0 ? selected_ : input.node;
   if (quitting_ && input.operation != Operation::quit) return;
-  if (node > static_cast<int>(nodes_.size())) return say(out, "there is no n" + std::to_string(node));
+  if (node > count()) return say(out, "there is no " + node_name(node));
   switch (input.operation) {
     case Operation::kill:
       if (at(node).state == NodeState::ended) return say_of(out, node, "has ended already; c starts it");
@@ -111,13 +99,10 @@ void DevCluster::on_input(Instant now, const DevInput& input, DevOutbox& out) {
       signal(node, SIGSTOP, out);
       return say_of(out, node, "is stopped");
     case Operation::resume: return resume(node, out);
-    case Operation::partition: {  // nodes that are disconnected one after the other are on one side
+    case Operation::partition:  // all nodes that the user disconnects form one side of the partition
       partition_.insert(node);
-      std::string side;
-      for (const int each : partition_) side += (side.empty() ? "n" : ", n") + std::to_string(each);
-      out.emplace_back(Partition{partition_});
-      return say(out, "disconnected from the others: " + side);
-    }
+      out.emplace_back(Partition{});
+      return say(out, "disconnected from the others: " + joined(partition_, ", ", node_name));
     case Operation::heal:
       if (partition_.empty()) return say(out, "no node is disconnected");
       partition_.clear();
@@ -125,16 +110,14 @@ void DevCluster::on_input(Instant now, const DevInput& input, DevOutbox& out) {
       return say(out, "all nodes are connected again");
     case Operation::load:
       loading_ = !loading_;
-      out.emplace_back(SwitchLoad{loading_});
+      out.emplace_back(SwitchLoad{});
       return say(out, loading_ ? "load is on" : "load is off");
-    case Operation::add: {
-      if (static_cast<int>(nodes_.size()) >= limits::dev_nodes)
+    case Operation::add:
+      if (count() >= limits::dev_nodes)
         return say(out, "there are already " + std::to_string(limits::dev_nodes) + " nodes, the maximum");
       nodes_.emplace_back();
-      const int added = static_cast<int>(nodes_.size());
-      say_of(out, added, "is added");
-      return begin(added, out);
-    }
+      say_of(out, count(), "is added");
+      return begin(count(), out);
     case Operation::drain: return drain(now, node, out);
     case Operation::quit: return quit(now, out);
     case Operation::status: out.emplace_back(ShowStatus{}); return;
@@ -171,44 +154,40 @@ void DevCluster::drain(Instant now, int node, DevOutbox& out) {
 void DevCluster::quit(Instant now, DevOutbox& out) {
   const bool again = std::exchange(quitting_, true);
   quit_deadline_ = again ? never : now + limits::dev_quit_time;
-  bool any = false;
-  for (int node = 1; node <= static_cast<int>(nodes_.size()); ++node) {
-    any = any || at(node).has(Child::daemon) || at(node).has(Child::app);
+  for (int node = 1; node <= count(); ++node) {
     at(node).deadline = never;
     signal(node, again ? SIGKILL : SIGTERM, out);
     if (at(node).state == NodeState::stopped) signal(node, SIGCONT, out);
     at(node).state = NodeState::draining;
   }
-  if (loading_ && !again) out.emplace_back(SwitchLoad{false});
-  if (!any) out.emplace_back(run::Exit{0});
+  if (loading_ && !again) out.emplace_back(SwitchLoad{});
+  if (std::ranges::none_of(nodes_, &Node::has_any)) out.emplace_back(run::Exit{0});
 }
 
 void DevCluster::on_ended(Instant now, int node, Child child, run::End end, DevOutbox& out) {
   Node& one = at(node);
   one.up[static_cast<std::size_t>(child)] = false;
-  if (!one.has(Child::daemon) && !one.has(Child::app)) {
+  if (!one.has_any()) {
     one.state = NodeState::ended;
     one.deadline = never;
   }
   if (quitting_) {
-    if (std::ranges::none_of(nodes_, [](const Node& each) { return each.up[0] || each.up[1]; }))
-      out.emplace_back(run::Exit{0});
+    if (std::ranges::none_of(nodes_, &Node::has_any)) out.emplace_back(run::Exit{0});
     return;
   }
   if (end.code != 128 + SIGKILL && end.code != 0 && one.state != NodeState::draining)
-    say(out, "n" + std::to_string(node) + ": " + (child == Child::daemon ? "the daemon " : "the app ") +
-                 run::describe(end));
+    say(out, node_name(node) + ": " + run::describe(child, end));
   if (child == Child::daemon && one.state == NodeState::draining) {
     out.emplace_back(SignalChild{node, Child::app, SIGTERM});
     one.deadline = now + drain_timeout_;
   } else if (child == Child::daemon && one.has(Child::app)) {
-    out.emplace_back(SignalChild{node, Child::app, SIGKILL});  // a host fails as a whole
+    out.emplace_back(SignalChild{node, Child::app, SIGKILL});  // simulates the failure of the whole host
   }
 }
 
 void DevCluster::on_deadline(Instant now, DevOutbox& out) {
   if (quit_deadline_ <= now) quit(now, out);
-  for (int node = 1; node <= static_cast<int>(nodes_.size()); ++node) {
+  for (int node = 1; node <= count(); ++node) {
     if (at(node).deadline > now) continue;
     at(node).deadline = never;
     say_of(out, node, "has not ended in time and is killed");
@@ -220,10 +199,6 @@ Instant DevCluster::next_deadline() const {
   Instant next = quit_deadline_;
   for (const Node& node : nodes_) next = std::min(next, node.deadline);
   return next;
-}
-
-void DevCluster::select(int node) {
-  if (node >= 1 && node <= static_cast<int>(nodes_.size())) selected_ = node;
 }
 
 }  // namespace ringside::tools

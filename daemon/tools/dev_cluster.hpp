@@ -22,8 +22,11 @@ namespace ringside::tools {
 
 using run::Child;
 
+[[nodiscard]] inline std::string node_name(int number) {
+  return "n" + std::to_string(number);
+}
+
 enum class NodeState : std::uint8_t { running, stopped, draining, ended };
-[[nodiscard]] std::string_view to_string(NodeState) noexcept;
 
 enum class Operation : std::uint8_t { kill, stop, resume, partition, heal, load, add, drain, quit, status };
 
@@ -36,7 +39,6 @@ struct DevInput {
 [[nodiscard]] std::optional<Operation> operation_of_key(char key) noexcept;
 // A line of a script: "kill 2", "load". The error is one sentence.
 [[nodiscard]] Result<DevInput, std::string> parse_dev_input(std::string_view line);
-[[nodiscard]] std::string_view keys_help() noexcept;
 
 struct StartChild {
   int node;
@@ -47,12 +49,8 @@ struct SignalChild {
   Child child;
   int number;
 };
-struct SwitchLoad {
-  bool on;
-};
-struct Partition {  // these nodes are disconnected from the others from now on; empty: all are connected
-  std::set<int> nodes;
-};
+struct SwitchLoad {};  // loading() has changed
+struct Partition {};   // partition() has changed
 struct ShowStatus {};
 using DevAction =
     std::variant<StartChild, SignalChild, SwitchLoad, Partition, ShowStatus, run::Say, run::Exit>;
@@ -62,11 +60,13 @@ class DevCluster {
  public:
   struct Node {
     NodeState state = NodeState::ended;
-    std::array<bool, 2> up{};  // by Child
-    Instant deadline = never;  // of draining
+    std::array<bool, 2> up{};  // whether each process runs, indexed by Child
+    Instant deadline = never;  // when the node's drain times out
     [[nodiscard]] bool has(Child child) const { return up[static_cast<std::size_t>(child)]; }
+    [[nodiscard]] bool has_any() const { return up[0] || up[1]; }
   };
-  DevCluster(int nodes, Millis drain_timeout);
+  DevCluster(int nodes, Millis drain_timeout)
+      : nodes_(static_cast<std::size_t>(nodes)), drain_timeout_(drain_timeout) {}
 
   void start(DevOutbox&);
   void on_input(Instant now, const DevInput&, DevOutbox&);
@@ -74,14 +74,19 @@ class DevCluster {
   void on_deadline(Instant now, DevOutbox&);
   [[nodiscard]] Instant next_deadline() const;
 
-  void select(int node);  // ignored if there is no such node
+  void select(int node) {  // ignored if there is no such node
+    if (node >= 1 && node <= count()) selected_ = node;
+  }
   [[nodiscard]] int selected() const { return selected_; }
-  [[nodiscard]] bool loading() const { return loading_; }
+  [[nodiscard]] bool loading() const { return loading_ && !quitting_; }
   [[nodiscard]] bool quitting() const { return quitting_; }
+  // These nodes are disconnected from the others; empty: all are connected.
   [[nodiscard]] const std::set<int>& partition() const { return partition_; }
+  [[nodiscard]] NodeState state(int node) const { return nodes_[static_cast<std::size_t>(node - 1)].state; }
   [[nodiscard]] const std::vector<Node>& nodes() const { return nodes_; }  // the first is number 1
 
  private:
+  [[nodiscard]] int count() const { return static_cast<int>(nodes_.size()); }
   Node& at(int node) { return nodes_[static_cast<std::size_t>(node - 1)]; }
   void begin(int node, DevOutbox&);
   void signal(int node, int number, DevOutbox&);

@@ -5,14 +5,13 @@
 
 #include <array>
 #include <cerrno>
-#include <memory>
+#include <list>
 #include <vector>
 
 #include "daemon/api/json_body.hpp"
 #include "daemon/base/address.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
-#include "daemon/cli/cli.hpp"
 #include "daemon/cli/output.hpp"
 #include "daemon/net/listener.hpp"
 #include "daemon/run/descriptor.hpp"
@@ -25,12 +24,6 @@ using namespace cli;
 namespace {
 
 constexpr std::uint16_t default_port = 5000;
-
-Json described_request(std::string_view app_name, const http::RequestHead& head) {
-  Json fields = Json::object();
-  for (const auto& field : head.fields) fields[std::string(field.name)] = field.value;
-  return {{"app", app_name}, {"method", head.method}, {"path", head.target}, {"headers", fields}};
-}
 
 struct Served {
   run::Descriptor fd;
@@ -62,18 +55,17 @@ void EchoConnection::receive(std::string_view bytes) {
   }
 }
 
-// Both return false when more bytes are needed.
+// read_head() and read_body() return false when more bytes are needed.
 bool EchoConnection::read_head() {
   const auto step = parser_.next(input_);
   if (std::holds_alternative<http1::NeedMore>(step)) return false;
-  if (const auto* refusal = std::get_if<http1::Refusal>(&step)) {
-    keep_alive_ = to_head_ = false;
-    respond(refusal->status, refusal->reason);
-    return false;
-  }
+  if (const auto* refusal = std::get_if<http1::Refusal>(&step)) return refuse(*refusal);
   const auto& complete = std::get<http1::Complete<http::RequestHead>>(step);
   const http::RequestHead& head = *complete.head;
-  response_ = api::dump(described_request(app_name_, head));
+  Json fields = Json::object();
+  for (const auto& field : head.fields) fields[std::string(field.name)] = field.value;
+  response_ = api::dump(
+      Json{{"app", app_name_}, {"method", head.method}, {"path", head.target}, {"headers", fields}});
   response_.pop_back();
   keep_alive_ = head.keep_alive;
   to_head_ = head.method == "HEAD";
@@ -89,22 +81,22 @@ bool EchoConnection::read_head() {
 bool EchoConnection::read_body() {
   while (!body_.finished()) {
     const auto step = body_.next(input_);
-    if (const auto* refusal = std::get_if<http1::Refusal>(&step)) {
-      keep_alive_ = to_head_ = false;
-      respond(refusal->status, refusal->reason);
-      return false;
-    }
+    if (const auto* refusal = std::get_if<http1::Refusal>(&step)) return refuse(*refusal);
     const auto& piece = std::get<http1::BodyReader::Piece>(step);
     body_bytes_ += piece.data.size();
-    const std::size_t consumed = piece.consumed;
-    const bool finished = piece.finished;
-    input_.erase(0, consumed);
-    if (finished) break;
-    if (consumed == 0) return false;
+    input_.erase(0, piece.consumed);
+    if (piece.finished) break;
+    if (piece.consumed == 0) return false;
   }
   in_body_ = false;
   respond(200, response_ + ",\"body_bytes\":" + std::to_string(body_bytes_) + "}\n");
   return true;
+}
+
+bool EchoConnection::refuse(const http1::Refusal& refusal) {
+  keep_alive_ = to_head_ = false;
+  respond(refusal.status, refusal.reason);
+  return false;
 }
 
 void EchoConnection::respond(int status, std::string_view body) {
@@ -119,39 +111,34 @@ void EchoConnection::respond(int status, std::string_view body) {
   closing_ = !keep_alive_;
 }
 
-int echo(Terminal& terminal, const Arguments& arguments) {
-  std::string name = "echo";
+void echo(const Context& cli) {
+  const std::string name = cli.variable("RINGSIDE_NODE_NAME").value_or("echo");
   Address at{"127.0.0.1", default_port, ""};
-  for (const auto& [variable, value] : terminal.environment) {
-    if (variable == "RINGSIDE_NODE_NAME") name = value;
-    if (variable != "PORT") continue;
-    const auto port = parse_integer(value);
+  if (const auto value = cli.variable("PORT")) {
+    const auto port = parse_integer(*value);
     if (!port || *port < 1 || *port > 65'535)
-      throw Stop(usage, "PORT is '" + value + "', which is not a port");
+      throw Stop(usage, "PORT is '" + *value + "', which is not a port");
     at.port = static_cast<std::uint16_t>(*port);
   }
-  if (const auto listen = arguments.get("--listen")) {
+  if (const auto listen = cli.get("--listen")) {
     const auto address = parse_address(*listen);
     if (!address || address->is_unix())
       throw Stop(usage, "--listen takes HOST:PORT, e.g. 127.0.0.1:5000, not '" + *listen + "'");
     at = *address;
   }
   const run::Descriptor listener(value_of(net::ListeningSocket::open(at, "--listen"), failed).duplicate());
-  std::vector<std::unique_ptr<Served>> all;  // pointers keep each parser at a fixed address
-  std::vector<pollfd> sources;
+  std::list<Served> all;  // a list keeps each parser at a fixed address
   for (;;) {
-    sources.clear();
-    sources.push_back({all.size() < limits::echo_connections ? listener.get() : -1, POLLIN, 0});
-    for (const auto& served : all)
-      sources.push_back(
-          {served->fd.get(), static_cast<short>(served->connection.output().empty() ? POLLIN : POLLOUT), 0});
+    std::vector<pollfd> sources{{all.size() < limits::echo_connections ? listener.get() : -1, POLLIN, 0}};
+    for (const auto& [fd, connection] : all)
+      sources.push_back({fd.get(), static_cast<short>(connection.output().empty() ? POLLIN : POLLOUT), 0});
     if (::poll(sources.data(), sources.size(), -1) < 0) continue;
-    for (std::size_t i = all.size(); i-- > 0;)
-      if (sources[i + 1].revents != 0 && !serve(*all[i], sources[i + 1].revents))
-        all.erase(all.begin() + static_cast<std::ptrdiff_t>(i));
+    auto served = all.begin();
+    for (const pollfd& source : std::span(sources).subspan(1))
+      served = source.revents == 0 || serve(*served, source.revents) ? std::next(served) : all.erase(served);
     if (sources[0].revents == 0) continue;
     run::Descriptor fd(::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
-    if (fd) all.push_back(std::make_unique<Served>(std::move(fd), EchoConnection(name)));
+    if (fd) all.push_back({std::move(fd), EchoConnection(name)});
   }
 }
 

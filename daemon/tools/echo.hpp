@@ -18,18 +18,19 @@ class EchoConnection {
   void receive(std::string_view bytes);
   [[nodiscard]] const std::string& output() const { return output_; }
   void sent(std::size_t bytes) { output_.erase(0, bytes); }
-  [[nodiscard]] bool closing() const { return closing_; }  // once the output is sent
+  [[nodiscard]] bool closing() const { return closing_; }  // close after the output has been sent
 
  private:
   bool read_head();
   bool read_body();
+  bool refuse(const http1::Refusal&);  // returns false
   void respond(int status, std::string_view body);
 
   std::string app_name_;
   std::string input_, output_;
   http1::RequestParser parser_;
   http1::BodyReader body_;
-  std::string response_;  // to the request whose body is being read, without its end
+  std::string response_;  // the unfinished response to the request whose body is being read
   std::uint64_t body_bytes_ = 0;
   bool in_body_ = false, keep_alive_ = true, to_head_ = false, to_http10_ = false, closing_ = false;
 };

@@ -21,7 +21,7 @@ class Latencies {
     longest_ = std::max(longest_, took);
   }
 
-  // The duration that `permille` thousandths of all do not exceed. Zero if there are none.
+  // Returns a percentile, given in thousandths: at(990) is p99. Zero if the histogram is empty.
   [[nodiscard]] Duration at(int permille) const {
     std::uint64_t wanted = (count_ * static_cast<std::uint64_t>(permille) + 999) / 1000;
     for (std::size_t slot = 0; slot < slots && wanted > 0; ++slot) {
@@ -34,8 +34,8 @@ class Latencies {
   [[nodiscard]] Duration longest() const { return longest_; }
 
  private:
-  static constexpr std::uint64_t steps = 128;       // from each power of two to the next
-  static constexpr std::size_t slots = 32 * steps;  // up to three days; the last is also for longer ones
+  static constexpr std::uint64_t steps = 128;       // slots between two consecutive powers of two
+  static constexpr std::size_t slots = 32 * steps;  // covers three days; the last slot takes longer times
 
   // Below twice `steps` each number has its own slot; above, the leading bits select the slot.
   static std::size_t slot_of(std::uint64_t micros) {

@@ -7,7 +7,6 @@
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
-#include "daemon/cli/cli.hpp"
 #include "daemon/cli/output.hpp"
 #include "daemon/config/swim_config.hpp"
 #include "daemon/sim/scenario.hpp"
@@ -22,11 +21,11 @@ using namespace std::chrono_literals;
 
 constexpr std::int64_t nodes_max = 4096;
 constexpr std::int64_t minutes_max = 7 * 24 * 60;
-constexpr std::uint64_t addresses = 60'000;  // of a simulated network
+constexpr std::uint64_t addresses = 60'000;  // addresses available in the simulated network
 
-// "5%", "0.5%" or "5", in thousandths.
-std::uint32_t per_mille(const Arguments& arguments, std::string_view flag) {
-  const std::string text = arguments.get(flag).value_or("0");
+// Parses a flag's percentage ("5%", "0.5%" or "5") and returns it in thousandths.
+std::uint32_t per_mille(const Context& cli, std::string_view flag) {
+  const std::string text = cli.get(flag).value_or("0");
   double percent = -1;
   const char* end = text.data() + text.size() - (text.ends_with('%') ? 1 : 0);
   const auto read = std::from_chars(text.data(), end, percent);
@@ -38,7 +37,7 @@ std::uint32_t per_mille(const Arguments& arguments, std::string_view flag) {
   return static_cast<std::uint32_t>(rounded);
 }
 
-// "40/60@30s" or "40/60@30s+2m".
+// Parses a partition: "40/60@30s" splits the nodes 40:60 at 30 s. It lasts 30 s, or 2 min with "+2m".
 sim::Scenario::Partition read_partition(const std::string& text, std::size_t nodes, Duration time) {
   unsigned one = 0, other = 0;
   int read = 0;
@@ -61,72 +60,61 @@ sim::Scenario::Partition read_partition(const std::string& text, std::size_t nod
   return {one, *at, *lasts};
 }
 
-sim::Scenario read_scenario(const Arguments& arguments, const config::Config& config) {
+sim::Scenario read_scenario(const Context& cli, const config::Config& config) {
   sim::Scenario scenario;
   scenario.config = config::swim_config(config);
   scenario.ring_points = static_cast<std::uint32_t>(config.ring.points);
   scenario.notice = config.drain.notice;
-  scenario.telling = limits::leave_periods * config.gossip.period;
-  scenario.nodes = static_cast<std::size_t>(arguments.number("--nodes", 10, 1, nodes_max));
-  scenario.time = std::chrono::minutes(arguments.number("--minutes", 10, 1, minutes_max));
-  scenario.seed = static_cast<std::uint64_t>(arguments.number("--seed", 1, 0));
-  scenario.loss_per_mille = per_mille(arguments, "--loss");
-  scenario.freeze_per_mille = per_mille(arguments, "--freeze");
-  if (const auto text = arguments.get("--partition"))
+  scenario.notify_max = limits::leave_periods * config.gossip.period;
+  scenario.nodes = static_cast<std::size_t>(cli.number("--nodes", 10, 1, nodes_max));
+  scenario.time = std::chrono::minutes(cli.number("--minutes", 10, 1, minutes_max));
+  scenario.seed = static_cast<std::uint64_t>(cli.number("--seed", 1, 0));
+  scenario.loss_per_mille = per_mille(cli, "--loss");
+  scenario.freeze_per_mille = per_mille(cli, "--freeze");
+  if (const auto text = cli.get("--partition"))
     scenario.partition = read_partition(*text, scenario.nodes, scenario.time);
-  if (arguments.has("--churn")) {
-    const Duration every = arguments.duration("--churn", 0ms, 100ms);
+  if (cli.has("--churn")) {
+    const Duration every = cli.duration("--churn", 0ms, 100ms);
     if (scenario.nodes < 3) throw Stop(usage, "--churn needs at least three nodes");
     if (scenario.nodes + static_cast<std::uint64_t>(scenario.time / every) > addresses)
       throw Stop(usage, "--churn would need more than " + std::to_string(addresses) +
                             " nodes; use a longer time, or fewer --minutes");
     scenario.churn = every;
   }
-  scenario.kill = static_cast<std::size_t>(
-      arguments.number("--kill", 0, 0, static_cast<std::int64_t>(scenario.nodes) - 1));
+  scenario.kill =
+      static_cast<std::size_t>(cli.number("--kill", 0, 0, static_cast<std::int64_t>(scenario.nodes) - 1));
   return scenario;
 }
 
-double seconds(Duration time) {
-  return static_cast<double>(std::chrono::duration_cast<Millis>(time).count()) / 1000;
-}
-
-Json seconds_or_null(const std::optional<Duration>& time) {
-  return time ? Json(seconds(*time)) : Json(nullptr);
-}
-
-std::uint64_t bytes_per_second(const sim::Report& report) {
-  return report.node_seconds == 0 ? 0 : report.gossip_bytes / report.node_seconds;
+Json seconds(const std::optional<Duration>& time) {  // null if there is none
+  return time ? Json(static_cast<double>(*time / 1ms) / 1000) : Json();
 }
 
 Json to_json(const sim::Scenario& scenario, const sim::Report& report) {
-  Json out;
-  out["nodes"] = scenario.nodes;
-  out["seed"] = scenario.seed;
+  Json out{{"nodes", scenario.nodes}, {"seed", scenario.seed}};
   out["simulated_s"] = seconds(report.simulated);
-  out["cold_start_s"] = seconds_or_null(report.cold_start);
+  out["cold_start_s"] = seconds(report.cold_start);
   out["detections"] = Json::array();
-  for (const auto& detection : report.detections) {
+  for (const auto& detection : report.detections)
     out["detections"].push_back({{"name", detection.name},
-                                 {"suspected_s", seconds_or_null(detection.suspected)},
-                                 {"first_out_s", seconds_or_null(detection.first)},
-                                 {"last_out_s", seconds_or_null(detection.last)}});
-  }
+                                 {"suspected_s", seconds(detection.suspected)},
+                                 {"first_out_s", seconds(detection.first)},
+                                 {"last_out_s", seconds(detection.last)}});
   out["joined"] = report.joined;
   out["left"] = report.left;
   out["suspicions"] = report.suspicions;
   out["false_alarms"] = report.false_alarms;
   out["lost_while_unreachable"] = report.unreachable_lost;
-  out["gossip_bytes_per_node_and_s"] = bytes_per_second(report);
+  out["gossip_bytes_per_node_and_s"] =
+      report.node_seconds == 0 ? 0 : report.gossip_bytes / report.node_seconds;
   out["ring_changes"] = report.ring_changes;
   out["disagreements"] = Json::array();
-  for (const auto& stretch : report.disagreements) {
+  for (const auto& stretch : report.disagreements)
     out["disagreements"].push_back({{"at_s", seconds(stretch.at)},
                                     {"lasts_s", seconds(stretch.lasts)},
                                     {"worst_percent", stretch.worst_per_mille / 10.0}});
-  }
   out["agreed_at_end"] = report.agreed_after.has_value();
-  out["agreed_after_s"] = seconds_or_null(report.agreed_after);
+  out["agreed_after_s"] = seconds(report.agreed_after);
   out["running_at_end"] = report.running_at_end;
   out["events"] = report.events;
   out["trace_hash"] = hex(report.trace_hash, 16);
@@ -152,11 +140,10 @@ std::string render_report(const Json& report) {
     out += padded(name, 24) + "  " + value + "\n";
   };
   row("cold start", "all agree after " + in_seconds(report["cold_start_s"]));
-  for (const auto& dead : report["detections"]) {
+  for (const auto& dead : report["detections"])
     row(dead["name"].get<std::string>() + " killed",
         "suspected after " + in_seconds(dead["suspected_s"]) + ", removed from the first ring after " +
             in_seconds(dead["first_out_s"]) + ", from the last after " + in_seconds(dead["last_out_s"]));
-  }
   if (report["joined"] > 0)
     row("churn", report["joined"].dump() + " joined, " + report["left"].dump() + " left");
   row("suspicions", report["suspicions"].dump() + " of nodes that were running and reachable");
@@ -166,10 +153,9 @@ std::string render_report(const Json& report) {
   row("gossip", report["gossip_bytes_per_node_and_s"].dump() + " bytes per node and second");
   row("ring changes", report["ring_changes"].dump() + " in total, over all nodes");
   if (report["disagreements"].empty()) row("owners", "the nodes agreed all the time");
-  for (const auto& stretch : report["disagreements"]) {
+  for (const auto& stretch : report["disagreements"])
     row("owners", "from " + in_seconds(stretch["at_s"]) + " for " + in_seconds(stretch["lasts_s"]) +
                       " up to " + stretch["worst_percent"].dump() + " % of answers differ");
-  }
   row("at the end", report["running_at_end"].dump() + " nodes run, and they " + agreement(report));
   row("trace", report["trace_hash"].get<std::string>() + ", " + report["events"].dump() + " events");
   return out;
@@ -177,15 +163,14 @@ std::string render_report(const Json& report) {
 
 }  // namespace
 
-int simulate(Terminal& terminal, const Arguments& arguments) {
-  const auto scenario = read_scenario(arguments, load_settings(terminal, arguments.rest).config);
-  sim::Watcher watcher;
-  watcher.progress = [&](const std::string& line) { terminal.err << line << "\n" << std::flush; };
-  if (arguments.has("--trace"))
-    watcher.trace = [&](const std::string& line) { terminal.err << line << "\n"; };
+void simulate(const Context& cli) {
+  const auto scenario = read_scenario(cli, load_settings(cli, cli.rest).config);
+  const auto print_line = [&](const std::string& line) { cli.err << line << "\n" << std::flush; };
+  sim::Watcher watcher{.progress = print_line, .trace = {}};
+  if (cli.has("--trace")) watcher.trace = print_line;
   const auto report = to_json(scenario, sim::run_scenario(scenario, watcher));
-  print(terminal, arguments, report.dump(2), "", [&] { return render_report(report); });
-  return report["agreed_at_end"].get<bool>() ? ok : failed;
+  print(cli, report.dump(2), "", [&] { return render_report(report); });
+  if (report["agreed_at_end"] != true) throw Stop(failed);
 }
 
 }  // namespace ringside::tools

@@ -2,10 +2,9 @@
 // --browser it opens the page of the node instead.
 #include <unistd.h>
 
-#include <algorithm>
 #include <iostream>
 
-#include "daemon/cli/api_client.hpp"
+#include "daemon/cli/http_client.hpp"
 #include "daemon/run/process.hpp"
 
 namespace ringside::tools {
@@ -16,28 +15,17 @@ namespace {
 
 struct Poll {
   Instant at{};
-  Json cluster{};  // GET /v1/cluster. Its counters begin with the start of each member
+  Json cluster{};  // response of GET /v1/cluster; each member's counters begin at its start
 };
 
-Poll poll_cluster(Terminal& terminal, const Arguments& arguments) {
-  const Instant at = terminal.now();
-  return {at, ask(terminal, arguments, {"/v1/cluster"})};
-}
-
-// Returns null unless the member answered both polls and did not restart between them.
+// Returns the member's report in the previous poll; null if it missed a poll or restarted between the two.
 const Json* report_before(const Poll& before, const Json& member) {
   for (const Json& each : before.cluster.at("members")) {
     if (each.at("address") != member.at("address") || each.at("report").is_null()) continue;
-    const Json& report = each.at("report");
-    return report.at("self").at("boot_id") == member.at("report").at("self").at("boot_id") ? &report
-                                                                                           : nullptr;
+    const Json::json_pointer boot("/report/self/boot_id");
+    return each.at(boot) == member.at(boot) ? &each.at("report") : nullptr;
   }
   return nullptr;
-}
-
-// Rounds to one decimal place.
-double rounded(double value) {
-  return static_cast<double>(static_cast<std::int64_t>(value * 10 + 0.5)) / 10;
 }
 
 // The upper bound of the histogram's bucket that holds the 99th percentile, in milliseconds.
@@ -60,17 +48,15 @@ Json member_since(const Poll& before, const Json& member, double seconds) {
            {"status", member.at("status")},
            {"app", member.at("app")},
            {"share", member.at("share")}};
-  if (member.at("report").is_null()) return row;
-  const Json* earlier = report_before(before, member);
+  const Json* earlier = member.at("report").is_null() ? nullptr : report_before(before, member);
   if (earlier == nullptr || seconds <= 0) return row;
   const Json &then = earlier->at("traffic"), &now = member.at("report").at("traffic");
   const auto rate = [&](const char* counter) {
-    return rounded((now.at(counter).get<double>() - then.at(counter).get<double>()) / seconds);
+    const double value = (now.at(counter).get<double>() - then.at(counter).get<double>()) / seconds;
+    return static_cast<double>(static_cast<std::int64_t>(value * 10 + 0.5)) / 10;  // to one decimal place
   };
-  row["local_per_s"] = rate("local");
-  row["forwarded_per_s"] = rate("forwarded");
-  row["received_per_s"] = rate("received");
-  row["errors_per_s"] = rate("errors");
+  for (const char* counter : {"local", "forwarded", "received", "errors"})
+    row[counter + std::string("_per_s")] = rate(counter);
   row["p99_ms"] = p99_ms(then.at("latency"), now.at("latency"));
   row["in_flight"] = now.at("in_flight");
   return row;
@@ -101,44 +87,36 @@ std::string render_top(const Json& seen) {
          " members answered\n";
 }
 
-int open_browser(Terminal& terminal, const Arguments& arguments) {
-  for (const char* other : {"--every", "--times"}) arguments.allow_one_of({"--browser", other});
-  const Endpoint api = api_address(terminal, arguments);
+void open_browser(const Context& cli) {
+  for (const char* other : {"--every", "--times"}) cli.allow_one_of({"--browser", other});
+  const Endpoint api = api_address(cli);
   if (api.address.is_unix())
     throw Stop(usage, "browsers cannot reach a unix socket; add an address to listen.api, as 127.0.0.1:7600");
-  body_of(fetch_or_stop(api, request_for(terminal, {"/ui"})));  // a failure names the remedy
+  body_of(fetch(api, {"/ui"}));  // checks the page first, so that an error is shown here with its remedy
   const std::string link = (api.address.tls ? "" : "http://") + api.address.to_string() + "/ui";
-  terminal.out << link << "\n";
-  const bool has_screen = std::ranges::any_of(terminal.environment, [](const auto& variable) {
-    return variable.first == "DISPLAY" || variable.first == "WAYLAND_DISPLAY";
-  });
-  const run::Command open{
-      .words = {"xdg-open", link}, .environment = terminal.environment, .output = "/dev/null"};
+  cli.out << link << "\n";
+  const bool has_screen = cli.variable("DISPLAY") || cli.variable("WAYLAND_DISPLAY");
+  const run::Command open{.words = {"xdg-open", link}, .environment = cli.environment, .output = "/dev/null"};
   if (has_screen && !run::start_process(open))
-    terminal.err << "there is no xdg-open here; open the link in a browser\n";
-  return ok;
+    cli.err << "there is no xdg-open here; open the link in a browser\n";
 }
 
 }  // namespace
 
-int top(Terminal& terminal, const Arguments& arguments) {
-  if (arguments.has("--browser")) return open_browser(terminal, arguments);
-  const Millis every = arguments.duration("--every", Millis{2000}, Millis{100});
-  const auto times = arguments.number("--times", 0, 0);
-  const bool screen = &terminal.out == &std::cout && ::isatty(STDOUT_FILENO) == 1;
-  Poll before = poll_cluster(terminal, arguments);
+void top(const Context& cli) {
+  if (cli.has("--browser")) return open_browser(cli);
+  const Millis every = cli.duration("--every", Millis{2000}, Millis{100});
+  const auto times = cli.number("--times", 0, 0);
+  const bool screen = &cli.out == &std::cout && ::isatty(STDOUT_FILENO) == 1;
+  Poll before{cli.now(), ask(cli, {"/v1/cluster"})};
   for (std::int64_t i = 0; times == 0 || i < times; ++i) {
-    terminal.sleep(every);
-    Poll now = poll_cluster(terminal, arguments);
+    cli.sleep(every);
+    Poll now{cli.now(), ask(cli, {"/v1/cluster"})};
     const Json seen = changes_between(before, now);
-    if (!wants_text(arguments))
-      terminal.out << seen.dump() << "\n";
-    else
-      terminal.out << (screen ? "\x1b[H\x1b[J" : "") << render_top(seen);
-    terminal.out << std::flush;
+    const std::string clear = screen ? "\x1b[H\x1b[J" : "";
+    cli.out << (wants_text(cli) ? clear + render_top(seen) : seen.dump() + "\n") << std::flush;
     before = std::move(now);
   }
-  return ok;
 }
 
 }  // namespace ringside::tools

@@ -11,48 +11,58 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/net/connect.hpp"
 #include "daemon/net/io_thread.hpp"
-#include "daemon/worker/dapr/actor_callbacks.hpp"
-#include "daemon/worker/dapr/actor_service.hpp"
+#include "daemon/worker/downstream/api_request.hpp"
 #include "daemon/worker/downstream/client_session.hpp"
 #include "daemon/worker/downstream/http2_server.hpp"
 #include "daemon/worker/downstream/tls_acceptor.hpp"
-#include "daemon/worker/downstream/turn_away.hpp"
-#include "daemon/worker/downstream/watch.hpp"
-#include "daemon/worker/downstream/web_guard.hpp"
-#include "daemon/worker/held_keys.hpp"
-#include "daemon/worker/load.hpp"
-#include "daemon/worker/request/admission.hpp"
-#include "daemon/worker/request/detached_requests.hpp"
-#include "daemon/worker/request/restart_queue.hpp"
-#include "daemon/worker/ringpop/ringpop_client.hpp"
-#include "daemon/worker/ringpop/ringpop_server.hpp"
-#include "daemon/worker/state/alarm_calls.hpp"
-#include "daemon/worker/state/state_client.hpp"
+#include "daemon/worker/exchange/load.hpp"
+#include "daemon/worker/exchange/restart_queue.hpp"
+#include "daemon/worker/request/route.hpp"
+#include "daemon/worker/ringpop/proxy_req.hpp"
+#include "daemon/worker/stages/open_ended.hpp"
+#include "daemon/worker/stages/pipeline.hpp"
+#include "daemon/worker/state/adapter.hpp"
+#include "daemon/worker/state/scheduler.hpp"
 #include "daemon/worker/tchannel/relay.hpp"
-#include "daemon/worker/upstream/app_links.hpp"
-#include "daemon/worker/upstream/app_pool.hpp"
-#include "daemon/worker/upstream/breakers.hpp"
-#include "daemon/worker/upstream/other_apps.hpp"
-#include "daemon/worker/upstream/peer_links.hpp"
+#include "daemon/worker/upstream/app_queue.hpp"
+#include "daemon/worker/upstream/connections.hpp"
 
 namespace ringside::worker {
 
+namespace {
+
+keys::KeyService::Options key_options(const config::Config& config, std::size_t workers) {
+  const bool stored = !config.state.store.empty();
+  return {
+      .settings = {.stored = stored,
+                   .concurrency = std::max(1, config.app.key_concurrency),
+                   .queue = static_cast<std::size_t>(config.forward.queue_per_key) * workers,
+                   .memory = stored ? static_cast<std::size_t>(config.state.memory) : limits::keys_memory},
+      .gives_turns = stored || config.app.key_concurrency > 0,
+      .value_max = stored ? std::max<std::size_t>(1, static_cast<std::size_t>(config.state.value_max)) : 1};
+}
+
+}  // namespace
+
+Shared::Shared(const config::Config& config, obs::Metrics& metrics, std::uint64_t seed)
+    : room(std::make_shared<AppRoom>(config.app.max_concurrency, metrics.workers.size())),
+      key_service(key_options(config, metrics.workers.size()), metrics.state, metrics.workers.size(), seed) {
+  if (config.app.max_concurrency > 0)
+    slots = std::make_shared<AppSlots>(config.app.max_concurrency, metrics.workers.size());
+}
+
 struct Worker::State {
-  State(int index, const config::Config& config, const obs::Metrics& metrics, std::uint64_t seed,
-        Control& control, const SharedApp& shared)
+  State(std::size_t index, const config::Config& config, const obs::Metrics& metrics, std::uint64_t seed,
+        Control& control, Shared& shared)
       : thread("worker/" + std::to_string(index)),
-        context(thread.context(), config, metrics, *metrics.workers[static_cast<std::size_t>(index)], seed),
-        admission(context, shared.slots, static_cast<std::size_t>(index)),
-        breakers(context),
-        links(context),
-        app(context, shared.room, static_cast<std::size_t>(index)),
-        app_links(context),
-        proxy(context),
+        context(thread.context(), config, metrics, *metrics.workers[index], seed),
+        leases(context.io, shared.key_service, index),
+        app_queue(context, shared.slots, index),
+        connections(context, shared.room, index),
         relay(context, [this] { finish_draining(); }),
-        room(context),
+        restart_queue(context),
         load(seed ^ 1),
-        held_keys(shared.held_keys),
-        door(context, {.http2 = [this](net::Stream&& stream) { adopt(std::move(stream)); },
+        door(context, {.http2 = [this](net::Stream&& stream) { serve_http2(peers, std::move(stream)); },
                        .calls = [this](net::Stream&& stream) { relay.accept_peer(std::move(stream)); },
                        .gossip =
                            [&control](net::Stream::Released connection, std::string remote) {
@@ -60,31 +70,23 @@ struct Worker::State {
                            }}),
         proxied(context, [this] { finish_draining(); }),
         detached(context, [this] { finish_draining(); }) {
-    if (shared.state) {
-      state_service = shared.state;
-      state_client.emplace(context, *state_service, static_cast<std::size_t>(index));
-      context.state = &*state_client;
-      actors = shared.actors;
-      context.actors = actors.get();
-      if (actors) context.other_apps = &other_apps.emplace(context);
-      if (index == 0 && actors) callbacks.emplace(context, *actors);
-      if (index == 0 && state_service->has_store())
-        alarms.emplace(context, *state_service, callbacks ? &*callbacks : nullptr);
-    }
-    context.app = &app;
-    context.app_links = &app_links;
-    context.admission = &admission;
-    context.breakers = &breakers;
-    context.peers = &links;
-    context.proxy = &proxy;
-    context.relay = &relay;
-    context.restart_queue = &room;
-    context.watches = &watches;
-    context.detached = &detached;
-    context.upstream_heads = &upstream_heads;
-    context.load = &load;
-    context.held_keys = held_keys.get();
-    context.control = &control;
+    static_cast<Parts&>(context) = {.control = &control,
+                                    .dispatcher = &connections,
+                                    .app_queue = &app_queue,
+                                    .breakers = &connections.breakers,
+                                    .relay = &relay,
+                                    .restart_queue = &restart_queue,
+                                    .watches = &watches,
+                                    .detached = &detached,
+                                    .upstream_heads = &upstream_heads,
+                                    .load = &load,
+                                    .key_service = &shared.key_service,
+                                    .leases = &leases,
+                                    .store = shared.store ? &*shared.store : nullptr,
+                                    .make_pipeline = make_pipeline};
+    if (shared.make_adapter) adapter = shared.make_adapter(context, index == 0);
+    context.adapter = adapter.get();
+    if (index == 0) scheduler.emplace(context);
   }
 
   void accept(net::Socket socket, Client client) {
@@ -93,30 +95,20 @@ struct Worker::State {
     auto session = std::make_unique<ClientSession>(
         context, std::move(socket), std::move(client),
         [this](ClientSession& closed) { delete_later(clients, closed); },
-        [this](net::Stream&& stream, Client from) { accept_http2(std::move(stream), std::move(from)); });
+        [this](net::Stream&& stream, Client from) {
+          serve_http2(http2_clients, std::move(stream), std::move(from));
+        });
     clients.emplace(session.get(), std::move(session));
   }
 
-  void accept_http2(net::Stream&& stream, Client client) {
-    auto server =
-        std::make_unique<Http2Server>(context, std::move(stream), std::move(client),
-                                      [this](Http2Server& closed) { delete_later(http2_clients, closed); });
+  using Servers = std::unordered_map<Http2Server*, std::unique_ptr<Http2Server>>;
+  template <class... Connection>
+  void serve_http2(Servers& servers, Connection&&... connection) {
+    auto server = std::make_unique<Http2Server>(
+        context, std::forward<Connection>(connection)...,
+        [this, &servers](Http2Server& closed) { delete_later(servers, closed); });
     if (context.draining) server->drain();
-    http2_clients.emplace(server.get(), std::move(server));
-  }
-
-  void adopt(net::Socket socket, std::string_view first_bytes) {
-    auto server = std::make_unique<Http2Server>(context, std::move(socket), first_bytes,
-                                                [this](Http2Server& closed) { delete_later(peers, closed); });
-    if (context.draining) server->drain();
-    peers.emplace(server.get(), std::move(server));
-  }
-
-  void adopt(net::Stream&& stream) {
-    auto server = std::make_unique<Http2Server>(context, std::move(stream),
-                                                [this](Http2Server& closed) { delete_later(peers, closed); });
-    if (context.draining) server->drain();
-    peers.emplace(server.get(), std::move(server));
+    servers.emplace(server.get(), std::move(server));
   }
 
   template <class Session>
@@ -126,6 +118,12 @@ struct Worker::State {
     context.batch.delete_later(std::move(found->second), &closed);
     sessions.erase(found);
     finish_draining();
+  }
+
+  void take_view(api::ViewPtr view) {
+    leases.set_tenure(view->tenure, view->alone_since);
+    context.view = std::move(view);
+    context.take_self_address();
   }
 
   void set_view(api::ViewPtr view) {
@@ -138,43 +136,39 @@ struct Worker::State {
     const bool may_stand_in = view->drain.leaving && view->ring->servers().empty();
     const bool lost_owners = view->ring->servers().empty() && !context.view->ring->servers().empty();
     if (lost_owners) context.owner_until = Clock::now() + limits::owner_expected;
-    context.view = std::move(view);
+    take_view(std::move(view));
     upstream_heads.release_views();
     if (new_routes) context.take_routes();
-    context.take_self_address();
     if (app_moved) leave_app();
-    breakers.forget_absent();
-    links.on_view();
+    connections.on_view();
     relay.on_view();
-    proxy.on_view();
     load.forget_absent(*context.view);
     if (ring_moved || holders_known || may_stand_in) context.ring_waiters.wake();
-    if (ring_moved && state_client) state_client->ring_changed();
+    if (ring_moved) leases.ring_changed();
     // Until the other members know that this one is leaving, they would route reconnecting clients back here.
     if (ring_moved && context.view->drain.state == api::DrainState::announcing)
       after_announcement.after(limits::announced_time);
     else if (ring_moved)
       end_moved();
-    room.on_view(ring_moved);
+    restart_queue.on_view(ring_moved);
     if (ring_moved && context.view->app.state == api::AppState::down) cut(Cut::hanging);
-    if (callbacks) callbacks->on_view();
+    if (adapter) adapter->on_view();
     watches.on_view();
   }
 
   // Called when the app's address has changed. In-flight requests finish at the old address.
   void leave_app() {
-    app.leave();
-    app_links.leave();
+    connections.leave_app();
     relay.leave_app();
   }
 
   void drain(std::function<void()> done) {
     context.draining = true;
     on_drained = std::move(done);
-    if (callbacks) callbacks->drain([this] { finish_draining(); });
+    if (scheduler) scheduler->drain([this] { finish_draining(); });
     for (const auto& acceptor : acceptors) acceptor->take_waiting();
     acceptors.clear();
-    app.close_idle();
+    connections.app.close_idle();
     watches.end_all();
     std::vector<ClientSession*> open;
     for (const auto& entry : clients) open.push_back(entry.first);
@@ -182,25 +176,23 @@ struct Worker::State {
     for (const auto& entry : http2_clients) entry.first->drain();
     for (const auto& entry : peers) entry.first->drain();
     relay.drain();
-    end_open_ended([](HttpExchange& exchange) { exchange.close_upgrade(UpgradeEnd::draining); });
+    end_open_ended(&OpenEndedStage::close_tunnel);
     finish_draining();
   }
 
-  void end_moved() {
-    end_open_ended([](HttpExchange& exchange) { exchange.ring_moved(); });
-  }
+  void end_moved() { end_open_ended(&OpenEndedStage::end_if_moved); }
 
-  // Iterates backwards, because an exchange that ends is replaced by the last element.
-  void end_open_ended(const auto& end) {
+  // Iterates backwards, because a request that ends is replaced by the last element.
+  void end_open_ended(void (OpenEndedStage::*end)()) {
     if (context.config.forward.upgrade_on_move != config::UpgradeOnMove::close) return;
     const auto& all = context.open_ended;
     for (std::size_t i = all.size(); i-- > 0;)
-      if (i < all.size()) end(*all[i]);
+      if (i < all.size()) (all[i]->*end)();
   }
 
   // Gracefully closes the plaintext connections between members that are no longer allowed.
   void end_plain() {
-    if (!context.security.dials_plain) links.retire_plain();
+    if (!context.security.dials_plain) connections.peers.retire_plain();
     relay.end_plain(context.security);
     for (const auto& entry : peers)
       if (entry.first->plain() && !context.security.takes_plain) entry.first->drain();
@@ -213,44 +205,35 @@ struct Worker::State {
     for (const auto* servers : {&http2_clients, &peers})
       for (const auto& entry : *servers) entry.first->cut(what);
     detached.cut(what);
-    if (alarms) alarms->cut(what);
-    if (callbacks) callbacks->cut(what);
+    if (scheduler) scheduler->cut(what);
   }
 
   // A peer's link closes only after its responses and the GOAWAY have been written, because the peer must
   // know which requests were executed.
   void finish_draining() {
     if (on_drained && clients.empty() && http2_clients.empty() && peers.empty() && proxied.idle() &&
-        detached.idle() && (!callbacks || callbacks->idle()) && relay.drained())
+        detached.idle() && (!scheduler || scheduler->idle()) && relay.drained())
       std::exchange(on_drained, nullptr)();
   }
 
   net::IoThread thread;
   Context context;
   UpstreamHeads upstream_heads;
-  Admission admission;
-  Breakers breakers;
-  PeerLinks links;
-  AppPool app;
-  AppLinks app_links;
-  RingpopClient proxy;
+  keys::Leases leases;
+  AppQueue app_queue;
+  Connections connections;
   Relay relay;
-  RestartQueue room;
+  RestartQueue restart_queue;
   Watches watches;
   Load load;
-  std::shared_ptr<HeldKeys> held_keys;
-  std::shared_ptr<StateService> state_service;
-  std::optional<StateClient> state_client;
-  std::shared_ptr<ActorService> actors;
-  std::optional<OtherApps> other_apps;
-  std::optional<ActorCallbacks> callbacks;  // on the first worker only, like `alarms`
-  std::optional<AlarmCalls> alarms;
+  std::unique_ptr<Adapter> adapter;
+  std::optional<Scheduler> scheduler;  // on the first worker only
   TlsAcceptor door;
-  std::vector<std::unique_ptr<const WebGuard>> guards;  // one for each API or Dapr listener
+  std::vector<std::unique_ptr<const WebGuard>> guards;  // for the API's and the adapter's listeners
   std::vector<std::unique_ptr<ApiAccess>> accesses;     // one for each API listener
   std::vector<std::unique_ptr<net::Acceptor>> acceptors;
   std::unordered_map<ClientSession*, std::unique_ptr<ClientSession>> clients;
-  std::unordered_map<Http2Server*, std::unique_ptr<Http2Server>> http2_clients, peers;
+  Servers http2_clients, peers;
   RingpopServer proxied;
   DetachedRequests detached;
   std::function<void()> on_drained;
@@ -258,14 +241,11 @@ struct Worker::State {
 };
 
 Worker::Worker(int index, const config::Config& config, const obs::Metrics& metrics, std::uint64_t seed,
-               api::ViewPtr first_view, Control& control, SharedApp app, const ClientLimits& client_limits)
-    : state_(std::make_unique<State>(
-          index, config, metrics, seed, control,
-          app.room ? app
-                   : SharedApp::make(config.app.max_concurrency, static_cast<std::size_t>(index) + 1))) {
+               api::ViewPtr first_view, Control& control, Shared& shared, const ClientLimits& client_limits)
+    : state_(
+          std::make_unique<State>(static_cast<std::size_t>(index), config, metrics, seed, control, shared)) {
   state_->context.client_limits = client_limits;
-  state_->context.view = std::move(first_view);
-  state_->context.take_self_address();
+  state_->take_view(std::move(first_view));
 }
 
 Worker::~Worker() {
@@ -307,17 +287,18 @@ void Worker::start(const Listeners& listeners, std::unique_ptr<net::Uring> uring
       state->accept(std::move(socket),
                     Client{.listener = Listener::telemetry, .address = std::move(remote), .secured = tls});
     });
-  for (const auto& listener : listeners.dapr) {
+  for (const auto& listener : listeners.adapter) {
     state->guards.push_back(std::make_unique<const WebGuard>(state->context.config, listener.address(),
                                                              state->context.view->address));
     serve(listener, [state, tls = listener.address().tls, guard = state->guards.back().get()](
                         net::Socket socket, std::string remote) {
       state->accept(
           std::move(socket),
-          Client{.listener = Listener::dapr, .address = std::move(remote), .secured = tls, .guard = guard});
+          Client{
+              .listener = Listener::adapter, .address = std::move(remote), .secured = tls, .guard = guard});
     });
   }
-  if (state_->alarms) state_->alarms->start();
+  if (state_->scheduler) state_->scheduler->start();
   state_->thread.start(std::move(uring));
 }
 
@@ -329,7 +310,7 @@ void Worker::set_view(api::ViewPtr view) {
 
 void Worker::adopt_http2(int fd, std::string first_bytes) {
   adopt(fd, [state = state_.get(), bytes = std::move(first_bytes)](net::Socket socket) {
-    state->adopt(std::move(socket), bytes);
+    state->serve_http2(state->peers, std::move(socket), std::string_view(bytes));
   });
 }
 
@@ -380,16 +361,6 @@ void Worker::relay(net::TunnelNews news) {
 void Worker::add_stats(std::shared_ptr<api::Stats> sum, std::function<void()> next) {
   boost::asio::post(state_->context.io, [state = state_.get(), sum = std::move(sum), next = std::move(next)] {
     api::add(*sum, state->load.stats());
-    next();
-  });
-}
-
-void Worker::add_served_keys(std::shared_ptr<KeysServed> sum, std::function<void()> next) {
-  boost::asio::post(state_->context.io, [state = state_.get(), sum = std::move(sum), next = std::move(next)] {
-    if (const auto& served = state->context.served_keys) {
-      served->for_each([&](const std::string& key) { sum->names.insert(key); });
-      sum->complete = sum->complete && served->complete();
-    }
     next();
   });
 }

@@ -2,13 +2,12 @@
 
 #include <algorithm>
 
-#include "proto/http/names.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::http {
 namespace {
 
-// Field names in Connection, except those that are removed anyway. Usually none.
+// Returns the field names that Connection lists, except those that are removed anyway. Usually empty.
 std::vector<std::string_view> nominated(const std::vector<Field>& fields, std::string_view kept) {
   std::vector<std::string_view> names;
   for (const Field& field : fields) {
@@ -22,6 +21,21 @@ std::vector<std::string_view> nominated(const std::vector<Field>& fields, std::s
     }
   }
   return names;
+}
+
+// Replaces `out` with `text`, in which the bytes that are not plain are written as %XX.
+template <class IsPlain>
+void escape(std::string_view text, std::string& out, IsPlain is_plain) {
+  constexpr std::string_view digits = "0123456789ABCDEF";
+  out.clear();
+  out.reserve(text.size());
+  for (const char c : text) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (is_plain(c))
+      out += c;
+    else
+      out += {'%', digits[byte >> 4], digits[byte & 15]};
+  }
 }
 
 }  // namespace
@@ -85,7 +99,7 @@ void OwnedTrailers::assign(const Trailers& fields) {
   clear();
   std::size_t size = 0;
   for (const Field& field : fields) size += field.name.size() + field.value.size();
-  bytes_.reserve(size);  // the views point into it, so it must not move
+  bytes_.reserve(size);  // the views point into bytes_, so it must not reallocate
   const auto keep = [this](std::string_view text) {
     const std::size_t start = bytes_.size();
     bytes_.insert(bytes_.end(), text.begin(), text.end());
@@ -124,40 +138,14 @@ std::optional<std::string> percent_decode(std::string_view text) {
 }
 
 std::string percent_encode(std::string_view text) {
-  constexpr std::string_view digits = "0123456789ABCDEF";
-  const auto unreserved = [](char c) {
-    const char l = lower(c);
-    return (l >= 'a' && l <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '.' || c == '_' || c == '~';
-  };
   std::string out;
-  out.reserve(text.size());
-  for (const char c : text) {
-    if (unreserved(c)) {
-      out.push_back(c);
-      continue;
-    }
-    const auto byte = static_cast<unsigned char>(c);
-    out.push_back('%');
-    out.push_back(digits[byte >> 4]);
-    out.push_back(digits[byte & 15]);
-  }
+  escape(text, out,
+         [](char c) { return is_letter_or_digit(c) || c == '-' || c == '.' || c == '_' || c == '~'; });
   return out;
 }
 
 void encode_value(std::string_view text, std::string& out) {
-  static constexpr char hex[] = "0123456789ABCDEF";
-  out.clear();
-  out.reserve(text.size());
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte > 0x20 && byte < 0x7f && c != '%') {
-      out += c;
-    } else {
-      out += '%';
-      out += hex[byte >> 4];
-      out += hex[byte & 15];
-    }
-  }
+  escape(text, out, [](char c) { return c > 0x20 && c < 0x7f && c != '%'; });
 }
 
 }  // namespace ringside::http

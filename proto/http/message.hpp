@@ -51,7 +51,7 @@ enum class BodyKind : std::uint8_t { none, length, chunked, until_close };
 inline constexpr std::uint64_t length_unknown = ~std::uint64_t{0};
 struct Framing {
   BodyKind kind = BodyKind::none;
-  // With BodyKind::length. With none in a response to HEAD: the length announced for GET, or length_unknown.
+  // Body size if `kind` is length. In a response to HEAD: the size announced for GET, or length_unknown.
   std::uint64_t length = 0;
   friend bool operator==(const Framing&, const Framing&) = default;
 };
@@ -84,7 +84,7 @@ struct ResponseHead {
 [[nodiscard]] bool equals_ignore_case(std::string_view a, std::string_view b) noexcept;  // ASCII only
 // First field of that name (any case), or nullopt.
 [[nodiscard]] std::optional<std::string_view> find(const std::vector<Field>&, std::string_view name) noexcept;
-// `name` must not be a family or Name::other.
+// Finds a field by its known name, which must not be Name::other or a prefix family (X-Forwarded-*, ...).
 [[nodiscard]] std::optional<std::string_view> find(const std::vector<Field>&, Name name) noexcept;
 // Whether a comma list (e.g. a Connection value) holds the token, any case.
 [[nodiscard]] bool list_contains(std::string_view list, std::string_view token) noexcept;
@@ -109,12 +109,12 @@ void remove_hop_by_hop(std::vector<Field>&, std::string_view kept = {});
 // not pass them on.
 enum class TrailersOf : bool { anybody, app };
 [[nodiscard]] bool is_forbidden_trailer(const Field&, TrailersOf = TrailersOf::anybody) noexcept;
-// As in syntax.hpp, but known names are not checked again.
+// Like imitates_reserved_name() in names.hpp, but skips the check for fields with a known name.
 [[nodiscard]] bool imitates_reserved_name(const Field&) noexcept;
 
 // Percent-decoding of a path segment or query value; nullopt when a % is not followed by two hex digits.
 [[nodiscard]] std::optional<std::string> percent_decode(std::string_view);
-// The same, reusing the memory of `out`; false if the text is invalid.
+// Percent-decodes into `out`, reusing its memory. Returns false if the text is invalid.
 [[nodiscard]] bool percent_decode(std::string_view, std::string& out);
 // Writes everything but unreserved characters (RFC 3986 2.3) as %XX.
 [[nodiscard]] std::string percent_encode(std::string_view);

@@ -1,6 +1,7 @@
 // The table of names, and a hash table that is computed at compile time.
 #include "proto/http/names.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 
@@ -29,7 +30,7 @@ constexpr std::array rows = {
     Row{"content-range", Name::content_range, not_in_trailers},
     Row{"content-type", Name::content_type, not_in_trailers},
     Row{"cookie", Name::cookie, not_in_trailers | single_use},
-    Row{"dapr-reentrancy-id", Name::dapr_reentrancy_id, not_in_trailers},
+    Row{"dapr-reentrancy-id", Name::actor_chain, not_in_trailers},
     Row{"date", Name::date, not_in_trailers},
     Row{"etag", Name::etag, single_use},
     Row{"expect", Name::expect, of_one_connection | not_in_trailers},
@@ -81,16 +82,13 @@ constexpr std::array rows = {
     Row{"x-request-id", Name::x_request_id, single_use},
 };
 
-// Families are recognized by their prefix.
-constexpr std::uint8_t x_forwarded_traits = not_in_trailers;
-constexpr std::uint8_t ringside_traits = not_in_trailers | single_use;
-
 constexpr std::size_t names = static_cast<std::size_t>(Name::ringside) + 1;
 constexpr std::array<std::uint8_t, names> traits = [] {
   std::array<std::uint8_t, names> table{};
   for (const Row& row : rows) table[static_cast<std::size_t>(row.name)] = row.traits;
-  table[static_cast<std::size_t>(Name::x_forwarded)] = x_forwarded_traits;
-  table[static_cast<std::size_t>(Name::ringside)] = ringside_traits;
+  // Families are recognized by their prefix.
+  table[static_cast<std::size_t>(Name::x_forwarded)] = not_in_trailers;
+  table[static_cast<std::size_t>(Name::ringside)] = not_in_trailers | single_use;
   return table;
 }();
 
@@ -108,7 +106,7 @@ constexpr std::size_t slot_of(std::string_view text) noexcept {
   return (text.size() * 7 + at(0) * 3 + at(text.size() / 2) * 5 + at(text.size() - 1) * 11) % slots;
 }
 
-// Open addressing. 0: empty, else the number of the row plus one.
+// Hash table of the names, with open addressing. A slot holds an index into `rows` plus one; 0: empty.
 constexpr std::array<std::uint8_t, slots> index = [] {
   std::array<std::uint8_t, slots> table{};
   for (std::size_t i = 0; i < rows.size(); ++i) {
@@ -119,7 +117,7 @@ constexpr std::array<std::uint8_t, slots> index = [] {
   return table;
 }();
 
-// `known` is in lower case.
+// Whether `name` begins with `known`, ignoring case. `known` must be in lower case.
 constexpr bool begins(std::string_view name, std::string_view known) noexcept {
   if (name.size() < known.size()) return false;
   for (std::size_t i = 0; i < known.size(); ++i) {
@@ -164,6 +162,26 @@ bool is_forbidden_in_trailers(Name name) noexcept {
 }
 bool is_single_use(Name name) noexcept {
   return has(name, single_use);
+}
+
+bool imitates_reserved_name(std::string_view name) noexcept {
+  const auto is_other_sign = [](char c) { return c != '-' && !is_letter_or_digit(c); };
+  const auto resembles = [name](std::string_view reserved) {
+    return name.size() >= reserved.size() &&
+           std::equal(reserved.begin(), reserved.end(), name.begin(), [](char wanted, char c) {
+             return wanted == '-' ? !is_letter_or_digit(c) : wanted == lower(c);
+           });
+  };
+  const auto equals = [&](std::string_view reserved) {
+    return name.size() == reserved.size() && resembles(reserved);
+  };
+  // Most names differ from all of these in their length or first letter, so they are not read to their end.
+  const bool reserved = resembles("ringside-") || resembles("x-forwarded-") || equals("x-request-id") ||
+                        equals("content-length") || equals("transfer-encoding") || equals("keep-alive") ||
+                        equals("proxy-connection") || equals("proxy-authenticate") ||
+                        equals("proxy-authorization") || equals("http2-settings") ||
+                        equals("dapr-reentrancy-id");
+  return reserved && std::ranges::any_of(name, is_other_sign);
 }
 
 }  // namespace ringside::http

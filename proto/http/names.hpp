@@ -19,7 +19,7 @@ enum class Name : std::uint8_t {
   content_range,
   content_type,
   cookie,
-  dapr_reentrancy_id,
+  actor_chain,
   date,
   etag,
   expect,
@@ -58,7 +58,7 @@ enum class Name : std::uint8_t {
   www_authenticate,
   x_forwarded,  // X-Forwarded-*, whatever follows
   x_request_id,
-  // Ringside-*; these must be last.
+  // The Ringside-* names must be last, because is_ringside() compares the values.
   ringside_alarm,
   ringside_error,
   ringside_executed,
@@ -74,20 +74,20 @@ enum class Name : std::uint8_t {
   ringside,  // any other Ringside-*, also with another symbol in place of the hyphen
 };
 
-// Ignores case.
+// Looks up a field name, ignoring case. Returns Name::other if it is not in the table.
 [[nodiscard]] Name name_of(std::string_view field_name) noexcept;
 
-// In lower case; empty for families and `other`.
+// Returns the name in lower case; empty for `other` and for the prefix families x_forwarded and ringside.
 [[nodiscard]] std::string_view text_of(Name) noexcept;
 
 // Hop-by-hop fields (RFC 9110 7.6.1), and Content-Length, which is regenerated from the framing.
 [[nodiscard]] bool is_of_one_connection(Name) noexcept;
 // Forbidden in HTTP/2, or replaced by a pseudo-field (RFC 9113 8.2.2, 8.3.1).
 [[nodiscard]] bool is_not_for_http2(Name) noexcept;
-// RFC 9110 6.5.1.
+// Whether the field must not be sent as a trailer (RFC 9110 6.5.1).
 [[nodiscard]] bool is_forbidden_in_trailers(Name) noexcept;
-// Its value is secret or differs in each message. In an HPACK table it would evict useful entries, or could
-// be guessed from compressed sizes (RFC 7541 7.1.3).
+// Whether the value is secret or differs in each message. Such a field stays out of HPACK tables: it would
+// evict useful entries, or could be guessed from compressed sizes (RFC 7541 7.1.3).
 [[nodiscard]] bool is_single_use(Name) noexcept;
 [[nodiscard]] constexpr bool is_ringside(Name name) noexcept {
   return name >= Name::ringside_alarm;
@@ -96,5 +96,9 @@ enum class Name : std::uint8_t {
 [[nodiscard]] constexpr bool is_forwarding(Name name) noexcept {
   return name == Name::forwarded || name == Name::x_forwarded;
 }
+
+// A name that only proxies may set, with another symbol in place of a hyphen, such as "Content_Length". Such
+// fields are dropped: an app that gets fields as variables (RFC 3875 4.1.18) may merge both spellings.
+[[nodiscard]] bool imitates_reserved_name(std::string_view name) noexcept;
 
 }  // namespace ringside::http

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "proto/http/message.hpp"
-
 namespace ringside::http {
 namespace {
 
@@ -15,7 +13,7 @@ bool is_port(std::string_view port) noexcept {
   return number <= 65535;
 }
 
-// Checks the characters only; the resolver finds out whether it is an address.
+// Whether the text looks like an IPv6 address. Only the characters are checked; the resolver does the rest.
 bool is_ip_literal(std::string_view text) noexcept {
   return std::ranges::count(text, ':') >= 2 &&
          std::ranges::all_of(text, [](char c) { return is(c, hex_byte) || c == ':' || c == '.'; });
@@ -56,26 +54,6 @@ std::string_view next_element(std::string_view& list) noexcept {
   const auto element = list.substr(0, comma);
   list = comma == std::string_view::npos ? std::string_view{} : list.substr(comma + 1);
   return trim(element);
-}
-
-bool imitates_reserved_name(std::string_view name) noexcept {
-  const auto is_other_sign = [](char c) { return c != '-' && !is_letter_or_digit(c); };
-  const auto begins = [name](std::string_view reserved) {
-    return name.size() >= reserved.size() &&
-           std::equal(reserved.begin(), reserved.end(), name.begin(), [](char wanted, char c) {
-             return wanted == '-' ? !is_letter_or_digit(c) : wanted == lower(c);
-           });
-  };
-  const auto equals = [&](std::string_view reserved) {
-    return name.size() == reserved.size() && begins(reserved);
-  };
-  // Most names differ from all of these in their length or first letter, so they are not read to their end.
-  const bool reserved = begins("ringside-") || begins("x-forwarded-") || equals("x-request-id") ||
-                        equals("content-length") || equals("transfer-encoding") || equals("keep-alive") ||
-                        equals("proxy-connection") || equals("proxy-authenticate") ||
-                        equals("proxy-authorization") || equals("http2-settings") ||
-                        equals("dapr-reentrancy-id");
-  return reserved && std::ranges::any_of(name, is_other_sign);
 }
 
 }  // namespace ringside::http

@@ -11,8 +11,8 @@ namespace ringside::http {
 enum ByteClass : std::uint8_t {
   token_byte = 1,   // tchar, RFC 9110 5.6.2
   value_byte = 2,   // HTAB, SP, VCHAR, obs-text: RFC 9110 5.5
-  target_byte = 4,  // visible ASCII but '#': wider than RFC 3986, since clients send { | } raw and the app
-                    // may want them
+  target_byte = 4,  // visible ASCII except '#'. This is wider than RFC 3986, because clients send { | }
+                    // unescaped and the app may need them
   host_byte = 8,    // unreserved and sub-delims without ',': a comma list of hosts must not pass as one name
   digit_byte = 16,
   hex_byte = 32,
@@ -46,7 +46,7 @@ inline constexpr std::array<std::uint8_t, 256> byte_classes = [] {
   return (byte_classes[static_cast<unsigned char>(c)] & bit) != 0;
 }
 
-// In lower case, ASCII only.
+// Converts an ASCII letter to lower case. Other bytes are unchanged.
 [[nodiscard]] constexpr char lower(char c) noexcept {
   return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
 }
@@ -70,17 +70,13 @@ inline constexpr std::array<std::uint8_t, 256> byte_classes = [] {
   return !text.empty();
 }
 
-// host [ ":" port ] of RFC 3986 3.2 without user information; the host must not be empty.
+// Whether the text is host [ ":" port ] (RFC 3986 3.2), with a non-empty host and no user information.
 [[nodiscard]] bool is_authority(std::string_view) noexcept;
 
-// Without surrounding SP and HTAB (OWS, RFC 9110 5.6.3).
+// Returns the text without surrounding SP and HTAB (OWS, RFC 9110 5.6.3).
 [[nodiscard]] std::string_view trim(std::string_view) noexcept;
 
 // The next element of a comma list, taken off its front and trimmed; may be empty.
 [[nodiscard]] std::string_view next_element(std::string_view& list) noexcept;
-
-// A name that only proxies may set, with another symbol in place of a hyphen, such as "Content_Length". Such
-// fields are dropped: an app that gets fields as variables (RFC 3875 4.1.18) may merge both spellings.
-[[nodiscard]] bool imitates_reserved_name(std::string_view name) noexcept;
 
 }  // namespace ringside::http

@@ -2,7 +2,6 @@
 // extensions are checked, limited and dropped; trailers are kept until the end (RFC 9112 7.1).
 #include <algorithm>
 
-#include "proto/http/syntax.hpp"
 #include "proto/http1/parser.hpp"
 
 namespace ringside::http1 {
@@ -14,7 +13,7 @@ using http::is;
 // one-byte chunks with long extensions can cause.
 constexpr std::uint64_t overhead_free = 4 * 1024;
 constexpr std::uint64_t overhead_ratio = 16;
-constexpr std::size_t size_digits_max = 16;  // 64 bits
+constexpr std::size_t size_digits_max = 16;  // hex digits of a chunk size that fit into 64 bits
 
 Refusal bad_body(std::string_view reason) {
   return {400, reason};
@@ -68,44 +67,34 @@ std::optional<Refusal> BodyReader::frame(char c) {
     case State::size_lf: return size_end(c);
     case State::data_cr:
       if (c != '\r') return bad_body("a chunk is longer than its size");
-      state_ = State::data_lf;
       ++overhead_;
-      return std::nullopt;
+      return enter(State::data_lf);
     case State::data_lf:
       if (c != '\n') return bad_body("a CR without its LF behind a chunk");
-      state_ = State::size;
       ++overhead_;
       left_ = digits_ = line_ = 0;
-      return std::nullopt;
+      return enter(State::size);
     case State::trailer_start:
     case State::trailer_name:
     case State::trailer_value:
     case State::trailer_lf: return trailer(c);
     case State::last_lf:
       if (c != '\n') return bad_body("a CR without its LF behind the trailers");
-      state_ = State::done;
-      return std::nullopt;
-    case State::length:
-    case State::until_close:
-    case State::data:
-    case State::done: return std::nullopt;
+      return enter(State::done);
+    default: return std::nullopt;  // next() handles the data and the end
   }
-  return std::nullopt;
 }
 
-// chunk-size [ chunk-ext ], up to the CR.
+// Reads one byte of a chunk's size line: chunk-size [ chunk-ext ], up to the CR.
 std::optional<Refusal> BodyReader::size(char c) {
   ++overhead_;
-  if (c == '\r' && digits_ > 0 && (state_ == State::size || state_ == State::extension)) {
-    state_ = State::size_lf;
-    return std::nullopt;
-  }
+  if (c == '\r' && digits_ > 0 && (state_ == State::size || state_ == State::extension))
+    return enter(State::size_lf);
   if (++line_ > limits_.chunk_line) return bad_body("a chunk line is too long");
   if (state_ == State::extension_start) {  // an extension must have a name
     if (c == ' ' || c == '\t') return std::nullopt;
     if (!is(c, http::token_byte)) return bad_body("a chunk extension is malformed");
-    state_ = State::extension;
-    return std::nullopt;
+    return enter(State::extension);
   }
   if (state_ == State::extension) {
     if (!is(c, http::value_byte)) return bad_body("a chunk extension holds a control byte");
@@ -117,14 +106,9 @@ std::optional<Refusal> BodyReader::size(char c) {
     return std::nullopt;
   }
   if (digits_ == 0) return bad_body("a chunk size is malformed");
-  if (c == ' ' || c == '\t') {  // "bad white space" is allowed only before an extension
-    state_ = State::size_space;
-  } else if (c == ';') {
-    state_ = State::extension_start;
-  } else {
-    return bad_body("a chunk size is malformed");
-  }
-  return std::nullopt;
+  if (c == ' ' || c == '\t') return enter(State::size_space);  // "bad white space": only before an extension
+  if (c == ';') return enter(State::extension_start);
+  return bad_body("a chunk size is malformed");
 }
 
 std::optional<Refusal> BodyReader::size_end(char c) {
@@ -134,39 +118,31 @@ std::optional<Refusal> BodyReader::size_end(char c) {
     return bad_body("the chunk framing is much larger than the data");
   }
   line_ = 0;
-  state_ = left_ > 0 ? State::data : State::trailer_start;
-  return std::nullopt;
+  return enter(left_ > 0 ? State::data : State::trailer_start);
 }
 
-// Field lines like those of a head.
+// Reads one byte of the trailers, which have the syntax of a head's field lines.
 std::optional<Refusal> BodyReader::trailer(char c) {
-  if (state_ == State::trailer_start && c == '\r') {
-    state_ = State::last_lf;
-    return std::nullopt;
-  }
+  if (state_ == State::trailer_start && c == '\r') return enter(State::last_lf);
   if (++line_ > limits_.trailer) return Refusal{431, "the trailers are too long"};
   trailer_lines_.push_back(c);
-  if (state_ == State::trailer_start) {
-    if (++trailers_ > limits_.trailer_fields) return Refusal{431, "too many trailers"};
-    if (!is(c, http::token_byte)) return bad_body("a trailer is malformed");
-    state_ = State::trailer_name;
-  } else if (state_ == State::trailer_name) {
-    if (c == ':') {
-      state_ = State::trailer_value;
-    } else if (!is(c, http::token_byte)) {
-      return bad_body("a trailer's name holds a byte that is not allowed");
-    }
-  } else if (state_ == State::trailer_value) {
-    if (c == '\r') {
-      state_ = State::trailer_lf;
-    } else if (!is(c, http::value_byte)) {
-      return bad_body("a trailer's value holds a control byte or a bare LF");
-    }
-  } else {
-    if (c != '\n') return bad_body("a CR without its LF in a trailer");
-    state_ = State::trailer_start;
+  switch (state_) {
+    case State::trailer_start:
+      if (++trailers_ > limits_.trailer_fields) return Refusal{431, "too many trailers"};
+      if (!is(c, http::token_byte)) return bad_body("a trailer is malformed");
+      return enter(State::trailer_name);
+    case State::trailer_name:
+      if (c == ':') return enter(State::trailer_value);
+      if (!is(c, http::token_byte)) return bad_body("a trailer's name holds a byte that is not allowed");
+      return std::nullopt;
+    case State::trailer_value:
+      if (c == '\r') return enter(State::trailer_lf);
+      if (!is(c, http::value_byte)) return bad_body("a trailer's value holds a control byte or a bare LF");
+      return std::nullopt;
+    default:
+      if (c != '\n') return bad_body("a CR without its LF in a trailer");
+      return enter(State::trailer_start);
   }
-  return std::nullopt;
 }
 
 http::Trailers BodyReader::trailers(http::TrailersOf sender) const {

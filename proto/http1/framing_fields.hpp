@@ -10,7 +10,7 @@
 
 namespace ringside::http1 {
 
-// 1*DIGIT (RFC 9110 8.6). Leading zeros are accepted, since the writer formats the number anew.
+// Parses a Content-Length (RFC 9110 8.6). Leading zeros are harmless, since the writer formats it anew.
 [[nodiscard]] std::optional<std::uint64_t> parse_length(std::string_view) noexcept;
 
 class FramingFields {
@@ -28,7 +28,7 @@ class FramingFields {
   bool sized_ = false;  // a Content-Length was seen
   bool coded_ = false;  // a Transfer-Encoding was seen
   bool chunked_ = false;
-  bool other_ = false;  // a coding that is not chunked
+  bool other_ = false;  // a transfer coding other than chunked was seen
   bool malformed_ = false;
 };
 

@@ -14,27 +14,9 @@
 #include <string_view>
 #include <variant>
 
-#include "proto/http/message.hpp"
+#include "proto/http1/scanner.hpp"
 
 namespace ringside::http1 {
-
-struct Limits {
-  std::size_t request_line = 16 * 1024;
-  std::size_t field_line = 16 * 1024;
-  std::size_t head = 64 * 1024;
-  std::size_t fields = 100;
-  std::size_t method = 32;
-  std::size_t chunk_line = 256;
-  std::size_t trailer_fields = 20;
-  std::size_t trailer = 4 * 1024;
-};
-
-// Why a message is refused: the status that the client gets (400, 405, 414, 417, 431, 501, 505) and one
-// sentence. For a response of the app the status is always 502.
-struct Refusal {
-  int status = 400;
-  std::string_view reason;  // static text
-};
 
 struct NeedMore {};
 template <class Head>
@@ -50,29 +32,32 @@ using HeadStep = std::variant<NeedMore, Complete<Head>, Refusal>;
 // again.
 class RequestParser {
  public:
-  explicit RequestParser(const Limits& = {});
-  ~RequestParser();
-  RequestParser(RequestParser&&) noexcept;
+  // The field list grows on demand: most requests have a dozen fields, and most connections are idle.
+  explicit RequestParser(const Limits& limits = {}) : scanner_(HeadScanner::Kind::request, limits) {}
   HeadStep<http::RequestHead> next(std::string_view buffered);
   // True after the first bytes of an unfinished head (for the header deadline).
-  [[nodiscard]] bool mid_head() const noexcept;
+  [[nodiscard]] bool mid_head() const noexcept { return scanner_.begun(); }
 
  private:
-  struct State;
-  State* state_;
+  std::optional<Refusal> judge(std::string_view bytes);
+  std::optional<Refusal> judge_target();
+
+  HeadScanner scanner_;
+  http::RequestHead head_;
+  std::string target_;  // holds "/?query" if an absolute target has a query but no path
 };
 
 class ResponseParser {
  public:
-  explicit ResponseParser(const Limits& = {});
-  ~ResponseParser();
-  ResponseParser(ResponseParser&&) noexcept;
+  explicit ResponseParser(const Limits& limits = {}) : scanner_(HeadScanner::Kind::response, limits) {
+    head_.fields.reserve(limits.fields);
+  }
   // `to_head`: the response to a HEAD request has no body, whatever its fields say.
   HeadStep<http::ResponseHead> next(std::string_view buffered, bool to_head);
 
  private:
-  struct State;
-  State* state_;
+  HeadScanner scanner_;
+  http::ResponseHead head_;
 };
 
 // Reads the body after a head: the caller passes the bytes that follow, and the reader says which of them are
@@ -104,7 +89,7 @@ class BodyReader {
     left_ -= bytes;
     payload_ += bytes;
   }
-  // After the end of a chunked body; views into the reader.
+  // Returns the trailers of a finished chunked body, as views into this reader.
   [[nodiscard]] http::Trailers trailers(http::TrailersOf = http::TrailersOf::anybody) const;
 
  private:
@@ -129,6 +114,10 @@ class BodyReader {
     last_lf,
     done,
   };
+  std::nullopt_t enter(State next) noexcept {  // accepts the current byte: returns "no refusal"
+    state_ = next;
+    return std::nullopt;
+  }
   std::optional<Refusal> frame(char c);
   std::optional<Refusal> size(char c);
   std::optional<Refusal> size_end(char c);
@@ -136,11 +125,11 @@ class BodyReader {
 
   Limits limits_{};
   State state_ = State::done;
-  std::size_t digits_ = 0;  // of the chunk size so far
+  std::size_t digits_ = 0;  // digits of the chunk size read so far
   std::size_t line_ = 0;    // bytes of the chunk line, or of all trailers, so far
   std::size_t trailers_ = 0;
   std::string trailer_lines_;   // as received
-  std::uint64_t left_ = 0;      // of the body, or of the chunk
+  std::uint64_t left_ = 0;      // bytes left in the body or in the current chunk
   std::uint64_t overhead_ = 0;  // bytes of chunk framing so far
   std::uint64_t payload_ = 0;   // bytes of data so far
 };

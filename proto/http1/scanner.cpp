@@ -1,7 +1,5 @@
 #include "proto/http1/scanner.hpp"
 
-#include "proto/http/syntax.hpp"
-
 namespace ringside::http1 {
 namespace {
 
@@ -58,7 +56,7 @@ bool HeadScanner::whole_line(std::string_view bytes) {
   return true;
 }
 
-// The same for the version at the end of a request line.
+// Fast path like whole_line(), for the version at the end of a request line.
 bool HeadScanner::whole_version(std::string_view bytes) {
   constexpr std::string_view begin = "HTTP/1.";
   const auto rest = bytes.substr(at_, begin.size() + 3);
@@ -74,7 +72,7 @@ bool HeadScanner::whole_version(std::string_view bytes) {
   return true;
 }
 
-// The same for a status line.
+// Fast path like whole_line(), for a complete status line.
 bool HeadScanner::whole_status(std::string_view bytes) {
   constexpr std::string_view begin = "HTTP/1.";
   constexpr std::size_t reason_at = 13;  // behind "HTTP/1.1 200 "
@@ -99,11 +97,11 @@ bool HeadScanner::whole_status(std::string_view bytes) {
 
 // Skips bytes of the class. Limits are checked afterwards, before the byte that stopped it, so the verdict
 // does not depend on how many bytes arrive at once.
-void HeadScanner::run(std::string_view bytes, std::uint8_t byte_class) noexcept {
-  while (at_ < bytes.size() && is(bytes[at_], static_cast<http::ByteClass>(byte_class))) ++at_;
+void HeadScanner::run(std::string_view bytes, http::ByteClass byte_class) noexcept {
+  while (at_ < bytes.size() && is(bytes[at_], byte_class)) ++at_;
 }
 
-// `seen`: bytes of the head that have arrived, including the next one to check.
+// Returns a refusal if a limit is exceeded. `seen`: bytes of the head so far, including the next to check.
 std::optional<Refusal> HeadScanner::over_limit(std::size_t seen) const {
   // If two limits are exceeded, the one reached first applies, however many bytes were scanned at once.
   const auto passed = [this](std::size_t limit) {
@@ -124,37 +122,17 @@ std::optional<Refusal> HeadScanner::over_limit(std::size_t seen) const {
     case State::value:
       if (passed(limits_.field_line)) return Refusal{431, "a field line is too long"};
       break;
-    case State::start:
-    case State::start_lf:
-    case State::request_lf:
-    case State::field_start:
-    case State::value_lf:
-    case State::last_lf:
-    case State::complete: break;
+    default: break;
   }
   if (seen > limits_.head) return Refusal{431, "the head is too long"};
   return std::nullopt;
 }
 
-// One part of a line, or one byte between parts.
+// Scans one part of a line, or one byte between two parts.
 std::optional<Refusal> HeadScanner::step(std::string_view bytes) {
-  switch (state_) {
-    case State::method: run(bytes, http::token_byte); break;
-    case State::target: run(bytes, http::target_byte); break;
-    case State::reason:
-    case State::value: run(bytes, http::value_byte); break;
-    case State::name: run(bytes, http::token_byte); break;
-    case State::start:
-    case State::start_lf:
-    case State::version:
-    case State::request_lf:
-    case State::status_space:
-    case State::status_code:
-    case State::field_start:
-    case State::value_lf:
-    case State::last_lf:
-    case State::complete: break;
-  }
+  if (state_ == State::method || state_ == State::name) run(bytes, http::token_byte);
+  if (state_ == State::reason || state_ == State::value) run(bytes, http::value_byte);
+  if (state_ == State::target) run(bytes, http::target_byte);
   if (state_ == State::version && whole_version(bytes)) return std::nullopt;
   const bool more = at_ < bytes.size();
   if (auto refusal = over_limit(at_ + (more ? 1 : 0))) return refusal;
@@ -167,16 +145,12 @@ std::optional<Refusal> HeadScanner::step(std::string_view bytes) {
     case State::method:
       if (c != ' ') return bad("the method holds a byte that is not allowed");
       method_ = {begin_, at_};
-      part_ = ++at_;
-      state_ = State::target;
-      return std::nullopt;
+      return advance(State::target);
     case State::target:
       if (c != ' ') return bad(c == '#' ? "the target holds a fragment" : "the request line is malformed");
       if (at_ == part_) return bad("the request line holds more than one space in a row");
       target_ = {part_, at_};
-      part_ = ++at_;
-      state_ = State::version;
-      return std::nullopt;
+      return advance(State::version);
     case State::version: return version(c);
     case State::request_lf:
       if (auto refusal = line_feed(c, State::field_start)) return refusal;
@@ -184,29 +158,21 @@ std::optional<Refusal> HeadScanner::step(std::string_view bytes) {
       return std::nullopt;
     case State::status_space:
       if (c != ' ') return bad("no space behind the version");
-      part_ = ++at_;
-      state_ = State::status_code;
-      return std::nullopt;
+      return advance(State::status_code);
     case State::status_code: return status_code(c);
     case State::reason:
       if (c != '\r') return bad("the reason phrase holds a control byte or a bare LF");
       reason_ = {part_, at_};
-      ++at_;
-      state_ = State::request_lf;
-      return std::nullopt;
+      return advance(State::request_lf);
     case State::field_start: return field_start(c);
     case State::name:
       if (c != ':') return bad("a field name holds a byte that is not allowed");
       lines_.push_back({{line_, at_}, {at_ + 1, at_ + 1}});
-      ++at_;
-      state_ = State::value;
-      return std::nullopt;
+      return advance(State::value);
     case State::value:
       if (c != '\r') return bad("a field value holds a control byte or a bare LF");
       lines_.back().value.end = at_;
-      ++at_;
-      state_ = State::value_lf;
-      return std::nullopt;
+      return advance(State::value_lf);
     case State::value_lf: return line_feed(c, State::field_start);
     case State::last_lf: return line_feed(c, State::complete);
     case State::complete: return std::nullopt;
@@ -218,9 +184,7 @@ std::optional<Refusal> HeadScanner::start(char c) {
   if (c == '\r' && kind_ == Kind::request) {
     if (empty_lines_ == leading_empty_lines_max) return bad("too many empty lines before the request");
     ++empty_lines_;
-    ++at_;
-    state_ = State::start_lf;
-    return std::nullopt;
+    return advance(State::start_lf);
   }
   if (!is(c, http::token_byte)) return bad("this is not HTTP/1");
   begin_ = line_ = part_ = at_;
@@ -232,9 +196,7 @@ std::optional<Refusal> HeadScanner::version(char c) {
   const std::size_t index = at_ - part_;
   if (index == version_pattern.size()) {  // only requests get here: in a status line a space follows
     if (c != '\r') return bad("the request line is malformed");
-    state_ = State::request_lf;
-    ++at_;
-    return std::nullopt;
+    return advance(State::request_lf);
   }
   const char wanted = version_pattern[index];
   if (wanted == 'd') {
@@ -259,17 +221,11 @@ std::optional<Refusal> HeadScanner::status_code(char c) {
     return std::nullopt;
   }
   if (c != ' ' && c != '\r') return bad("the status line is malformed");
-  state_ = c == ' ' ? State::reason : State::request_lf;
-  part_ = ++at_;
-  return std::nullopt;
+  return advance(c == ' ' ? State::reason : State::request_lf);
 }
 
 std::optional<Refusal> HeadScanner::field_start(char c) {
-  if (c == '\r') {
-    ++at_;
-    state_ = State::last_lf;
-    return std::nullopt;
-  }
+  if (c == '\r') return advance(State::last_lf);
   if (c == ' ' || c == '\t') return bad("a field line begins with white space");
   if (c == ':') return bad("a field name is empty");
   if (lines_.size() == limits_.fields) return Refusal{431, "too many fields"};
@@ -280,7 +236,12 @@ std::optional<Refusal> HeadScanner::field_start(char c) {
 
 std::optional<Refusal> HeadScanner::line_feed(char c, State next) {
   if (c != '\n') return bad("a CR without its LF");
-  ++at_;
+  return advance(next);
+}
+
+// Steps over the byte that ends a part. The next part begins behind it.
+std::nullopt_t HeadScanner::advance(State next) noexcept {
+  part_ = ++at_;
   state_ = next;
   return std::nullopt;
 }

@@ -11,9 +11,28 @@
 #include <string_view>
 #include <vector>
 
-#include "proto/http1/parser.hpp"
+#include "proto/http/message.hpp"
+#include "proto/http/syntax.hpp"
 
 namespace ringside::http1 {
+
+struct Limits {
+  std::size_t request_line = 16 * 1024;
+  std::size_t field_line = 16 * 1024;
+  std::size_t head = 64 * 1024;
+  std::size_t fields = 100;
+  std::size_t method = 32;
+  std::size_t chunk_line = 256;
+  std::size_t trailer_fields = 20;
+  std::size_t trailer = 4 * 1024;
+};
+
+// Why a message is refused: the status that the client gets (400, 405, 414, 417, 431, 501, 505) and one
+// sentence. For a response of the app the status is always 502.
+struct Refusal {
+  int status = 400;
+  std::string_view reason;  // static text
+};
 
 class HeadScanner {
  public:
@@ -31,7 +50,7 @@ class HeadScanner {
   // Valid once complete(). Positions count from the first byte.
   [[nodiscard]] std::size_t begin() const noexcept { return begin_; }  // after leading empty lines
   [[nodiscard]] std::size_t length() const noexcept { return at_; }
-  [[nodiscard]] int minor() const noexcept { return minor_; }  // of the version; the major is 1
+  [[nodiscard]] int minor() const noexcept { return minor_; }  // the x of HTTP/1.x
   [[nodiscard]] int status() const noexcept { return status_; }
   // Parts of the head. `bytes` are the scanned bytes, which may have moved.
   [[nodiscard]] std::string_view method(std::string_view bytes) const { return of(method_, bytes); }
@@ -75,12 +94,13 @@ class HeadScanner {
   std::optional<Refusal> status_code(char c);
   std::optional<Refusal> field_start(char c);
   std::optional<Refusal> line_feed(char c, State next);
+  std::nullopt_t advance(State next) noexcept;
   std::optional<Refusal> over_limit(std::size_t seen) const;
-  void run(std::string_view bytes, std::uint8_t byte_class) noexcept;
+  void run(std::string_view bytes, http::ByteClass) noexcept;
 
   Limits limits_;
   std::size_t at_ = 0;     // the next byte to look at
-  std::size_t begin_ = 0;  // of the start line
+  std::size_t begin_ = 0;  // offset of the request line or status line
   std::size_t line_ = 0;   // start of the current line
   std::size_t part_ = 0;   // start of the current part: target, version, status code
   Part method_, target_, reason_;

@@ -8,6 +8,8 @@
 namespace ringside::http1 {
 namespace {
 
+constexpr std::string_view chunked_line = "Transfer-Encoding: chunked\r\n";
+
 void append_number(std::string& out, std::uint64_t number, int base = 10) {
   std::array<char, 20> digits;
   const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), number, base).ptr;
@@ -20,33 +22,24 @@ void append_field(std::string& out, std::string_view name, std::string_view valu
 
 // Collects field lines on the stack: growing the string four times for each line costs more than copying
 // them.
-class FieldLines {
- public:
-  explicit FieldLines(std::string& out) : out_(out) {}
-  ~FieldLines() { out_.append(lines_.data(), size_); }
-  FieldLines(const FieldLines&) = delete;
-  FieldLines& operator=(const FieldLines&) = delete;
-
-  void add(std::string_view name, std::string_view value) {
+void append_fields(std::string& out, const std::vector<http::Field>& fields) {
+  std::array<char, 1024> lines;
+  std::size_t size = 0;
+  for (const auto& [name, value, known] : fields) {
     const std::size_t length = name.size() + value.size() + 4;
-    if (length > lines_.size() - size_) {
-      out_.append(lines_.data(), std::exchange(size_, 0));
-      if (length > lines_.size()) return append_field(out_, name, value);
+    if (length > lines.size() - size) out.append(lines.data(), std::exchange(size, 0));
+    if (length > lines.size()) {
+      append_field(out, name, value);
+      continue;
     }
-    char* to = std::copy_n(name.data(), name.size(), lines_.data() + size_);
-    *to++ = ':';
-    *to++ = ' ';
+    char* to = std::copy_n(name.data(), name.size(), lines.data() + size);
+    to = std::copy_n(": ", 2, to);
     to = std::copy_n(value.data(), value.size(), to);
-    *to++ = '\r';
-    *to++ = '\n';
-    size_ += length;
+    std::copy_n("\r\n", 2, to);
+    size += length;
   }
-
- private:
-  std::string& out_;
-  std::array<char, 1024> lines_;
-  std::size_t size_ = 0;
-};
+  out.append(lines.data(), size);
+}
 
 void append_length(std::string& out, std::uint64_t length) {
   out.append("Content-Length: ");
@@ -54,18 +47,9 @@ void append_length(std::string& out, std::uint64_t length) {
   out.append("\r\n");
 }
 
-void append_chunked(std::string& out) {
-  out.append("Transfer-Encoding: chunked\r\n");
-}
-
 void append_upgrade(std::string& out, std::string_view protocol) {
   append_field(out, "Connection", "upgrade");
   append_field(out, "Upgrade", protocol);
-}
-
-void append_fields(std::string& out, const std::vector<http::Field>& fields) {
-  FieldLines lines(out);
-  for (const http::Field& field : fields) lines.add(field.name, field.value);
 }
 
 // RFC 9110 8.6: content has a meaning for these methods, so an empty body is sent with Content-Length: 0.
@@ -85,7 +69,7 @@ void write(std::string& out, const http::RequestHead& head) {
       if (needs_length_when_empty(head.method)) append_length(out, 0);
       break;
     case http::BodyKind::length: append_length(out, head.framing.length); break;
-    case http::BodyKind::chunked: append_chunked(out); break;
+    case http::BodyKind::chunked: out.append(chunked_line); break;
   }
   if (!head.upgrade.empty()) {
     append_upgrade(out, head.upgrade);
@@ -113,11 +97,8 @@ void write(std::string& out, const http::ResponseHead& head, bool to_http10) {
       break;
     case http::BodyKind::length: append_length(out, head.framing.length); break;
     case http::BodyKind::chunked:
-      if (to_http10) {
-        until_close = true;
-      } else {
-        append_chunked(out);
-      }
+      until_close = to_http10;
+      if (!to_http10) out.append(chunked_line);
       break;
     case http::BodyKind::until_close: until_close = true; break;
   }

@@ -62,11 +62,11 @@ enum class Setting : std::uint16_t {
 
 inline constexpr std::int64_t window_max = 0x7fffffff;      // RFC 9113 6.9.1
 inline constexpr std::int64_t window_initial = 65535;       // 6.9.2
-inline constexpr std::uint32_t frame_bytes_min = 16384;     // 4.2: every implementation accepts these
+inline constexpr std::uint32_t frame_bytes_min = 16384;     // 4.2: the frame size that all must accept
 inline constexpr std::uint32_t frame_bytes_max = 0xffffff;  // limit of the length field
 
 struct FrameHeader {
-  std::size_t length = 0;  // of the payload
+  std::size_t length = 0;  // bytes of the payload
   FrameType type{};
   std::uint8_t flags = 0;
   StreamId stream = 0;

@@ -17,7 +17,7 @@ using Kind = HpackEncoder::Kind;
 // the protocol, makes the stream a tunnel.
 constexpr std::string_view upgraded_field = "ringside-upgrade";
 
-// Digits only, below 2^63.
+// Parses a decimal number; nullopt unless the text has only digits and the number is below 2^63.
 std::optional<std::uint64_t> number(std::string_view text) noexcept {
   std::uint64_t value = 0;
   const char* end = text.data() + text.size();
@@ -31,12 +31,11 @@ bool is_target(const http::RequestHead& head) noexcept {
   return head.target.starts_with('/') && http::all_of(head.target, http::target_byte);
 }
 
-// RFC 3986 3.1.
+// Whether the text is a valid URI scheme (RFC 3986 3.1).
 bool is_scheme(std::string_view text) noexcept {
-  const auto letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); };
-  return letter(text.front()) && std::ranges::all_of(text, [&](char c) {
-           return letter(c) || http::is(c, http::digit_byte) || c == '+' || c == '-' || c == '.';
-         });
+  const auto allowed = [](char c) { return http::is_letter_or_digit(c) || c == '+' || c == '-' || c == '.'; };
+  const char first = http::lower(text.front());
+  return first >= 'a' && first <= 'z' && std::ranges::all_of(text, allowed);
 }
 
 // Indices of the static table (RFC 7541 A).
@@ -54,10 +53,6 @@ std::uint8_t index_of(Name known) noexcept {
     return made;
   }();
   return table[static_cast<std::size_t>(known)];
-}
-
-bool is_status(std::string_view text) noexcept {
-  return text.size() == 3 && http::all_of(text, http::digit_byte);
 }
 
 }  // namespace
@@ -95,7 +90,7 @@ void HeadReader::add_pseudo(const HpackField& added) {
   place = keep(added);
 }
 
-// RFC 9113 8.2.2, and fields that must not be repeated.
+// Rejects connection-specific fields (RFC 9113 8.2.2), and repeats of fields that may appear only once.
 bool HeadReader::is_allowed(const HpackField& added) {
   switch (added.known) {
     case Name::connection:
@@ -145,7 +140,7 @@ void HeadReader::join_cookies() {
   cookies_ = 1;
 }
 
-// RFC 9113 8.3.1, RFC 8441 4. CONNECT without :protocol is not supported.
+// Whether the pseudo-fields form a request (RFC 9113 8.3.1, RFC 8441 4). Plain CONNECT is not supported.
 bool HeadReader::is_request(bool upgrades) const {
   if (has(status) || !has(method) || !has(scheme) || !has(path)) return false;
   if (has(protocol) != (text(method) == "CONNECT") || (has(protocol) && !upgrades)) return false;
@@ -191,7 +186,7 @@ const http::RequestHead* HeadReader::request(bool end, bool upgrades) {
 const http::ResponseHead* HeadReader::response(bool end, bool to_head, bool connect) {
   for (const Pseudo which : {method, scheme, path, authority, protocol})
     if (has(which)) return nullptr;
-  if (!has(status) || !is_status(text(status))) return nullptr;
+  if (text(status).size() != 3 || !http::all_of(text(status), http::digit_byte)) return nullptr;
   auto& head = response_;
   head.status = static_cast<int>(*number(text(status)));
   // As in HTTP/1 (RFC 9110 15), but without 101: HTTP/2 switches protocols in another way (RFC 9113 8.6).
@@ -243,10 +238,7 @@ void PlainHead::add(std::string_view name, std::string_view value, Name known, b
   } else {
     const std::size_t at = text_.size();
     text_.append(name);
-    for (std::size_t i = at; i < text_.size(); ++i) {
-      const char c = text_[i];
-      text_[i] = static_cast<char>(c + (c >= 'A' && c <= 'Z' ? 'a' - 'A' : 0));
-    }
+    for (std::size_t i = at; i < text_.size(); ++i) text_[i] = http::lower(text_[i]);
   }
   text_.append(value);
   fields_.push_back({static_cast<std::uint32_t>(name.size()), static_cast<std::uint32_t>(value.size()),
@@ -256,10 +248,6 @@ void PlainHead::add(std::string_view name, std::string_view value, Name known, b
 void PlainHead::add_pseudo(std::uint8_t index, std::string_view value, Kind kind) {
   text_.append(value);
   fields_.push_back({0, static_cast<std::uint32_t>(value.size()), kind, index});
-}
-
-void PlainHead::add_whole(std::uint8_t index) {
-  fields_.push_back({0, 0, Kind::whole, index});
 }
 
 void PlainHead::add_fields(const std::vector<http::Field>& fields) {
@@ -312,11 +300,6 @@ void PlainHead::assign(const http::ResponseHead& head) {
   const bool announced = head.framing.kind == http::BodyKind::none && head.framing.length > 0 &&
                          head.framing.length != http::length_unknown;
   if (head.framing.kind == http::BodyKind::length || announced) add_length(head.framing.length);
-}
-
-void PlainHead::assign_interim(int status) {
-  clear();
-  add_status(status);
 }
 
 void PlainHead::assign(const http::Trailers& fields) {

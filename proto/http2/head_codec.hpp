@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "proto/http/message.hpp"
-#include "proto/http/names.hpp"
 #include "proto/http2/frame.hpp"
 #include "proto/http2/hpack.hpp"
 
@@ -42,9 +41,7 @@ class HeadReader {
   };
   enum Pseudo : std::uint8_t { method, scheme, path, authority, protocol, status, pseudos };
 
-  void refuse(Code code) noexcept {
-    if (!refused_) refused_ = code;
-  }
+  void refuse(Code code) noexcept { refused_ = code; }
   void add_pseudo(const HpackField&);
   [[nodiscard]] bool is_allowed(const HpackField&);
   [[nodiscard]] Span keep(const HpackField&);
@@ -56,7 +53,7 @@ class HeadReader {
 
   std::size_t bytes_max_;
   std::size_t fields_max_;
-  std::size_t bytes_ = 0;  // as SETTINGS_MAX_HEADER_LIST_SIZE counts them
+  std::size_t bytes_ = 0;  // size of the fields so far, as SETTINGS_MAX_HEADER_LIST_SIZE counts it
   std::size_t count_ = 0;
   std::size_t cookies_ = 0;
   std::optional<Code> refused_;
@@ -77,8 +74,8 @@ class PlainHead {
   // Content-Length and hop-by-hop fields, which :authority and the framing replace.
   void assign(const http::RequestHead&);
   void assign(const http::ResponseHead&);
-  void assign_interim(int status);
   void assign(const http::Trailers&);
+  void add_status(int status);  // on an empty head, this alone makes a complete interim response
 
   void encode(HpackEncoder&, std::string& out) const;
   [[nodiscard]] std::size_t bytes() const noexcept { return text_.size(); }
@@ -97,9 +94,8 @@ class PlainHead {
   void add(std::string_view name, std::string_view value, http::Name known, bool single_use = false);
   // `index`: of the name in the static table; with Kind::whole, of name and value.
   void add_pseudo(std::uint8_t index, std::string_view value, HpackEncoder::Kind kind);
-  void add_whole(std::uint8_t index);
+  void add_whole(std::uint8_t index) { fields_.push_back({0, 0, HpackEncoder::Kind::whole, index}); }
   void add_fields(const std::vector<http::Field>&);
-  void add_status(int status);
   void add_length(std::uint64_t length);
 
   std::string text_;  // name, value, name, value ...

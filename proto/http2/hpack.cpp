@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstring>
+#include <utility>
 
 #include "proto/http/syntax.hpp"
 #include "proto/http2/huffman.hpp"
@@ -12,7 +13,102 @@ namespace {
 
 constexpr std::uint8_t indexed_bit = 0x80, keep_bit = 0x40, resize_bit = 0x20, huffman_bit = 0x80,
                        never_bits = 0x10;
-constexpr std::size_t places = 512;  // a power of two; four times the entries that fit
+constexpr std::size_t places = 512;  // hash slots of the encoder: a power of two, 4 per table entry
+
+struct StaticField {
+  std::string_view name, value;
+};
+constexpr std::array<StaticField, static_fields> static_table = {{
+    {":authority", ""},
+    {":method", "GET"},
+    {":method", "POST"},
+    {":path", "/"},
+    {":path", "/index.html"},
+    {":scheme", "http"},
+    {":scheme", "https"},
+    {":status", "200"},
+    {":status", "204"},
+    {":status", "206"},
+    {":status", "304"},
+    {":status", "400"},
+    {":status", "404"},
+    {":status", "500"},
+    {"accept-charset", ""},
+    {"accept-encoding", "gzip, deflate"},
+    {"accept-language", ""},
+    {"accept-ranges", ""},
+    {"accept", ""},
+    {"access-control-allow-origin", ""},
+    {"age", ""},
+    {"allow", ""},
+    {"authorization", ""},
+    {"cache-control", ""},
+    {"content-disposition", ""},
+    {"content-encoding", ""},
+    {"content-language", ""},
+    {"content-length", ""},
+    {"content-location", ""},
+    {"content-range", ""},
+    {"content-type", ""},
+    {"cookie", ""},
+    {"date", ""},
+    {"etag", ""},
+    {"expect", ""},
+    {"expires", ""},
+    {"from", ""},
+    {"host", ""},
+    {"if-match", ""},
+    {"if-modified-since", ""},
+    {"if-none-match", ""},
+    {"if-range", ""},
+    {"if-unmodified-since", ""},
+    {"last-modified", ""},
+    {"link", ""},
+    {"location", ""},
+    {"max-forwards", ""},
+    {"proxy-authenticate", ""},
+    {"proxy-authorization", ""},
+    {"range", ""},
+    {"referer", ""},
+    {"refresh", ""},
+    {"retry-after", ""},
+    {"server", ""},
+    {"set-cookie", ""},
+    {"strict-transport-security", ""},
+    {"transfer-encoding", ""},
+    {"user-agent", ""},
+    {"vary", ""},
+    {"via", ""},
+    {"www-authenticate", ""},
+}};
+
+// Returns an entry of the static table. `index` is 1 to 61 (RFC 7541 appendix A).
+const StaticField& static_field(std::size_t index) noexcept {
+  return static_table[index - 1];
+}
+
+constexpr std::size_t slots = 256;
+constexpr std::size_t slot_of(std::string_view name) noexcept {
+  const auto at = [name](std::size_t i) {
+    return static_cast<std::size_t>(static_cast<unsigned char>(name[i]));
+  };
+  return (name.size() * 7 + at(1 % name.size()) * 3 + at(name.size() / 2) * 5 + at(name.size() - 1) * 11) %
+         slots;
+}
+
+// Hash table (open addressing) from a name to its first index in the static table. 0 marks an empty slot.
+constexpr std::array<std::uint8_t, slots> static_index = [] {
+  std::array<std::uint8_t, slots> table{};
+  for (std::size_t i = 0; i < static_table.size(); ++i) {
+    if (i > 0 && static_table[i].name == static_table[i - 1].name) continue;
+    std::size_t slot = slot_of(static_table[i].name);
+    while (table[slot] != 0) slot = (slot + 1) % slots;
+    table[slot] = static_cast<std::uint8_t>(i + 1);
+  }
+  return table;
+}();
+
+constexpr std::size_t ring_at_first = 16;
 
 bool is_name(std::string_view name) noexcept {
   if (name.starts_with(':')) name.remove_prefix(1);
@@ -20,14 +116,10 @@ bool is_name(std::string_view name) noexcept {
   return !name.empty() && std::ranges::all_of(name, good);
 }
 
-bool is_blank(char c) noexcept {
-  return c == ' ' || c == '\t';
-}
-
 bool is_value(std::string_view value) noexcept {
+  const auto is_blank = [](char c) { return c == ' ' || c == '\t'; };
   if (value.empty()) return true;
-  if (is_blank(value.front()) || is_blank(value.back())) return false;
-  return http::all_of(value, http::value_byte);
+  return !is_blank(value.front()) && !is_blank(value.back()) && http::all_of(value, http::value_byte);
 }
 
 // name_of() of the static table's names, computed once.
@@ -80,6 +172,49 @@ void append_text(std::string& out, std::string_view text) {
 
 }  // namespace
 
+// ---- tables
+
+std::size_t find_static(std::string_view name) noexcept {
+  if (name.empty()) return 0;
+  for (std::size_t slot = slot_of(name); static_index[slot] != 0; slot = (slot + 1) % slots)
+    if (static_field(static_index[slot]).name == name) return static_index[slot];
+  return 0;
+}
+
+void DynamicTable::shrink(std::size_t bytes) {
+  while (bytes_ > bytes) bytes_ -= at(--count_).size();
+}
+
+void DynamicTable::grow() {
+  std::vector<Entry> larger(ring_.empty() ? ring_at_first : 2 * ring_.size());
+  for (std::size_t age = 0; age < count_; ++age)
+    larger[count_ - 1 - age] = std::move(ring_[(newest_ - age) & (ring_.size() - 1)]);
+  ring_ = std::move(larger);
+  newest_ = count_ - 1;  // wraps when the table is empty
+}
+
+DynamicTable::Entry* DynamicTable::insert(std::string_view name, std::string_view value) {
+  const std::size_t size = name.size() + value.size() + entry_overhead;
+  if (size > limit_) {
+    shrink(0);
+    return nullptr;
+  }
+  shrink(limit_ - size);
+  if (count_ == ring_.size()) grow();
+  ++newest_;
+  ++count_;
+  bytes_ += size;
+  Entry& entry = ring_[newest_ & (ring_.size() - 1)];
+  entry.text.assign(name).append(value);
+  entry.name_length = name.size();
+  return &entry;
+}
+
+void DynamicTable::limit(std::size_t bytes) {
+  limit_ = bytes;
+  shrink(bytes);
+}
+
 // ---- decoder
 
 void HpackDecoder::begin(std::string_view block) noexcept {
@@ -100,7 +235,7 @@ bool HpackDecoder::next(HpackField& field) {
   return false;
 }
 
-// RFC 7541 5.1. No valid number here exceeds the size of a block, which is far below 2^28.
+// Decodes an integer (RFC 7541 5.1). No valid one exceeds the size of a block, which is far below 2^28.
 bool HpackDecoder::number(unsigned prefix_bits, std::size_t& value) noexcept {
   const std::size_t most = (std::size_t{1} << prefix_bits) - 1;
   value = static_cast<std::uint8_t>(*at_++) & most;
@@ -150,10 +285,10 @@ bool HpackDecoder::literal(std::size_t name_index, bool keep, HpackField& field)
     good_name = is_name(field.name);
   } else {
     if (!indexed(name_index, field)) return false;
-    // The entry's flag does not tell whether its name or its value was malformed.
+    // The name is checked again: the entry's flag does not tell whether its name or its value was malformed.
     if (!field.well_formed) good_name = is_name(field.name);
     if (keep && name_index > static_fields)
-      field.name = name_.assign(field.name);  // the entry may be evicted
+      field.name = name_.assign(field.name);  // copied, because inserting the field may evict that entry
   }
   if (!text(value_, field.value)) return false;
   field.well_formed = good_name && is_value(field.value);
@@ -165,7 +300,7 @@ bool HpackDecoder::literal(std::size_t name_index, bool keep, HpackField& field)
   return true;
 }
 
-// RFC 7541 4.2: allowed only at the beginning of a block.
+// Applies a dynamic table size update, which is allowed only at the beginning of a block (RFC 7541 4.2).
 bool HpackDecoder::resize(std::size_t bytes) {
   if (seen_field_ || bytes > table_bytes) return fail();
   table_.limit(bytes);

@@ -1,5 +1,8 @@
 // HPACK (RFC 7541): decoder and encoder. Each end of a connection has one of each. They must process all
 // heads in the order of sending, including those that are refused afterwards.
+//
+// HPACK's tables (RFC 7541 section 2.3): the static one has 61 common fields, the dynamic one the recent
+// fields of a connection, newest first.
 #pragma once
 
 #include <cstddef>
@@ -9,9 +12,50 @@
 #include <vector>
 
 #include "proto/http/names.hpp"
-#include "proto/http2/hpack_table.hpp"
 
 namespace ringside::http2 {
+
+inline constexpr std::size_t static_fields = 61;
+inline constexpr std::size_t table_bytes = 4096;   // initial SETTINGS_HEADER_TABLE_SIZE
+inline constexpr std::size_t entry_overhead = 32;  // bytes that each entry counts beyond its text (4.1)
+
+// Returns the first index of a lower-case name in the static table; 0: it is not there.
+[[nodiscard]] std::size_t find_static(std::string_view name) noexcept;
+
+class DynamicTable {
+ public:
+  struct Entry {
+    std::string text;  // name and value
+    std::size_t name_length = 0;
+    http::Name known = http::Name::other;
+    bool well_formed = true;
+    std::uint32_t hash = 0;
+    [[nodiscard]] std::string_view name() const noexcept { return {text.data(), name_length}; }
+    [[nodiscard]] std::string_view value() const noexcept {
+      return std::string_view(text).substr(name_length);
+    }
+    [[nodiscard]] std::size_t size() const noexcept { return text.size() + entry_overhead; }
+  };
+
+  [[nodiscard]] std::size_t count() const noexcept { return count_; }
+  // Returns an entry by its age; 0 is the newest.
+  [[nodiscard]] const Entry& at(std::size_t age) const noexcept {
+    return ring_[(newest_ - age) & (ring_.size() - 1)];
+  }
+  // Evicts old entries to make room. Null: the field is larger than the whole table, which is empty now
+  // (4.4). The arguments must not point into an entry.
+  Entry* insert(std::string_view name, std::string_view value);
+  void limit(std::size_t bytes);
+  [[nodiscard]] std::size_t limit() const noexcept { return limit_; }
+
+ private:
+  void shrink(std::size_t bytes);
+  void grow();
+
+  std::vector<Entry> ring_;  // its size is a power of two; evicted entries keep their memory for reuse
+  std::size_t newest_ = 0, count_ = 0, bytes_ = 0;
+  std::size_t limit_ = table_bytes;
+};
 
 struct HpackField {
   std::string_view name, value;
@@ -25,8 +69,8 @@ class HpackDecoder {
  public:
   // Starts a block. Call next() until it returns false.
   void begin(std::string_view block) noexcept;
-  // False: the block has ended, or an error. The views live until the next call, and no longer than the
-  // block.
+  // Decodes the next field. Returns false at the end of the block or on an error. The field's views are valid
+  // until the next call, and no longer than the block.
   bool next(HpackField&);
   [[nodiscard]] bool failed() const noexcept { return failed_; }  // a compression error: close the connection
 
@@ -45,7 +89,7 @@ class HpackDecoder {
   const char* at_ = nullptr;
   const char* end_ = nullptr;
   bool failed_ = false, seen_field_ = false;
-  std::string name_, value_;  // of a Huffman-coded field; a name that was copied from an entry
+  std::string name_, value_;  // buffers for Huffman-decoded text, and for a name copied from an entry
 };
 
 class HpackEncoder {
@@ -75,9 +119,9 @@ class HpackEncoder {
   }
 
   DynamicTable table_;
-  std::vector<std::uint32_t> places_;  // by hash: the number of an entry
+  std::vector<std::uint32_t> places_;  // hash table from a field to the number of its entry
   std::uint32_t inserted_ = 0;
-  std::size_t least_limit_ = table_bytes;  // the smallest since the last head; it must be sent too (4.2)
+  std::size_t least_limit_ = table_bytes;  // smallest limit since the last head; must be announced (4.2)
   bool limit_changed_ = false;
 };
 

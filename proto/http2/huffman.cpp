@@ -33,7 +33,7 @@ struct Row {
 struct Table {
   std::array<Row, longest + 1> rows{};
   std::array<std::uint16_t, symbols> order{};
-  // By the next eight bits: the symbol and the length of its code. Length 0: the code is longer.
+  // Lookup table for short codes, indexed by the next eight bits. Length 0: the code is longer.
   struct Short {
     std::uint8_t symbol = 0, length = 0;
   };

@@ -15,18 +15,23 @@
 // A response with status 101 and `upgrade` makes the stream a tunnel; on the wire it is :status 200 and
 // ringside-upgrade. A tunnel ends when both halves have ended. Any other response is an ordinary one and ends
 // the stream.
+//
+// Closed streams go to a pool, which reuses their memory. Streams with something to send take turns, one DATA
+// frame each. Frames of the connection (SETTINGS, acknowledgements, window updates) go first.
 #pragma once
 
+#include <algorithm>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
-#include "proto/http/message.hpp"
-#include "proto/http2/frame.hpp"
 #include "proto/http2/preface.hpp"
+#include "proto/http2/stream.hpp"
 
 namespace ringside::http2 {
 
@@ -36,7 +41,7 @@ enum class Role : std::uint8_t { client, server };
 struct ClusterMark {
   std::uint32_t cluster = 0;
   std::uint32_t app = 0;
-  std::uint32_t member = 0;  // the server; a client sends the name that it expects
+  std::uint32_t member = 0;  // hash of the server's name; a client sends the one that it expects
   friend bool operator==(const ClusterMark&, const ClusterMark&) = default;
 };
 
@@ -49,8 +54,8 @@ struct Settings {
   // There is room for an HTTP/1 head at its limit and the fields that ringside adds.
   std::uint32_t head_bytes_max = 80 * 1024;
   std::size_t fields_max = 128;
-  std::size_t trailer_bytes_max = 16 * 1024;                 // counted the same way
-  http::TrailersOf trailers_of = http::TrailersOf::anybody;  // what kind of sender the other side is
+  std::size_t trailer_bytes_max = 16 * 1024;                 // counted like head_bytes_max
+  http::TrailersOf trailers_of = http::TrailersOf::anybody;  // decides which received trailers are allowed
   bool upgrades = false;                                     // server: SETTINGS_ENABLE_CONNECT_PROTOCOL
   // Server: limits the streams that end with a reset. A cancelled stream costs the client little and the
   // server a request (CVE-2023-44487); malformed and refused requests count as well. The burst lets a peer
@@ -83,20 +88,30 @@ class Events {
   virtual void on_client_ended(StreamId) {}
 };
 
+// Token bucket: starts with `burst` tokens, which is also its limit.
+class TokenBucket {
+ public:
+  TokenBucket(std::uint32_t burst, std::uint32_t per_second)
+      : burst_(burst), per_second_(per_second), left_(burst) {}
+  // False: no token is left.
+  bool use(std::chrono::seconds now);
+
+ private:
+  std::uint64_t burst_, per_second_, left_;
+  std::optional<std::chrono::seconds> since_;
+};
+
 class Session {
  public:
   Session(Role, const Settings&, Events&);
-  ~Session();
-  Session(Session&&) noexcept;
-  Session& operator=(Session&&) noexcept;
 
-  // False: the other side violated the protocol. Send take_output(), which contains the GOAWAY, and close.
+  // Processes received bytes. False: a protocol error; send take_output(), which has the GOAWAY, and close.
   // `now` (any epoch) is used to count resets per second.
   [[nodiscard]] bool receive(std::string_view bytes, std::chrono::seconds now = {});
   // Appends what is to be sent to `out`, at most about `limit` bytes; call again when they have been written.
   void take_output(std::string& out, std::size_t limit = 256 * 1024);
   [[nodiscard]] bool wants_write() const;
-  [[nodiscard]] bool failed() const;  // the other side violated the protocol
+  [[nodiscard]] bool failed() const { return failed_; }  // the other side violated the protocol
   // Nothing is left to send or to receive: close the connection.
   [[nodiscard]] bool finished() const;
 
@@ -108,7 +123,7 @@ class Session {
   // Client: whether the other side accepts requests with `upgrade`. nullopt: its SETTINGS have not arrived.
   [[nodiscard]] std::optional<bool> takes_upgrades() const;
   // The cluster of the other side, valid after the first on_settings().
-  [[nodiscard]] const ClusterMark& peer_mark() const;
+  [[nodiscard]] const ClusterMark& peer_mark() const { return peer_mark_; }
   void submit_response(StreamId, const http::ResponseHead&, bool end);
   void submit_continue(StreamId);                            // an interim response: 100
   void submit_interim(StreamId, const http::ResponseHead&);  // any other interim response except 101
@@ -122,7 +137,7 @@ class Session {
   // From now on, on_writable() also comes whenever the queue has become empty.
   void report_empty_queue(StreamId);
   void send_end(StreamId, const http::Trailers&);  // ends the local half after the queued bytes
-  void tell_client_ended(StreamId);                // client: to another ringside only
+  void tell_client_ended(StreamId id) { clients_ended_.push_back(id); }  // client: to another ringside only
   // Bytes given to send_data and not yet handed out by take_output.
   [[nodiscard]] std::size_t queued(StreamId) const;
   void consume(StreamId, std::size_t bytes);  // received bytes have been passed on
@@ -140,11 +155,124 @@ class Session {
   void goaway();  // finish the open streams, take no new ones
   // Sends a PING (RFC 9113 6.7). The other side answers at once, even if its streams are blocked.
   void ping();
-  [[nodiscard]] std::size_t open_streams() const;
+  [[nodiscard]] std::size_t open_streams() const { return streams_.size(); }
 
  private:
-  struct State;
-  std::unique_ptr<State> state_;
+  // session.cpp
+  Stream* find(StreamId id) const {
+    const auto it = streams_.find(id);
+    return it == streams_.end() ? nullptr : it->second.get();
+  }
+  Stream* live(StreamId id) const {  // like find(), but null after a local reset
+    Stream* stream = find(id);
+    return stream != nullptr && !stream->reset ? stream : nullptr;
+  }
+  Stream* awaiting_head(StreamId id) {  // like live(), but null once the final head is submitted
+    Stream* stream = live(id);
+    return stream != nullptr && stream->head.empty() && !stream->head_sent ? stream : nullptr;
+  }
+  [[nodiscard]] std::size_t send_window(const Stream& stream) const {
+    return static_cast<std::size_t>(std::max<std::int64_t>(0, std::min(stream.send_window, send_window_)));
+  }
+  Stream& open(StreamId id);
+  void close(StreamId id, Code code);
+  void reset(Stream& stream, Code code);
+  void return_window(Stream& stream, std::size_t bytes);  // credits the stream's receive window
+  void schedule(Stream& stream);
+  void unschedule(Stream& stream);
+  void fail(Code code);
+
+  // session_output.cpp
+  void append_settings();
+  void append_window(StreamId id, std::int64_t more);
+  void append_goaway(Code code);
+  static void append_reset(std::string& out, StreamId id, Code code);
+  [[nodiscard]] bool sendable(const Stream& stream) const;
+  void send_control(std::string& out);
+  void send_resets(std::string& out);
+  void send_clients_ended(std::string& out);
+  void send_some(Stream& stream, std::string& out);
+  void send_heads(Stream& stream, std::string& out);
+  void send_block(std::string& out, StreamId id, const PlainHead& head, bool end);
+  void on_half_sent(Stream& stream, std::string& out);
+
+  // session_input.cpp
+  std::size_t take_frame(std::string_view bytes);
+  std::size_t take_data(std::string_view bytes);
+  void begin_data(const FrameHeader& header);
+  void data_piece(std::string_view piece);
+  void end_data();
+  void on_frame(const FrameHeader& header, std::string_view payload);
+  void on_headers(const FrameHeader& header, std::string_view payload);
+  void on_continuation(const FrameHeader& header, std::string_view payload);
+  void on_block(const FrameHeader& header, std::string_view fields);
+  void on_request_block(const FrameHeader& header);
+  void on_reply_block(Stream& stream, bool end);
+  void on_trailers(Stream& stream, bool end);
+  void on_reset(const FrameHeader& header, std::string_view payload);
+  void on_settings(const FrameHeader& header, std::string_view payload);
+  void apply(Setting setting, std::uint32_t value);
+  void on_acknowledged();
+  void on_goaway(const FrameHeader& header, std::string_view payload);
+  void on_window(const FrameHeader& header, std::string_view payload);
+  void acknowledge(FrameType type, std::string_view payload);
+  // Resets a stream because of an error of the other side, and counts it.
+  void refuse(Stream& stream, Code code);
+  void charge_reset();
+  void on_remote_half_ended(StreamId id);
+  [[nodiscard]] bool is_idle(StreamId id) const;
+
+  Role role_;
+  Settings settings_;
+  Events& events_;
+  std::chrono::seconds now_{};
+  bool draining_ = false;  // goaway() was called
+  bool failed_ = false;    // the other side broke the protocol
+
+  boost::unordered_flat_map<StreamId, std::unique_ptr<Stream>> streams_;
+  std::vector<std::unique_ptr<Stream>> pool_;
+
+  // What has arrived and is not processed yet.
+  std::size_t preface_left_;  // server: bytes of the client's preface still expected
+  std::string held_;          // start of an incomplete frame
+  std::string joined_;        // a frame that arrived in pieces, while it is processed
+  // The current DATA frame; its bytes are passed on as they arrive.
+  FrameHeader data_;
+  std::size_t data_left_ = 0, padding_left_ = 0;
+  bool padding_unknown_ = false;  // the length byte of the padding has not arrived
+  // The current head: its first frame, and the header block so far.
+  std::optional<FrameHeader> open_head_;
+  std::string block_;
+  std::size_t continuations_ = 0;
+  HpackDecoder decoder_;
+  HeadReader reader_;
+  std::int64_t receive_window_ = window_initial, consumed_ = 0;  // flow control of the whole connection
+  std::size_t acks_queued_ = 0;
+  TokenBucket resets_;
+  StreamId last_peer_stream_ = 0;
+
+  // What the other side has announced about itself and the connection.
+  bool settings_known_ = false;         // the other side's SETTINGS have arrived
+  bool settings_acknowledged_ = false;  // the other side has applied the local SETTINGS
+  bool goaway_received_ = false;
+  StreamId goaway_last_stream_ = static_cast<StreamId>(window_max);
+  ClusterMark peer_mark_{};
+  std::int64_t peer_stream_window_ = window_initial;
+  std::uint32_t peer_frame_bytes_ = frame_bytes_min;  // largest frame that this side sends
+  std::uint32_t peer_streams_max_;                    // equals the local limit until SETTINGS arrive
+  bool peer_takes_upgrades_ = false;
+
+  // What is to be sent.
+  std::string control_;  // complete frames
+  HpackEncoder encoder_;
+  PlainHead continue_head_;                    // 100 Continue
+  std::int64_t send_window_ = window_initial;  // flow control of the whole connection
+  std::vector<std::pair<StreamId, Code>> resets_queued_;
+  std::vector<StreamId> clients_ended_;  // to be reported after the heads of their requests
+  std::vector<Stream*> ready_;           // streams with something to send, from ready_at_ on; null: removed
+  std::size_t ready_at_ = 0;
+  StreamId next_stream_ = 1;       // client: the id for the next request
+  StreamId last_sent_stream_ = 0;  // client: the last stream whose head was sent
 };
 
 }  // namespace ringside::http2

@@ -18,8 +18,6 @@ constexpr std::size_t binary_fixed_bytes = 16;
 
 using From = Header::From;
 
-constexpr Refusal no_header{"it does not begin with a PROXY header"};
-
 // Whether `bytes` begins with `start`, or may do so when more arrives.
 bool begins_like(std::string_view bytes, std::string_view start) {
   return bytes.substr(0, start.size()) == start.substr(0, bytes.size());
@@ -88,7 +86,7 @@ Step read_binary(std::string_view bytes) {
 
 Step read_header(std::string_view bytes) {
   if (begins_like(bytes, binary_start)) return read_binary(bytes);
-  if (!begins_like(bytes, text_start)) return no_header;
+  if (!begins_like(bytes, text_start)) return Refusal{"it does not begin with a PROXY header"};
   return bytes.size() < text_start.size() ? Step(NeedMore{}) : read_text(bytes);
 }
 

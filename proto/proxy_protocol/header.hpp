@@ -13,7 +13,7 @@ namespace ringside::proxy_protocol {
 struct NeedMore {};
 struct Header {
   enum class From : std::uint8_t {
-    client,    // its address is `source`
+    client,    // a client, whose address is in `source`
     unknown,   // a client without an IP address
     balancer,  // the load balancer itself: a health check
   };
@@ -29,7 +29,7 @@ using Step = std::variant<NeedMore, Header, Refusal>;
 // Version 2 allows any number of extra fields; longer headers are refused.
 inline constexpr std::size_t header_bytes_max = 4096;
 
-// The header at the start of `bytes`.
+// Parses the PROXY header at the start of `bytes`.
 [[nodiscard]] Step read_header(std::string_view bytes);
 
 }  // namespace ringside::proxy_protocol

@@ -3,7 +3,6 @@
 // `changes` never null, no empty labels, a tombstone as faulty with "tombstone": true.
 #pragma once
 
-#include <span>
 #include <string>
 #include <string_view>
 

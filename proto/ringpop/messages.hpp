@@ -2,6 +2,7 @@
 // them; codec.hpp converts them to JSON and back.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <initializer_list>
 #include <memory>
@@ -16,16 +17,10 @@ namespace ringside::ringpop {
 // Ordered by precedence at equal incarnation: a later one overrides an earlier one.
 enum class Status : std::uint8_t { alive, suspect, faulty, leave, tombstone };
 
-// Used on the wire, in checksums and in output for users.
+// Returns the name of a status, as used on the wire, in checksums and in output for users.
 constexpr std::string_view to_string(Status status) noexcept {
-  switch (status) {
-    case Status::alive: return "alive";
-    case Status::suspect: return "suspect";
-    case Status::faulty: return "faulty";
-    case Status::leave: return "leave";
-    case Status::tombstone: return "tombstone";
-  }
-  return "";
+  constexpr std::array<std::string_view, 5> names{"alive", "suspect", "faulty", "leave", "tombstone"};
+  return names[static_cast<std::size_t>(status)];
 }
 
 // Only alive and suspect members are in the ring, and only they become suspect when they do not answer
@@ -67,9 +62,9 @@ inline constexpr const char* identity_label = "__identity";
 struct Change {
   std::string address;                  // the subject, ipv4:port; also its key in the member list
   Status status = Status::alive;        // a tombstone travels as faulty with a flag; the codec translates
-  std::int64_t incarnation = 0;         // the subject's, milliseconds since 1970; 0 when absent
-  std::string source;                   // the member that first declared it; may be empty
-  std::int64_t source_incarnation = 0;  // the declarer's at that time
+  std::int64_t incarnation = 0;         // the member's incarnation, in ms since 1970; 0 when absent
+  std::string source;                   // the member that first declared this state; may be empty
+  std::int64_t source_incarnation = 0;  // the incarnation of `source` at that time
   Labels labels;
   bool unverified = false;  // ringside only, in join responses: the sender has only heard of the member
   friend bool operator==(const Change&, const Change&) = default;

@@ -4,6 +4,7 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
+#include "proto/http/names.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::ringpop {
@@ -14,9 +15,9 @@ using wire::WireErrc;
 using wire::WireError;
 
 constexpr int body_depth_max = 16;
-constexpr int no_status_below = 200, no_status_from = 600;
+constexpr std::uint32_t status_min = 200, status_max = 599;
 
-// Of these fields node's http module keeps only the first.
+// If one of these fields is repeated, the http module of Node.js keeps only the first value.
 constexpr std::array<std::string_view, 18> kept_once{
     "age",           "authorization", "content-length", "content-type",        "etag",
     "expires",       "from",          "host",           "if-modified-since",   "if-unmodified-since",
@@ -25,8 +26,7 @@ constexpr std::array<std::string_view, 18> kept_once{
 
 std::string lower(std::string_view text) {
   std::string out(text);
-  for (char& c : out)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  for (char& c : out) c = http::lower(c);
   return out;
 }
 
@@ -83,12 +83,7 @@ Json headers(const ProxyFields& fields) {
 // Reads one head; stops at the first error.
 class Head {
  public:
-  Head(std::string_view text, const ProxyLimits& limits) : limits_(limits) {
-    if (text.size() > limits.head_bytes)
-      fail(WireErrc::too_large);
-    else
-      parse(text);
-  }
+  Head(std::string_view text, const ProxyLimits& limits) : limits_(limits) { parse(text); }
   [[nodiscard]] const std::optional<WireError>& error() const { return error_; }
 
   // Null if the field is missing or null, or after an error.
@@ -106,10 +101,10 @@ class Head {
     if (!http::all_of(text, bytes)) return fail(WireErrc::bad_value), std::string();
     return text;
   }
-  std::optional<std::uint32_t> checksum() {
-    const Json* json = value("ringpopChecksum");
+  std::optional<std::uint32_t> number(const char* name, std::uint32_t min, std::uint32_t max) {
+    const Json* json = value(name);
     if (json == nullptr) return std::nullopt;
-    if (!json->is_number_unsigned() || json->get<std::uint64_t>() > 0xffffffff)
+    if (!json->is_number_unsigned() || json->get<std::uint64_t>() < min || json->get<std::uint64_t>() > max)
       return fail(WireErrc::bad_value), std::nullopt;
     return json->get<std::uint32_t>();
   }
@@ -132,21 +127,12 @@ class Head {
     if (json == nullptr) return fields;
     if (!json->is_object()) return fail(WireErrc::bad_value), fields;
     for (const auto& [name, value] : json->items()) {
-      if (!value.is_array()) {
+      if (value.is_array())
+        for (const Json& each : value) add(fields, name, each);
+      else
         add(fields, name, value);
-        continue;
-      }
-      for (const Json& each : value) add(fields, name, each);
     }
     return fields;
-  }
-  int status() {
-    const Json* json = value("statusCode");
-    if (json == nullptr) return ProxyResponse{}.status;
-    if (!json->is_number_unsigned() || json->get<std::uint64_t>() < no_status_below ||
-        json->get<std::uint64_t>() >= no_status_from)
-      return fail(WireErrc::bad_value), 0;
-    return json->get<int>();
   }
   void fail(WireErrc code) {
     if (!error_) error_ = WireError{code, 0};
@@ -154,14 +140,13 @@ class Head {
 
  private:
   void parse(std::string_view text) {
+    if (text.size() > limits_.head_bytes) return fail(WireErrc::too_large);
     bool deep = false;
-    json_ = Json::parse(
-        text,
-        [&deep](int depth, Json::parse_event_t, Json&) {
-          deep = deep || depth > body_depth_max;
-          return !deep;
-        },
-        false);
+    const auto within_depth = [&deep](int depth, Json::parse_event_t, Json&) {
+      deep = deep || depth > body_depth_max;
+      return !deep;
+    };
+    json_ = Json::parse(text, within_depth, false);
     if (deep) return fail(WireErrc::too_many);
     if (!json_.is_object()) fail(WireErrc::bad_value);
   }
@@ -216,7 +201,7 @@ Parsed<ProxyRequest> decode_proxy_request(std::string_view text, const ProxyLimi
   request.method = head.text("method", http::token_byte, limits.method_bytes);
   if (const auto version = head.text("httpVersion", http::token_byte, limits.method_bytes); !version.empty())
     request.http_version = version;
-  request.checksum = head.checksum();
+  request.checksum = head.number("ringpopChecksum", 0, 0xffffffff);
   request.keys = head.keys();
   if (request.method.empty() || !request.url.starts_with('/')) head.fail(WireErrc::bad_value);
   // As in the HTTP readers: no CONNECT, no TRACE, and no name that an app may take for a reserved one.
@@ -229,7 +214,8 @@ Parsed<ProxyRequest> decode_proxy_request(std::string_view text, const ProxyLimi
 Parsed<ProxyResponse> decode_proxy_response(std::string_view text, const ProxyLimits& limits) {
   Head head(text, limits);
   ProxyResponse response;
-  response.status = head.status();
+  if (const auto status = head.number("statusCode", status_min, status_max))
+    response.status = static_cast<int>(*status);
   response.fields = head.fields();
   if (head.error()) return *head.error();
   return response;

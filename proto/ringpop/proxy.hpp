@@ -32,7 +32,8 @@ struct ProxyRequest {
   std::string url;  // path and query
   ProxyFields fields;
   std::string http_version = "1.1";
-  std::optional<std::uint32_t> checksum{};  // of the sender's ring; absent before ringpop-node's first change
+  // The checksum of the sender's ring. ringpop-node omits it until its ring has changed once.
+  std::optional<std::uint32_t> checksum{};
   std::vector<std::string> keys{};
   friend bool operator==(const ProxyRequest&, const ProxyRequest&) = default;
 };
@@ -44,13 +45,13 @@ struct ProxyResponse {
 };
 
 struct ProxyLimits {
-  std::size_t head_bytes = 256 * 1024;  // the JSON
+  std::size_t head_bytes = 256 * 1024;  // size of the head as JSON
   std::size_t fields = 100;
   std::size_t field_bytes = 64 * 1024;  // names and values together
   std::size_t url_bytes = 16 * 1024;
   std::size_t method_bytes = 32;
   std::size_t keys = 1000;
-  std::size_t key_bytes = 4096;  // of one
+  std::size_t key_bytes = 4096;  // size of one key
 };
 
 // Keys must be UTF-8: an invalid byte becomes U+FFFD, which changes the key.

@@ -18,17 +18,17 @@ struct RequestHead {
   std::uint32_t ttl_ms = 0;
   Tracing tracing;
   std::string_view service;
-  std::optional<std::string_view> shard_key;  // transport header `sk`: the call goes to its owner
+  std::optional<std::string_view> shard_key;  // transport header `sk`; the key's owner gets the call
 };
 struct ResponseHead {
   bool more = false;
   std::uint8_t code = 0;  // 0 ok, else application error
 };
 
-// For a call req and a call res. The arguments are not read.
+// Parse the head of a call req or call res frame. The arguments are not read.
 Parsed<RequestHead> parse_request_head(std::span<const std::uint8_t> payload);
 Parsed<ResponseHead> parse_response_head(std::span<const std::uint8_t> payload);
-// For a continuation: whether more follow.
+// Returns whether more frames follow this continuation frame.
 Parsed<bool> parse_more(std::span<const std::uint8_t> payload);
 
 // The size of the whole frame that starts here.

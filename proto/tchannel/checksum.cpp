@@ -8,16 +8,15 @@
 namespace ringside::tchannel {
 namespace {
 
-constexpr std::array<std::uint32_t, 256> make_table() {
-  std::array<std::uint32_t, 256> table{};
+constexpr std::array<std::uint32_t, 256> table = [] {
+  std::array<std::uint32_t, 256> made{};
   for (std::uint32_t i = 0; i < 256; ++i) {
     std::uint32_t crc = i;
     for (int bit = 0; bit < 8; ++bit) crc = crc >> 1 ^ (crc & 1 ? 0x82f63b78U : 0);  // Castagnoli, reversed
-    table[i] = crc;
+    made[i] = crc;
   }
-  return table;
-}
-constexpr auto table = make_table();
+  return made;
+}();
 
 #if defined(__x86_64__)
 __attribute__((target("sse4.2"))) std::uint32_t crc32c_by_sse42(std::uint32_t before,
@@ -52,25 +51,10 @@ std::uint32_t crc32c(std::uint32_t before, std::string_view bytes) noexcept {
 
 void RunningChecksum::add(std::string_view bytes) noexcept {
   if (bytes.empty()) return;  // zlib treats a null pointer as a reset
-  switch (type_) {
-    case ChecksumType::crc32:
-      value_ = static_cast<std::uint32_t>(
-          crc32_z(value_, reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size()));
-      return;
-    case ChecksumType::crc32c: value_ = crc32c(value_, bytes); return;
-    case ChecksumType::none:
-    case ChecksumType::farmhash: return;
-  }
-}
-
-bool RunningChecksum::accepts(std::uint32_t value) const noexcept {
-  switch (type_) {
-    case ChecksumType::crc32:
-    case ChecksumType::crc32c: return value == value_;
-    case ChecksumType::none:
-    case ChecksumType::farmhash: return true;  // not verified: go sends 0, node a hash without a seed
-  }
-  return false;
+  if (type_ == ChecksumType::crc32c) value_ = crc32c(value_, bytes);
+  if (type_ == ChecksumType::crc32)
+    value_ = static_cast<std::uint32_t>(
+        crc32_z(value_, reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size()));
 }
 
 }  // namespace ringside::tchannel

@@ -6,13 +6,15 @@
 #include <cstdint>
 #include <string_view>
 
-#include "proto/tchannel/message.hpp"
-
 namespace ringside::tchannel {
+
+// A farmhash checksum is accepted unverified, because tchannel-go sends an empty one and tchannel-node a real
+// one. The response to such a call has the type none.
+enum class ChecksumType : std::uint8_t { none = 0, crc32 = 1, farmhash = 2, crc32c = 3 };
 
 // CRC-32C (Castagnoli) of `bytes`, continued from the checksum `before`; 0 at the start.
 std::uint32_t crc32c(std::uint32_t before, std::string_view bytes) noexcept;
-// The same for processors without a CRC instruction.
+// Like crc32c(), for processors without a CRC instruction.
 std::uint32_t crc32c_by_table(std::uint32_t before, std::string_view bytes) noexcept;
 
 class RunningChecksum {
@@ -22,7 +24,10 @@ class RunningChecksum {
   void add(std::string_view bytes) noexcept;
   [[nodiscard]] std::uint32_t value() const noexcept { return value_; }
   // Whether a frame with the checksum `value` is intact. Types that are not computed here are accepted.
-  [[nodiscard]] bool accepts(std::uint32_t value) const noexcept;
+  [[nodiscard]] bool accepts(std::uint32_t value) const noexcept {
+    // farmhash is not verified: go sends 0, node a hash without a seed.
+    return type_ == ChecksumType::none || type_ == ChecksumType::farmhash || value == value_;
+  }
 
  private:
   ChecksumType type_;

@@ -7,7 +7,7 @@
 
 #include <cstdint>
 #include <map>
-#include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -15,6 +15,7 @@
 #include <variant>
 #include <vector>
 
+#include "proto/tchannel/checksum.hpp"
 #include "proto/wire/error.hpp"
 
 namespace ringside::tchannel {
@@ -23,13 +24,14 @@ using wire::Parsed;
 using wire::WireError;
 
 inline constexpr std::size_t header_bytes = 16;
+inline constexpr std::uint8_t more_follow = 0x01;  // flag of a call frame: a continuation follows
 inline constexpr std::size_t frame_bytes_max = 65535;
 inline constexpr std::uint32_t no_message_id = 0xffffffff;
 inline constexpr std::uint16_t protocol_version = 2;
 inline constexpr std::size_t init_bytes_max = 4096;  // so that an init's first byte is never TLS's 0x16
 inline constexpr std::size_t headers_max = 128;
 inline constexpr std::size_t header_key_bytes_max = 16;
-inline constexpr std::size_t arg1_bytes_max = 16 * 1024;  // of a request
+inline constexpr std::size_t arg1_bytes_max = 16 * 1024;  // limit for a request's arg1 (the endpoint)
 
 enum class FrameType : std::uint8_t {
   init_req = 0x01,
@@ -49,16 +51,16 @@ struct FrameView {
   FrameType type;  // may be a value that is not in the enum
   std::uint32_t id;
   std::span<const std::uint8_t> payload;
-  std::size_t size;  // of the whole frame: what to consume
+  std::size_t size;  // bytes of the whole frame, which the caller must consume
 };
 struct NeedMore {
-  std::size_t bytes;  // at least this many more
+  std::size_t bytes;  // at least this many more bytes are needed
 };
 using Step = std::variant<NeedMore, FrameView, WireError>;
 // The first frame in the buffered bytes. A size below 16 is an error.
 Step next_frame(std::span<const std::uint8_t> buffered);
 
-// In wire order.
+// Pairs of key and value, in their order on the wire.
 using Headers = std::vector<std::pair<std::string, std::string>>;
 [[nodiscard]] std::string_view find(const Headers&, std::string_view key) noexcept;  // "" when absent
 
@@ -67,10 +69,6 @@ struct Tracing {
   std::uint8_t flags = 0;
   friend bool operator==(const Tracing&, const Tracing&) = default;
 };
-
-// farmhash is accepted without verification and answered with none: go sends an empty checksum, node a real
-// one.
-enum class ChecksumType : std::uint8_t { none = 0, crc32 = 1, farmhash = 2, crc32c = 3 };
 
 enum class ErrorCode : std::uint8_t {
   timeout = 1,
@@ -157,20 +155,44 @@ class Assembler {
   using Result = std::variant<Pending, std::pair<std::uint32_t, CallRequest>,
                               std::pair<std::uint32_t, CallResponse>, Broken>;
 
-  explicit Assembler(const Limits&);
-  Assembler() : Assembler(Limits{}) {}
-  ~Assembler();
-  Assembler(Assembler&&) noexcept;
+  Assembler() = default;
+  explicit Assembler(const Limits& limits) : limits_(limits) {}
 
-  // One of the four call frame types.
+  // Adds a frame, which must be a call req, a call res or a continuation of either.
   Result take(const FrameView&);
   // The call was cancelled or timed out: ignore its later frames.
   void forget(std::uint32_t id, bool is_request);
-  [[nodiscard]] std::size_t half_built() const noexcept;
+  [[nodiscard]] std::size_t half_built() const noexcept {
+    return requests_.half_built.size() + responses_.half_built.size();
+  }
 
  private:
-  struct State;
-  std::unique_ptr<State> state_;
+  template <class Call>
+  struct Half {
+    Call call;
+    RunningChecksum sum{ChecksumType::none};
+    int args_begun = 0;
+    std::size_t bytes = 0;  // of all arguments so far
+  };
+  // One id space: requests or responses.
+  template <class Call>
+  struct Side {
+    std::map<std::uint32_t, Half<Call>> half_built;
+    std::set<std::uint32_t> ignored;
+  };
+
+  template <class Call>
+  Result begin(Side<Call>&, const FrameView&);
+  template <class Call>
+  Result continue_call(Side<Call>&, const FrameView&);
+  template <class Call>
+  Broken broken(Side<Call>&, std::uint32_t id, WireError, bool more) const;
+  void ignore(std::set<std::uint32_t>& ignored, std::uint32_t id) const;
+
+  Limits limits_;
+  Side<CallRequest> requests_;
+  Side<CallResponse> responses_;
+  std::size_t held_ = 0;  // the sum of all Half::bytes in the two maps
 };
 
 }  // namespace ringside::tchannel

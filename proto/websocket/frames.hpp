@@ -27,7 +27,7 @@ class FrameTracker {
   void head_read() noexcept;
 
   std::array<unsigned char, 10> head_{};  // flags, length, extended length
-  std::uint64_t left_ = 0;                // of the current frame, after head_
+  std::uint64_t left_ = 0;                // bytes of the current frame that are still to come
   std::uint8_t have_ = 0;                 // bytes in head_
   std::uint8_t need_ = 2;
   bool closed_ = false;

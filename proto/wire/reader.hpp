@@ -29,7 +29,7 @@ class Reader {
     return {reinterpret_cast<const char*>(taken.data()), taken.size()};
   }
   std::string_view text8() noexcept { return text(u8()); }    // x~1: a byte of length, then that many bytes
-  std::string_view text16() noexcept { return text(u16()); }  // x~2
+  std::string_view text16() noexcept { return text(u16()); }  // x~2: the same with two bytes of length
 
   // Only the first error is kept.
   void fail(WireErrc code) noexcept { fail_at(code, at_); }
@@ -42,7 +42,7 @@ class Reader {
   }
 
   [[nodiscard]] bool ok() const noexcept { return !error_; }
-  [[nodiscard]] WireError error() const noexcept { return *error_; }  // when not ok()
+  [[nodiscard]] WireError error() const noexcept { return *error_; }  // valid only if !ok()
   [[nodiscard]] std::size_t offset() const noexcept { return at_; }
   [[nodiscard]] std::size_t remaining() const noexcept { return ok() ? bytes_.size() - at_ : 0; }
 

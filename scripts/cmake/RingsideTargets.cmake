@@ -1,4 +1,4 @@
-# ringside_library(NAME [SMALL|RARE] [WITHOUT folder] LINK a b c): the static library of the folder it stands in. A library sees only what it
+# ringside_library(NAME [SMALL|RARE] [WITHOUT "folder|folder"] LINK a b c): the static library of the folder it stands in. A library sees only what it
 # links, so a core cannot reach Asio because it never asks for it; scripts/check_layers.py checks the includes too.
 #
 # Headers, and templates that every file instantiates, take most of the compiler's time. So files are compiled together:
@@ -7,8 +7,8 @@
 function(ringside_library name)
   cmake_parse_arguments(ARG "SMALL;RARE" "WITHOUT" "LINK" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cpp)
-  if(ARG_WITHOUT) # it has a library of its own
-    list(FILTER sources EXCLUDE REGEX "^${CMAKE_CURRENT_SOURCE_DIR}/${ARG_WITHOUT}/")
+  if(ARG_WITHOUT) # they have libraries of their own
+    list(FILTER sources EXCLUDE REGEX "^${CMAKE_CURRENT_SOURCE_DIR}/(${ARG_WITHOUT})/")
   endif()
   if(RINGSIDE_UNITY_ACROSS_FOLDERS)
     if(ARG_RARE)

@@ -1,6 +1,7 @@
 """scripts/dev sim --mutations: do the tests find what is wrong? Faults of one line each are planted, one at a time, in a copy
 of the sources below the build folder. The simulator has to find those in membership (daemon/swim) within --count seeds, the
-unit tests those in the life of a request (daemon/forward, with --request) and in the state of keys (daemon/state, with --state).
+unit tests those in the life of a request (daemon/forward, with --request) and in the state of keys (daemon/keys, with --state).
+The simulator of placement has to find those in the placement of keys (--placement).
 Prints a table and the count; fails when fewer than --wanted are found.
 """
 import argparse
@@ -19,50 +20,51 @@ COPIED = ["CMakeLists.txt", "CMakePresets.json", "LICENSE", "README.md", "config
 
 # What is wrong, where in daemon/swim, the text that is there, the text that is planted.
 MUTATIONS = [
-    ("any other incarnation wins, also a lower one", "precedence.cpp",
+    ("any other incarnation wins, also a lower one", "precedence.hpp",
      "return incoming.incarnation > known.incarnation;", "return true;"),
-    ("at one incarnation the better state wins", "precedence.cpp",
+    ("at one incarnation the better state wins", "precedence.hpp",
      "return incoming.status > known.status;", "return incoming.status < known.status;"),
-    ("nobody refutes", "precedence.cpp",
+    ("nobody refutes", "precedence.hpp",
      "about_self ? Verdict::refute", "about_self ? Verdict::ignore"),
-    ("a tombstone creates a member", "precedence.cpp",
+    ("a tombstone creates a member", "precedence.hpp",
      "incoming.status == ringpop::Status::tombstone ? Verdict::ignore : Verdict::apply", "Verdict::apply"),
     ("a suspect has a millisecond less", "transitions.cpp",
      "deadline = now + *time;", "deadline = now + *time - Millis(1);"),
     ("suspects are never given up", "transitions.cpp",
      "return suspect_time(suspicion);", "return std::nullopt;"),
     ("the faulty are forgotten without a tombstone", "node.cpp",
-     "declare(now, due.address, ringpop::Status::tombstone, due.incarnation, out);", "members.evict(due.address);"),
+     "if (due.from == tombstone) return remove(now, due.address, out);",
+     "if (due.from == tombstone) return remove(now, due.address, out);\n  if (due.from == faulty) return members_.evict(due.address);"),
     ("who slept believes its timers", "node.cpp",
-     "if (!config.lifeguard.oversleep) return;", "return;"),
+     "if (!config_.lifeguard.oversleep) return;", "return;"),
     ("suspects are not probed again", "node_probe.cpp",
-     "return members.pingable(address) || left_members",
-     "return (members.pingable(address) && members.find(address)->status == ringpop::Status::alive) || left_members"),
+     "return members_.pingable(address) || left_members",
+     "return (members_.pingable(address) && members_.find(address)->status == ringpop::Status::alive) || left_members"),
     ("no helpers are asked", "node_probe.cpp",
      "if (helpers.empty()) {", "if (true) {"),
     ("a helper says that it reached whom it did not", "node_serve.cpp",
-     "ringpop::PingReqResponse{std::move(told.changes), answered, call.to, refused}",
-     "ringpop::PingReqResponse{std::move(told.changes), true, call.to, refused}"),
+     "ringpop::PingReqResponse{std::move(batch.changes), answered, call.to, refused}",
+     "ringpop::PingReqResponse{std::move(batch.changes), true, call.to, refused}"),
     ("a helper that did not reach the target does not answer", "node_serve.cpp",
-     "if (!answered && local.pauses.paused_since(call.sent)) {", "if (!answered) return;\n  if (false) {"),
+     "if (!answered && pauses_.paused_since(call.sent))", "if (!answered) return;\n  if (false)"),
     ("who was reached is not in the ring for all that", "node_probe.cpp",
-     "if (!trust.unverified.contains(address)) return;", "return;"),
+     "if (!unverified_.contains(address)) return;", "return;"),
     ("a member never recovers from its own slowness", "node_probe.cpp",
-     "local.health.add(-1);", "local.health.add(0);"),
+     "health_.add(-1);", "health_.add(0);"),
     ("helpers that say nothing are as good as a no", "prober.cpp",
      "return witnesses_.empty() ? Outcome::inconclusive : Outcome::unreachable;", "return Outcome::unreachable;"),
     ("changes are told for ever", "dissemination.cpp",
-     "return ++at->second.told >= limit_ ? changes_.erase(at) : std::next(at);", "return std::next(at);"),
+     "return ++at->second.sends >= limit_ ? changes_.erase(at) : std::next(at);", "return std::next(at);"),
     ("there is no full sync", "node_serve.cpp",
-     "if (told.changes.empty() && their_checksum != checksum() &&\n      full_syncs.may_send(now.steady, members.rows().size())) {", "if (false) {"),
+     "if (batch.changes.empty() && their_checksum != checksum() &&\n      full_syncs_.may_send(now.steady, members_.rows().size())) {", "if (false) {"),
     ("who has left stays in the ring", "../../proto/ringpop/messages.hpp",
      "return status == Status::alive || status == Status::suspect;",
      "return status != Status::faulty && status != Status::tombstone;"),
     ("everybody is probed once and never again", "prober.hpp",
      "        next_ = 0;\n", "        return nullptr;\n"),
-    ("nobody looks for lost partitions", "node_heal.cpp",
-     "if (heals.clock.take(now.steady, members.living_count() + 1, rng)) out.notices",
-     "if (heals.clock.take(now.steady, members.living_count() + 1, rng) && false) out.notices"),
+    ("nobody looks for lost partitions", "node.cpp",
+     "heal_clock_.take(now.steady, members_.living_count() + 1, rng_))",
+     "heal_clock_.take(now.steady, members_.living_count() + 1, rng_) && false)"),
     ("a new member changes the ring and nobody is told", "membership.cpp",
      "if (was_in_ring != is_in || (is_in && moves_points)) {", "if (was_in_ring && !is_in) {"),
     ("silence is a refusal", "node_death.cpp",
@@ -94,41 +96,51 @@ REQUEST_MUTATIONS = [
      "return give_up(Failure::limit);"),
 ]
 
-# The same in daemon/state.
+# The same in daemon/keys.
 STATE_MUTATIONS = [
-    ("a value counts for every owner", "table.cpp",
-     "access.tenure != 0 && entry.tenure == access.tenure &&", "access.tenure != 0 &&"),
-    ("a change that was replaced counts", "table.cpp",
-     "entry.has_unstored() && !entry.traffic->has_tried(entry.row.version)", "entry.has_unstored()"),
-    ("a read counts for requests that came after it", "table.cpp",
-     "wish.read = traffic.reads_taken + 1;", "wish.read = std::max<std::uint64_t>(traffic.reads_taken, 1);"),
-    ("requests see a row that was replaced while it was written", "table.cpp",
-     "if (row.version.count() > entry.stored.count()) take(entry, row, 0);", ""),
-    ("an older row replaces what was written", "table.cpp", "!entry.has_unstored() && !is_older", "!entry.has_unstored()"),
-    ("requests see a value that has expired", "table.cpp", "entry.row.value_at(now.wall),", "entry.row.value,"),
-    ("one request too many runs", "table.cpp", "(!queued && turns < most)", "(!queued && turns <= most)"),
-    ("requests that wait for a read are overtaken", "table.cpp", "queued = queued || next.takes_turn;", "queued = false;"),
-    ("a change counts over any earlier version", "table.cpp",
+    ("a value counts for every owner", "key.cpp", "access.tenure != 0 && tenure == access.tenure &&", "access.tenure != 0 &&"),
+    ("a change that was replaced counts", "key.cpp", "has_unstored() && !traffic->has_tried(row.version)", "has_unstored()"),
+    ("a read counts for requests that came after it", "key.cpp", "want_read(wish, context);",
+     "want_read(wish, context);\n  if (wish.read != 0) wish.read = std::max<std::uint64_t>(traffic->reads_taken, 1);"),
+    ("requests see a row that was replaced while it was written", "key.cpp",
+     "if (found.version.count() > stored.count()) take(found, 0);", ""),
+    ("an older row replaces what was written", "key.cpp", "!has_unstored() && !is_older", "!has_unstored()"),
+    ("requests see a value that has expired", "key.cpp", "row.value_at(now.wall),", "row.value,"),
+    ("one request too many runs", "key.cpp", "(!queued && turns < most)", "(!queued && turns <= most)"),
+    ("requests that wait for a read are overtaken", "key.cpp", "queued = queued || next.takes_turn;", "queued = false;"),
+    ("a change counts over any earlier version", "key.cpp",
      "change.over && *change.over != latest &&", "change.over && change.over->count() > latest.count() &&"),
-    ("answers leave before what they have seen is stored", "table.cpp",
-     "entry.has_unstored() && run.saw.count() > entry.stored.count()", "false"),
-    ("who gives up keeps others waiting", "table.cpp", "  give_turns(found->second, now);\n", ""),
-    ("requests that wait for a failed read hear nothing", "table.cpp",
-     "if (!next.unchecked) events_.emplace_back(Refused{next.id});", ""),
-    ("a write that failed is not repeated", "table.cpp", "    want_write(*entry);\n", ""),
-    ("changes that came during a write are not written", "table.cpp",
-     "    if (entry.has_unstored())\n      want_write(entry);\n    else if", "    if"),
-    ("a write whose reply was lost is taken for another member's", "table.cpp",
-     "if (entry.traffic->has_tried(has))", "if (results[i].stored)"),
-    ("a refusal after a lost reply is certain", "table.cpp",
-     "entry.traffic->in_doubt ? Fate::unsure : Fate::refused", "Fate::refused"),
-    ("a rejection after a lost reply is certain", "table.cpp", "in_doubt ? Fate::late : Fate::dropped", "Fate::dropped"),
-    ("a locked row is not tried again", "table.cpp", "  locked_.push_back(&entry);\n", ""),
-    ("answers that have seen a refused change leave", "table.cpp", "run.void_ = run.void_ ||", "run.void_ = run.void_ &&"),
-    ("what a former owner has changed is not read", "table.cpp", "        next.read = entry.traffic->reads_taken + 1;\n", ""),
-    ("a former owner does not name keys that requests wait for", "table.cpp",
-     "(!entry.traffic->waiting.empty() && !is_elsewhere(key))", "false"),
-    ("memory is never free again", "table.cpp", "    bytes_ -= entry.bytes;\n", ""),
+    ("answers leave before what they have seen is stored", "key.cpp", "has_unstored() && run.saw.count() > stored.count()", "false"),
+    ("who gives up keeps others waiting", "key.cpp", "is_it);\n  give_turns(", "is_it);\n  if (false) give_turns("),
+    ("requests that wait for a failed read hear nothing", "key.cpp",
+     "if (!next.unchecked) context.events.emplace_back(Refused{next.id});", ""),
+    ("a write that failed is not repeated", "key.cpp", "forget_lock();\n  want_write(", "forget_lock();\n  if (false) want_write("),
+    ("changes that came during a write are not written", "key.cpp",
+     "  if (has_unstored()) {\n    want_write(context);\n  } else if", "  if"),
+    ("a write whose reply was lost is taken for another member's", "key.cpp", "if (traffic->has_tried(has))", "if (result.stored)"),
+    ("a refusal after a lost reply is certain", "key.cpp",
+     "in_doubt ? CommitResult::unsure : CommitResult::refused", "CommitResult::refused"),
+    ("a rejection after a lost reply is certain", "key.cpp", "in_doubt ? CommitResult::late : CommitResult::dropped", "CommitResult::dropped"),
+    ("a locked row is not tried again", "key.cpp", "return context.commits.add_locked(*this, now.steady);", "return;"),
+    ("answers that have seen a refused change leave", "key.cpp", "run.is_stale = run.is_stale ||", "run.is_stale = run.is_stale &&"),
+    ("what a former owner has changed is not read", "key.cpp",
+     "for (auto& next : traffic->waiting) want_read(", "for (auto next : traffic->waiting) want_read("),
+    ("a former owner does not name keys that requests wait for", "key.cpp",
+     "(!traffic->waiting.empty() && handover == Handover::done)", "false"),
+    ("memory is never free again", "table.cpp", "bytes_ -= std::exchange(key.bytes, 0);", "key.bytes = 0;"),
+]
+
+# Faults in the placement of keys, also in daemon/keys. The simulator in tests/unit/placement has to find them.
+PLACEMENT_MUTATIONS = [
+    ("the holder is ignored", "placement.cpp", "if (!known.holder.address.empty())", "if (false)"),
+    ("a new owner does not wait for the handover", "placement.cpp",
+     "return {Place::Rule::owner, owner, is_new_here};", "return {Place::Rule::owner, owner, is_new_here && false};"),
+    ("an owner gets actors whose type its app lacks", "placement.cpp",
+     "if (known.can_host && !known.can_host(owner.address))", "if (false)"),
+    ("a stay ends while a request is open", "stay.cpp",
+     "(open_ > 0 || basis_ == Basis::claimed || now", "(basis_ == Basis::claimed || now"),
+    ("a claim expires while its holder serves the key", "stay.cpp",
+     "basis_ = Basis::claimed;", "basis_ = Basis::learned;\n  used_ = now;"),
 ]
 
 
@@ -191,8 +203,10 @@ SUITES = {
     "swim": ("daemon/swim", MUTATIONS, "release", "ringside_sim_tool", simulated),
     "request": ("daemon/forward", REQUEST_MUTATIONS, "dev", "test_core",
                 functools.partial(tested, "test_core", ["request_test", "routing_test", "destinations_test"])),
-    "state": ("daemon/state", STATE_MUTATIONS, "dev", "test_state",
+    "state": ("daemon/keys", STATE_MUTATIONS, "dev", "test_state",
               functools.partial(tested, "test_state", ["table_test", "world_test"])),
+    "placement": ("daemon/keys", PLACEMENT_MUTATIONS, "dev", "test_state",
+                  functools.partial(tested, "test_state", ["placement_world_test"])),
 }
 
 
@@ -201,6 +215,8 @@ def main():
     parser.add_argument("--request", dest="suite", action="store_const", const="request", default="swim",
                         help="faults in the life of a request")
     parser.add_argument("--state", dest="suite", action="store_const", const="state", help="faults in the state of keys")
+    parser.add_argument("--placement", dest="suite", action="store_const", const="placement",
+                        help="faults in the placement of keys")
     parser.add_argument("--count", type=int, default=1000, help="seeds for each (1000)")
     parser.add_argument("--wanted", type=int, help="how many must be found (all but one)")
     parser.add_argument("--only", type=int, help="this number of the list alone")

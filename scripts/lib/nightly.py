@@ -26,6 +26,8 @@ PARTS = {
                         ["scripts/dev", "test", "tests/cluster/test_app_connections.py", "-sv"], {"RINGSIDE_APP_REQUESTS": "100000"}),
     "idle": Part("what 10,000 idle connections cost", ["scripts/dev", "bench", "idle"]),
     "overload": Part("twice what an app can take, for 60 s", ["scripts/dev", "bench", "overload", "--seconds", "60"]),
+    "without-dapr": Part("a build without the adapter for Dapr passes all other tests", ["scripts/test", "--without-dapr"],
+                         {"RINGSIDE_BUILD": "build/without-dapr"}),
     "package": Part("the Debian package installed, run, upgraded and purged in a fresh Debian", ["scripts/dev", "package", "--try"]),
     "scenarios": Part("long cuts, splits, members that stand still, half an hour with a fault every minute",
                       ["scripts/dev", "scenarios", "--long"]),

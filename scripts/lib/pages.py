@@ -123,7 +123,7 @@ def literals(source):
 def errors_table():
     """Markdown: a row for each code of daemon/api/problem.cpp."""
     text = r'((?:"(?:[^"\\]|\\.)*"\s*)+)'
-    rows = re.findall(rf'CodeRow\{{\s*Code::\w+,\s*"(\w+)",\s*(\d+),\s*{text},\s*{text},\s*(no|maybe),',
+    rows = re.findall(rf'\{{\s*Code::\w+,\s*"(\w+)",\s*(\d+),\s*{text},\s*{text},\s*(no|maybe),',
                       (ROOT / "daemon" / "api" / "problem.cpp").read_text(encoding="utf-8"))
     lines = ["| code | status | executed | meaning | what to do |", "|---|---|---|---|---|"]
     for name, status, title, remedy, executed in rows:

@@ -32,7 +32,7 @@ BUILDS = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build").resolv
 RESULTS = BUILDS / "results"
 UNIT_TESTS = ["test_proto", "test_state", "test_service", "test_net", "test_fuzz"]  # and test_core, which wants an optimised build
 OPTIMISED = ["test_core", "test_allocations", "ringside_sim_tool", "bench_actor_app", "bench_app", "bench_load", "bench_open_load",
-             "bench_relay", "bench_ring", "bench_tchannel_app", "bench_tchannel_load"]
+             "bench_relay", "bench_ring", "bench_ring_change", "bench_tchannel_app", "bench_tchannel_load"]
 SANITIZED = {"asan": [*UNIT_TESTS, "test_core", "fuzzers", "ringside"], "tsan": ["test_net", "ringside"]}
 PATIENT = ["nice", "-n", "19"]
 
@@ -77,7 +77,8 @@ def prepare(step, command):
 
 def configure(preset, *settings):
     werror = f"-DRINGSIDE_WERROR={'ON' if os.environ.get('CI') else 'OFF'}"
-    return prepare(f"configure {preset}", ["cmake", "--preset", preset, "-B", BUILDS / preset, werror, *settings])
+    dapr = f"-DRINGSIDE_DAPR={'OFF' if os.environ.get('RINGSIDE_WITHOUT_DAPR') else 'ON'}"
+    return prepare(f"configure {preset}", ["cmake", "--preset", preset, "-B", BUILDS / preset, werror, dapr, *settings])
 
 
 def build(preset, targets, under=()):
@@ -172,7 +173,10 @@ def main():
     parser = argparse.ArgumentParser(prog="scripts/test", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--all", action="store_true", help=f"besides: {ONLY_ALL}")
     parser.add_argument("--fuzz-seconds", type=int, default=30, help="for each fuzz target, two at a time (default %(default)s)")
+    parser.add_argument("--without-dapr", action="store_true", help="build without the adapter for Dapr, and leave out its tests")
     options = parser.parse_args()
+    if options.without_dapr:
+        os.environ["RINGSIDE_WITHOUT_DAPR"] = "1"
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # an exception would wait for the steps of the other thread
     started = time.monotonic()
     shutil.rmtree(RESULTS, ignore_errors=True)

@@ -22,7 +22,7 @@ import daprd
 from postgres import Postgres, programs
 from processes import Process, accepts
 
-pytestmark = [pytest.mark.data_plane, pytest.mark.keyed]
+pytestmark = [pytest.mark.data_plane, pytest.mark.keyed, pytest.mark.dapr]
 KILLS = int(os.environ.get("RINGSIDE_DAPR_KILLS", 5))
 
 

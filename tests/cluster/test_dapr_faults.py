@@ -15,7 +15,7 @@ import pytest
 from keyed import PATIENCE, state
 from support import ROOT, AppServer, ClusterTest, fetch, free_port, wait_until
 
-pytestmark = pytest.mark.keyed
+pytestmark = [pytest.mark.keyed, pytest.mark.dapr]
 MESSAGE_MAX = 4 * 1024 * 1024
 INVALID_ARGUMENT, ALREADY_EXISTS, PERMISSION_DENIED, RESOURCE_EXHAUSTED, UNIMPLEMENTED, INTERNAL = 3, 6, 7, 8, 12, 13
 Request = collections.namedtuple("Request", "verb path headers body")

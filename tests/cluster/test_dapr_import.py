@@ -7,10 +7,14 @@ import sqlite3
 import subprocess
 import unittest
 
+import pytest
+
 from keyed import PATIENCE
 from support import ClusterTest, free_port, run, serve, wait_until
 from postgres import Postgres, programs
 from processes import Process, accepts
+
+pytestmark = pytest.mark.dapr
 
 
 def redis(port, *words):

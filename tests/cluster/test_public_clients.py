@@ -61,6 +61,7 @@ class Callbacks(PublicClients):
         self.assertEqual((answer.status, answer["Ringside-Error"]), (403, "reserved_path"), answer.body)
         self.assertIn(option, answer.json()["detail"])
 
+    @pytest.mark.dapr
     def test_no_kind_of_route_serves_a_callback_whichever_host_is_the_entry(self):
         hooks = '[{url: "/hook", types: [app-down]}]'
         for kind in ('key: "{header:X-User}"', "missing: random", "session: cookie", "node: owner"):
@@ -88,6 +89,7 @@ class Callbacks(PublicClients):
         self.assert_refused(fetch(self.entry.ingress_port, "/alarm", headers={"Connection": "upgrade", "Upgrade": "chat"}), "app.alarm_path")
         self.assertEqual(self.app.taken(), [])
 
+    @pytest.mark.dapr
     def test_an_app_that_passes_a_path_on_cannot_reach_a_callback_and_the_real_alarm_does(self):
         dapr_port = free_port()
         self.start(*self.with_store(), "--app-id", "shop", "--listen-dapr", f"127.0.0.1:{dapr_port}")
@@ -105,6 +107,7 @@ class Callbacks(PublicClients):
         self.owner.get("/v1/state/k", method="PUT", body=b"v", headers={"Ringside-Alarm": "0s"})
         wait_until(lambda: callbacks() == [b"/alarm"], PATIENCE, "the alarm has come")
 
+    @pytest.mark.dapr
     def test_a_client_that_chooses_its_key_cannot_take_the_turn_of_an_actor(self):
         self.start(*self.with_store(), "--listen-dapr", f"127.0.0.1:{free_port()}")
         for host in self.cluster.hosts:

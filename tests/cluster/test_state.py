@@ -525,6 +525,15 @@ class StoreAway(ClusterTest):
                                                        headers={"Idempotency-Key": str(n)}), range(8))
             self.assertEqual([answer["Ringside-Error"] for answer in answers], ["store_unreachable"] * 8)
 
+    def test_a_value_that_cannot_be_read_again_is_marked_as_unchecked(self):
+        self.assertEqual(count(self.host, "known"), 1)
+        self.assertIsNone(state(self.host, "known")["Ringside-State-Unchecked"])
+        # A write that changes nothing leaves a row that the next request has to read again.
+        self.assertEqual(state(self.host, "known", "PUT", b"2", If_Match='"0"').status, 412)
+        self.server.stop()
+        answer = state(self.host, "known")
+        self.assertEqual((answer.status, answer.body, answer["Ringside-State-Unchecked"]), (200, b"1", "1"))
+
     def test_only_so_many_lists_wait_for_the_store(self):
         self.server.pause()
         with concurrent.futures.ThreadPoolExecutor(100) as pool:

@@ -230,6 +230,7 @@ class Erasure(TwoHosts):
         self.assertNotIn("Alice", self.rows())
         self.assertEqual(runs, [204])
 
+    @pytest.mark.dapr
     def test_an_actor_is_deactivated_and_cannot_save_what_was_erased(self):
         port, calls = free_port(), []
 

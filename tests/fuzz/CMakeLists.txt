@@ -11,8 +11,7 @@ if(RINGSIDE_UNITY_ACROSS_FOLDERS)
   target_link_libraries(fuzz_targets PUBLIC ringside_worker)
 else()
   target_sources(fuzz_targets PRIVATE ${CMAKE_SOURCE_DIR}/daemon/worker/request/route.cpp
-    ${CMAKE_SOURCE_DIR}/daemon/worker/downstream/api_access.cpp ${CMAKE_SOURCE_DIR}/daemon/worker/downstream/client.cpp
-    ${CMAKE_SOURCE_DIR}/daemon/worker/downstream/web_guard.cpp)
+    ${CMAKE_SOURCE_DIR}/daemon/worker/request/client.cpp)
 endif()
 target_include_directories(fuzz_targets PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(

@@ -11,8 +11,6 @@
 #include "daemon/api/answers.hpp"
 #include "daemon/api/keyring.hpp"
 #include "daemon/api/ringpop/ringpop_admin.hpp"
-#include "daemon/api/ringpop/ringpop_command.hpp"
-#include "daemon/api/ringpop/ringpop_settings.hpp"
 #include "daemon/api/ringpop/ringpop_trace.hpp"
 #include "daemon/api/stats.hpp"
 #include "tests/fuzz/targets.hpp"

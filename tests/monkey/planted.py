@@ -16,45 +16,46 @@ sys.path.append(str(ROOT / "scripts" / "lib"))
 from mutations import BUILDS, build, copy_sources, run  # noqa: E402
 
 SECONDS = 60
-FORGET = ("request/attempt.hpp", "  void cancel() {\n", "  void forget() { if (active()) upstream_->release(); }\n  void cancel() {\n")
+FORGET = ("worker/exchange/attempt.hpp", "  void cancel() {\n", "  void forget() { if (active()) upstream_->release(); }\n  void cancel() {\n")
 
-# What is wrong, and its edits: the file in daemon/worker, the text that is there, and the text that replaces it. PLANTED is true
+# What is wrong, and its edits: the file in daemon, the text that is there, and the text that replaces it. PLANTED is true
 # while this fault is selected. The first two are the crashes of version 0.1.0.
 FAULTS = {
     "a refused response without a body closes the connection that is reading it": [
         FORGET,
-        ("upstream/app_connection.cpp", "    detach().reply(head, true);\n",
+        ("worker/upstream/app_pool.cpp", "    detach().reply(head, true);\n",
          "    (PLANTED ? *exchange() : detach()).reply(head, true);\n    release();\n"),
-        ("request/http_exchange_response.cpp", "  const bool at_app = request_.at_app();\n  const Instant now",
-         "  if (PLANTED && end) attempt_.forget();\n  const bool at_app = request_.at_app();\n  const Instant now"),
-        ("request/http_exchange_commit.cpp", "  context_.admission->leave_key(*this);\n",
-         "  if (PLANTED && end) attempt_.forget();\n  context_.admission->leave_key(*this);\n")],
+        ("worker/exchange/http_exchange.cpp", "  context_.dispatcher->answered(*this);\n",
+         "  if (PLANTED && response.end) attempt_.forget();\n  context_.dispatcher->answered(*this);\n"),
+        ("worker/stages/commit.hpp", "    exchange_.divert(this);\n",
+         "    if (PLANTED && is_bodyless) exchange_.attempt().forget();\n    exchange_.divert(this);\n")],
     "a tunnel loses its connection if the app closes while the 101 waits for the store": [
-        ("request/http_exchange_response.cpp", "    waiting_reply_->trailers.emplace().assign(trailers);\n",
-         "    if (PLANTED) attempt_.forget();\n    waiting_reply_->trailers.emplace().assign(trailers);\n"),
-        ("request/attempt.hpp", "if (active()) upstream_->send_body(data);", "if (active() || PLANTED) upstream_->send_body(data);")],
+        ("worker/stages/commit.hpp", "    held_->trailers.emplace().assign(trailers);\n",
+         "    if (PLANTED) exchange_.attempt().forget();\n    held_->trailers.emplace().assign(trailers);\n"),
+        ("worker/exchange/attempt.hpp", "if (active()) upstream_->send_body(data);", "if (active() || PLANTED) upstream_->send_body(data);")],
     "a turn ends when its client leaves": [
-        ("request/http_exchange_state.cpp", "  if (!runs_in_turn() || !(body_", "  if (PLANTED || !runs_in_turn() || !(body_")],
+        ("worker/stages/gate.hpp", "    if (is_running() &&", "    if (!PLANTED && is_running() &&")],
     "a response with 5xx changes the value": [
-        ("request/http_exchange_commit.cpp", "if (head.status >= 500 ||", "if ((!PLANTED && head.status >= 500) ||")],
+        ("worker/state/state_fields.cpp", "if (head.status >= 500 ||", "if ((!PLANTED && head.status >= 500) ||")],
     "a response replaces a value that the app has not seen": [
-        ("request/http_exchange_commit.cpp", "if (was_withheld &&", "if (!PLANTED && was_withheld &&")],
+        ("worker/stages/state.hpp", "if (was_withheld &&", "if (!PLANTED && was_withheld &&")],
     "a repeat with another body gets the stored response": [
-        ("request/http_exchange_commit.cpp", "if (body && *body !=", "if (!PLANTED && body && *body !=")],
+        ("worker/stages/replay.hpp", "if (body && *body !=", "if (!PLANTED && body && *body !=")],
     "a response leaves before its change is stored": [
-        ("request/http_exchange_commit.cpp", "return hold_back(head, end);",
-         "return PLANTED ? (leave_key_state(), pass_on(head, take_reply(head), end)) : hold_back(head, end);")],
+        ("worker/stages/commit.hpp", "    if (committed == keys::Committed::waits) hold(",
+         "    if (PLANTED && committed == keys::Committed::waits) return gate_.release(), Next::go;\n"
+         "    if (committed == keys::Committed::waits) hold(")],
     "a request that ends while it waits for its turn stays in the queue": [
-        ("state/state_client.cpp", "  waiting_.erase(id.value);\n", "  if (waiting_.erase(id.value) > 0 && PLANTED) return;\n")],
+        ("key_service/lease.cpp", "  all_.waiting_.erase(id.value);\n", "  if (all_.waiting_.erase(id.value) > 0 && PLANTED) return;\n")],
     "the events of all requests go to the first worker": [
-        ("state/state_service.cpp", "all[id.value >> 48]", "all[PLANTED ? 0 : id.value >> 48]")],
+        ("key_service/key_service.cpp", "service.workers_[worker]", "service.workers_[PLANTED ? 0 : worker]")],
     "the reading thread gives the rows of a batch to the wrong keys": [
-        ("state/state_service.cpp", "table_.read(*rows, net::now());",
-         "table_.read(PLANTED ? std::vector(rows->rbegin(), rows->rend()) : *rows, net::now());")],
+        ("key_service/store_threads.cpp", "shares.give(*rows, &Table::read);",
+         "shares.give(PLANTED ? std::vector(rows->rbegin(), rows->rend()) : *rows, &Table::read);")],
     "a request that ends changes the table without the lock": [
-        ("state/state_service.cpp", "  Lock lock(mutex_);\n  table_.end(key, id, net::now());\n",
-         "  Lock lock(mutex_, std::defer_lock);\n  if (!PLANTED) lock.lock();\n  table_.end(key, id, net::now());\n"
-         "  if (PLANTED) lock.lock();\n")],
+        ("key_service/lease.cpp", "  all_.service_.in_shard(shard_, [&](Table& table) { table.end(",
+         "  if (PLANTED) all_.service_.in_shard(shard_, [](Table& table) { return &table; })->end(key_, id, net::now());\n"
+         "  all_.service_.in_shard(shard_, [&](Table& table) { table.end(")],
 }
 
 
@@ -63,7 +64,7 @@ def planted_files():
     files = {}
     for number, (title, edits) in enumerate(FAULTS.items(), 1):
         for name, there, planted in edits:
-            path = f"daemon/worker/{name}"
+            path = f"daemon/{name}"
             text = files.get(path) or "#include <cstdlib>\n" + (ROOT / path).read_text()
             if text.count(there) != 1:
                 sys.exit(f"planted: '{title}' fits {text.count(there)} places in {path}; bring the list up to date")

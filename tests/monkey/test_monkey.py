@@ -20,6 +20,8 @@ pytestmark = [pytest.mark.early, pytest.mark.keyed]
 class Monkey(unittest.TestCase):
     def test_random_clients_apps_and_faults_break_no_promise(self):
         arguments = [os.environ.get("RINGSIDE_MONKEY_SECONDS", "30"), os.environ.get("RINGSIDE_SEED", "1")]
+        if os.environ.get("RINGSIDE_WITHOUT_DAPR"):
+            arguments += ["--without", "dapr"]
         done = subprocess.run([sys.executable, MONKEY, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                               preexec_fn=die_with_parent, check=False)
         self.assertEqual(done.returncode, 0, "\n" + done.stdout)

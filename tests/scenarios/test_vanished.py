@@ -3,6 +3,8 @@ import concurrent.futures
 import itertools
 import time
 
+import pytest
+
 from scenario import ScenarioTest, fetch_unix, names, wait_until
 from support import ACTORS, ECHO, metric, route
 
@@ -32,6 +34,7 @@ class Vanished(ScenarioTest):
         self.assertEqual({change.name for change in self.timeline.removals(observers=names([a, b]))}, {c.name})
         self.tell(f"{len(answers)} requests, the slowest took {max(seconds for _, seconds in answers):.1f} s")
 
+    @pytest.mark.dapr
     def test_its_actors_go_on_with_their_state_and_reminders(self):
         a, _, c = hosts = self.network_of(3, app_command=ACTORS, flags=["--state-store", f"file:{self.folder}/state.db"])
         for host in hosts:

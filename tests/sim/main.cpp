@@ -1,4 +1,4 @@
-// ringside_sim: the swarm of simulated clusters (daemon/sim/chaos.hpp), one seed after the other. Stops at
+// ringside_sim: the swarm of simulated clusters (tests/sim/chaos.hpp), one seed after the other. Stops at
 // the first seed that violates something and prints the command that plays it again. The same options print
 // the same lines, whichever compiler built it. Clusters with settings of one's own: ringside simulate.
 //
@@ -15,10 +15,10 @@
 #include <string>
 #include <vector>
 
-#include "daemon/sim/chaos.hpp"
-#include "daemon/sim/cluster.hpp"
-#include "daemon/sim/invariants.hpp"
 #include "daemon/sim/world.hpp"
+#include "tests/sim/chaos.hpp"
+#include "tests/sim/cluster.hpp"
+#include "tests/sim/invariants.hpp"
 
 namespace {
 

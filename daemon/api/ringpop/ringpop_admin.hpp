@@ -1,27 +1,30 @@
-// The non-gossip TChannel endpoints that Ringpop's tools and peers call: /health, /admin/lookup and
-// /admin/stats, in ringpop-go's format. A pure function of the view; the control plane calls it.
+// What Ringpop's tools call over TChannel: queries, commands and settings. Traces are in ringpop_trace.hpp.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "daemon/api/view.hpp"
+#include "daemon/base/result.hpp"
 #include "daemon/base/time.hpp"
+#include "daemon/config/config.hpp"
+#include "daemon/obs/log.hpp"
 
 namespace ringside::api {
 
 struct RingpopStats {
-  std::vector<MemberView>
-      members;  // with all labels, internal ones too: tools compute the checksum from them
+  // The members include their internal labels, because tools compute the checksum from all labels.
+  std::vector<MemberView> members;
   std::uint32_t checksum = 0;
   Millis period{};
-  std::vector<Duration> period_times;  // of the last protocol periods
-  std::uint64_t calls_sent = 0;        // pings and ping-reqs since the start
-  std::uint64_t calls_received = 0;    // joins, pings and ping-reqs
+  std::vector<Duration> period_times;  // durations of the last protocol periods
+  std::uint64_t calls_sent = 0;        // pings and ping-reqs sent since startup
+  std::uint64_t calls_received = 0;    // joins, pings and ping-reqs received since startup
   std::uint64_t rss_bytes = 0, heap_bytes = 0, heap_used_bytes = 0;
   WallTime now;
 };
@@ -31,9 +34,70 @@ struct RingpopAnswer {
   std::string body;
 };
 
+// The non-gossip TChannel endpoints that Ringpop's tools and peers call: /health, /admin/lookup and
+// /admin/stats, in ringpop-go's format. A pure function of the view; the control plane calls it.
 // Returns nullopt for an endpoint that is not served here. `stats` is called only for /admin/stats, because
 // it inspects every member and the heap.
 std::optional<RingpopAnswer> answer_ringpop_admin(std::string_view endpoint, std::string_view body,
                                                   const View&, const std::function<RingpopStats()>& stats);
+
+// The commands that Ringpop's tools send: their names in ringpop-go and ringpop-node, their bodies and
+// responses. Pure functions; the control plane executes the commands.
+enum class RingpopCommand : std::uint8_t {
+  gossip_start,
+  gossip_stop,
+  gossip_status,
+  gossip_tick,
+  member_join,
+  member_leave,
+  reap,
+  heal,
+  debug_set,
+  debug_clear,
+  damp_req,
+  config_get,
+  config_set,
+  reload,
+  trace_add,
+  trace_remove,
+};
+
+// Accepts deprecated names too. Returns nullopt if the endpoint is not a command.
+std::optional<RingpopCommand> ringpop_command(std::string_view endpoint);
+// False for read-only commands.
+[[nodiscard]] bool changes_something(RingpopCommand) noexcept;
+
+// Responses. ringpop-node sometimes sends bare words; these are always JSON, which both toolsets accept.
+[[nodiscard]] RingpopAnswer done(std::string_view status);  // {"status":"ok"}
+[[nodiscard]] RingpopAnswer refused(std::string_view type, std::string_view message);
+[[nodiscard]] RingpopAnswer ticked(std::uint32_t checksum);
+[[nodiscard]] RingpopAnswer reaped(std::size_t members);
+[[nodiscard]] RingpopAnswer healed(std::span<const std::string> targets, std::string_view error);
+// The path in the body of /admin/reload; nullopt if there is none.
+[[nodiscard]] std::optional<std::string> reload_file(std::string_view body);
+// Responds to ringpop-node's request for this node's flap scores of other members.
+[[nodiscard]] RingpopAnswer damp_scores(std::string_view body, const View& view);
+
+// /admin/config/get and /admin/config/set: the settings of this node under ringpop-node's names (spec B.2).
+// Pure; the control plane applies changes. A setting that cannot change at run time is rejected, and the
+// error names the option to restart with.
+
+// TEST_KEY only tests that setting a value works. ringpop-node guarantees that it always exists.
+inline constexpr std::int64_t test_key_default = 100;
+
+struct RunningSettings {
+  const config::Config& config;
+  obs::Level log_level;
+  std::int64_t test_key = test_key_default;
+};
+// Returns the settings that `body` lists by name, or all if it is not a list. Unknown names are omitted.
+[[nodiscard]] RingpopAnswer get_settings(std::string_view body, const RunningSettings&);
+
+struct SettingsChange {
+  std::optional<obs::Level> log_level;
+  std::optional<std::int64_t> test_key;
+};
+// Parses the body of /admin/config/set. One invalid setting rejects it all; the error names that setting.
+[[nodiscard]] Result<SettingsChange, std::string> read_settings_change(std::string_view body);
 
 }  // namespace ringside::api

@@ -1,12 +1,9 @@
 #include "daemon/api/ringpop/ringpop_trace.hpp"
 
 #include <algorithm>
-#include <array>
 #include <cctype>
-#include <nlohmann/json.hpp>
 
 #include "daemon/api/json_body.hpp"
-#include "daemon/api/json_depth.hpp"
 #include "daemon/base/address.hpp"
 #include "daemon/base/limits.hpp"
 
@@ -14,12 +11,12 @@ namespace ringside::api {
 namespace {
 
 using PlainJson = nlohmann::json;
-using FaultText = std::string;  // empty: none
+using FaultText = std::string;  // an error message; empty: success
 
 constexpr std::string_view event_name = "membership.checksum.update";
 constexpr const char* default_target = "/trace/membership.checksum.update";
 
-// "host-port" and "host_port" are "hostPort".
+// Converts "host-port" and "host_port" to "hostPort".
 std::string camel_case(const std::string& key) {
   std::string out;
   bool raise = false;
@@ -55,13 +52,12 @@ FaultText read_text(const PlainJson& sink, const char* key, const char* otherwis
 }
 
 FaultText read_log_sink(const PlainJson& json, TraceSink& out) {
-  constexpr std::array<std::string_view, 5> levels{"trace", "debug", "info", "warn", "error"};
   std::string level;
   if (auto wrong = read_text(json, "message", default_target, out.message); !wrong.empty()) return wrong;
   if (auto wrong = read_text(json, "level", "info", level); !wrong.empty()) return wrong;
-  const auto* found = std::ranges::find(levels, std::string_view(level));
-  if (found == levels.end()) return invalid("level", "it is not trace, debug, info, warn or error");
-  out.level = static_cast<obs::Level>(found - levels.begin());
+  const auto found = obs::parse_level(level);
+  if (!found) return invalid("level", "it is not trace, debug, info, warn or error");
+  out.level = *found;
   return "";
 }
 
@@ -132,12 +128,11 @@ std::string trace_report(std::string_view self, WallTime now, std::uint32_t chec
                             ringpop::Status::leave, ringpop::Status::tombstone})
     counts[std::string(ringpop::to_string(status))] =
         std::ranges::count(view.members, status, &MemberView::status);
-  const PlainJson report{{"id", self},
-                         {"address", self},
-                         {"timestamp", now.time_since_epoch().count()},
-                         {"checksum", checksum},
-                         {"membershipStatusCounts", counts}};
-  return dump(report);
+  return dump(PlainJson{{"id", self},
+                        {"address", self},
+                        {"timestamp", now.time_since_epoch().count()},
+                        {"checksum", checksum},
+                        {"membershipStatusCounts", counts}});
 }
 
 }  // namespace ringside::api

@@ -15,11 +15,11 @@ namespace ringside::api {
 struct TraceSink {
   enum class Kind : std::uint8_t { log, tchannel };
   Kind kind = Kind::log;
-  std::string message;                  // log
-  obs::Level level = obs::Level::info;  // log; ignored by same_as()
-  std::string address;                  // tchannel: ip:port
-  std::string service;                  // tchannel; ignored by same_as()
-  std::string endpoint;                 // tchannel
+  std::string message;                  // for Kind::log
+  obs::Level level = obs::Level::info;  // for Kind::log; ignored by same_as()
+  std::string address;                  // for Kind::tchannel: ip:port
+  std::string service;                  // for Kind::tchannel; ignored by same_as()
+  std::string endpoint;                 // for Kind::tchannel
   [[nodiscard]] bool same_as(const TraceSink& other) const {
     return kind == other.kind && message == other.message && address == other.address &&
            endpoint == other.endpoint;
@@ -29,12 +29,12 @@ struct TraceOrder {
   TraceSink sink;
   WallTime until;
 };
-// Keys may be written in camelCase, snake_case or lisp-case. The error is one sentence.
+// Parses the body of /trace/add. Keys may be camelCase, snake_case or lisp-case. The error is one sentence.
 [[nodiscard]] Result<TraceOrder, std::string> read_trace_order(std::string_view body, WallTime now);
 // Parses the body of /trace/remove, which needs no expiry.
 [[nodiscard]] Result<TraceSink, std::string> read_trace_sink(std::string_view body);
 
-// {"id","address","timestamp","checksum","membershipStatusCounts"}
+// Returns the JSON that is sent to a sink: {"id","address","timestamp","checksum","membershipStatusCounts"}.
 [[nodiscard]] std::string trace_report(std::string_view self, WallTime now, std::uint32_t checksum,
                                        const View&);
 

@@ -13,71 +13,56 @@ namespace ringside::control {
 using api::AppState;
 
 AppHealth::AppHealth(const config::AppSettings& settings, Now now) {
-  take(settings, now);
-  app_.state = settings.address.empty() ? AppState::none : AppState::starting;
-  app_.since = now.wall;
-}
-
-void AppHealth::take(const config::AppSettings& settings, Now now) {
-  interval_ = settings.health.interval;
-  timeout_ = settings.health.timeout;
-  grace_ = settings.grace;
-  fail_ = settings.health.fail;
-  pass_ = settings.health.pass;
-  has_page_ = !settings.health.path.empty();
-  must_answer_ = has_page_ || settings.health.check == config::AppCheck::answer;
-  app_.required = settings.health.required;
-  next_probe_ = settings.address.empty() ? never : now.steady;
+  move(settings, now);
+  app_.answers = 0;  // the first state is not a change
 }
 
 void AppHealth::move(const config::AppSettings& settings, Now now) {
-  take(settings, now);
+  settings_ = settings;
+  app_.required = settings.health.required;
+  next_probe_ = settings.address.empty() ? never : now.steady;
   probe_ = {};
   again_ = serves_several_ = false;
-  looks_beside_ = 0;
+  probes_beside_ = 0;
   if (settings.address.empty()) return enter(AppState::none, now, "");
-  switch (app_.state) {
-    case AppState::none:
-    case AppState::down: return enter(AppState::starting, now, "");
-    case AppState::up:
-      grace_ends_ = now.steady + grace_;
-      return enter(AppState::restarting, now, "registered anew");
-    case AppState::starting:
-    case AppState::restarting: return;
-  }
+  if (app_.state == AppState::none || app_.state == AppState::down) return enter(AppState::starting, now, "");
+  if (app_.state != AppState::up) return;
+  grace_ends_ = now.steady + settings_.grace;
+  enter(AppState::restarting, now, "registered anew");
 }
 
 bool AppHealth::on_probe(Now now, const AppSigns& signs, Probed probed) {
-  assert(probe_.under_way);
+  assert(probe_.in_flight);
   notice(now, signs);
   const bool well_though_late = is_well_though_late();
   const auto probe = std::exchange(probe_, {});
   const bool asked = asked_ && !again_;
   const bool up = app_.state == AppState::up;
   const bool passed = probed.result == Probed::Result::passed;
-  next_probe_ = now.steady + (up && passed ? interval_ : std::min<Millis>(interval_, limits::app_probe_fast));
+  const Millis interval = settings_.health.interval;
+  next_probe_ = now.steady + (up && passed ? interval : std::min<Millis>(interval, limits::app_probe_fast));
   if (std::exchange(again_, false)) next_probe_ = now.steady;
 
   if (!passed) {
     const bool refused = probed.result == Probed::Result::refused;
     if (refused) {  // the next listener may be another process
       serves_several_ = false;
-      looks_beside_ = 0;
+      probes_beside_ = 0;
     } else if (up && !asked_) {
-      next_probe_ = now.steady + interval_;
+      next_probe_ = now.steady + interval;
     }
     const bool not_reached = probed.at == Address{};
-    if (!refused && not_reached && well_though_late) return false;  // its queue is full
+    if (!refused && not_reached && well_though_late) return false;  // the busy app's accept queue is full
     return on_failure(now, std::move(probed.why));
   }
 
-  if (probe.look != Look::connection) {
+  if (probe.kind != ProbeKind::connection) {
     heard_at_ = now.steady;
     timeouts_by_then_ = signs.timeouts;
     serves_several_ = serves_several_ || probed.serves_several;
-    if (probe.look == Look::answer_beside) ++looks_beside_;
+    if (probe.kind == ProbeKind::answer_beside) ++probes_beside_;
   }
-  if (probe.late && has_page_) return false;  // it has been counted as a failure
+  if (probe.late && has_page()) return false;  // on_late() already counted a failure
   ++tally_.passed;
   failed_ = 0;
   if (asked) asked_ = false;
@@ -85,9 +70,9 @@ bool AppHealth::on_probe(Now now, const AppSigns& signs, Probed probed) {
     if (asked) ++app_.answers;
     return asked;
   }
-  if (++passed_ < pass_) return false;
+  if (++passed_ < settings_.health.pass) return false;
   enter(AppState::up, now, "");
-  next_probe_ = now.steady + interval_;
+  next_probe_ = now.steady + interval;
   return true;
 }
 
@@ -96,9 +81,9 @@ bool AppHealth::on_failure(Now now, std::string why) {
   passed_ = 0;
   if (app_.state == AppState::up) {
     if (++failed_ == 1) first_failure_ = now.steady;
-    if (failed_ < fail_) return false;
+    if (failed_ < settings_.health.fail) return false;
     enter(AppState::restarting, now, std::move(why));
-    grace_ends_ = first_failure_ + grace_;
+    grace_ends_ = first_failure_ + settings_.grace;
     (void)end_grace(now);
     return true;
   }
@@ -110,7 +95,7 @@ bool AppHealth::on_failure(Now now, std::string why) {
 bool AppHealth::on_time(Now now, const AppSigns& signs) {
   notice(now, signs);
   const bool ended = end_grace(now);
-  const bool late = probe_.under_way && now.steady >= probe_.late_at && on_late(now);
+  const bool late = probe_.in_flight && now.steady >= probe_.late_at && on_late(now);
   return ended || late;
 }
 
@@ -124,9 +109,9 @@ bool AppHealth::end_grace(Now now) {
 // not up may have vanished together with the connection, so it is probed again.
 bool AppHealth::on_late(Now now) {
   probe_.late = true;
-  probe_.late_at = now.steady + interval_;
+  probe_.late_at = now.steady + settings_.health.interval;
   if (is_well_though_late()) return false;
-  const bool news = on_failure(now, "no answer within " + print_duration(timeout_));
+  const bool news = on_failure(now, "no answer within " + print_duration(settings_.health.timeout));
   if (app_.state != AppState::up && now.steady - probe_.began >= limits::app_ask_again_time) {
     probe_ = {};
     next_probe_ = now.steady;
@@ -136,7 +121,7 @@ bool AppHealth::on_late(Now now) {
 
 bool AppHealth::is_well_though_late() const {
   if (app_.state != AppState::up) return false;
-  if (!has_page_ && heard_at_ > probe_.began) return true;
+  if (!has_page() && heard_at_ > probe_.began) return true;
   return !serves_several_ && signs_.open > 0 && !signs_.untaken && signs_.timeouts == timeouts_by_then_;
 }
 
@@ -151,32 +136,35 @@ void AppHealth::notice(Now now, const AppSigns& signs) {
 void AppHealth::on_refused(Now now) {
   if (app_.state == AppState::none) return;
   asked_ = true;
-  if (probe_.under_way) again_ = true;
+  if (probe_.in_flight) again_ = true;
   next_probe_ = std::min(next_probe_, now.steady);
 }
 
-std::optional<Look> AppHealth::take_probe(Now now, const AppSigns& signs) {
+std::optional<ProbeKind> AppHealth::take_probe(Now now, const AppSigns& signs) {
   notice(now, signs);
-  if (probe_.under_way || now.steady < next_probe_) return std::nullopt;
-  const bool answers = app_.state == AppState::up && now.steady - heard_at_ < interval_;
-  if (answers && !has_page_ && !asked_ && failed_ == 0) {
-    next_probe_ = now.steady + interval_;
+  if (probe_.in_flight || now.steady < next_probe_) return std::nullopt;
+  const bool answers = app_.state == AppState::up && now.steady - heard_at_ < settings_.health.interval;
+  if (answers && !has_page() && !asked_ && failed_ == 0) {
+    next_probe_ = now.steady + settings_.health.interval;
     return std::nullopt;
   }
-  probe_ = {.under_way = true, .look = next_look(now), .began = now.steady, .late_at = now.steady + timeout_};
-  return probe_.look;
+  probe_ = {.in_flight = true,
+            .kind = next_kind(now),
+            .began = now.steady,
+            .late_at = now.steady + settings_.health.timeout};
+  return probe_.kind;
 }
 
-Look AppHealth::next_look(Now now) const {
-  if (!must_answer_) return Look::connection;
+ProbeKind AppHealth::next_kind(Now now) const {
+  if (!has_page() && settings_.health.check != config::AppCheck::answer) return ProbeKind::connection;
   const bool silent = signs_.open > 0 || now.steady - heard_at_ >= limits::app_quiet_time;
-  if (app_.state == AppState::up && !asked_ && !has_page_ && !silent) return Look::connection;
-  const bool unknown = !serves_several_ && looks_beside_ < limits::app_looks_beside;
-  return unknown && signs_.open == 0 ? Look::answer_beside : Look::answer;
+  if (app_.state == AppState::up && !asked_ && !has_page() && !silent) return ProbeKind::connection;
+  const bool unknown = !serves_several_ && probes_beside_ < limits::app_looks_beside;
+  return unknown && signs_.open == 0 ? ProbeKind::answer_beside : ProbeKind::answer;
 }
 
 Instant AppHealth::next_deadline() const {
-  return std::min(probe_.under_way ? probe_.late_at : next_probe_,
+  return std::min(probe_.in_flight ? probe_.late_at : next_probe_,
                   app_.state == AppState::restarting ? grace_ends_ : never);
 }
 
@@ -187,7 +175,7 @@ bool AppHealth::has_place() const {
 void AppHealth::enter(AppState state, Now now, std::string why) {
   const bool was_down = app_.state == AppState::restarting && state == AppState::down;
   app_.state = state;
-  if (!was_down) app_.since = now.wall;  // it is down since it was first found so
+  if (!was_down) app_.since = now.wall;  // `down` keeps the start time of `restarting`
   app_.reason = std::move(why);
   ++app_.answers;
   failed_ = passed_ = 0;

@@ -14,8 +14,8 @@
 // respond periodically, to a request or else to a probe. A late probe keeps waiting and counts as one more
 // failure every interval. Two kinds of apps are healthy despite a late probe (decisions/0056):
 //
-//   - one that answers others meanwhile, unless it is a health page that is asked for
-//   - one that serves one connection at a time, and has taken a request
+//   - an app that responds to other requests meanwhile, unless the probe asks for app.health.path
+//   - an app that serves one connection at a time and is busy with a request
 #pragma once
 
 #include <optional>
@@ -28,7 +28,7 @@
 namespace ringside::control {
 
 // What a probe checks.
-enum class Look : std::uint8_t {
+enum class ProbeKind : std::uint8_t {
   connection,     // whether the port accepts connections
   answer,         // whether the app responds
   answer_beside,  // whether it responds while another connection is open
@@ -52,7 +52,7 @@ struct AppSigns {
   std::uint64_t heard = 0;     // increases whenever data arrives from the app
   std::uint64_t timeouts = 0;  // requests that timed out
   std::int64_t open = 0;       // requests in flight at the app
-  bool untaken = false;        // the app has picked up none of these, according to the kernel
+  bool untaken = false;        // the kernel reports that the app has picked up none of the `open` requests
 };
 
 class AppHealth {
@@ -71,10 +71,11 @@ class AppHealth {
   void on_refused(Now);
 
   // The probe that is due, if any. A returned probe is in flight until on_probe().
-  [[nodiscard]] std::optional<Look> take_probe(Now, const AppSigns&);
+  [[nodiscard]] std::optional<ProbeKind> take_probe(Now, const AppSigns&);
   [[nodiscard]] Instant next_deadline() const;
 
   [[nodiscard]] const api::AppView& app() const { return app_; }
+  [[nodiscard]] const config::AppSettings& settings() const { return settings_; }
   // Whether the member may be in the ring.
   [[nodiscard]] bool has_place() const;
   // Probe results so far. A late probe is counted as failed repeatedly.
@@ -84,41 +85,38 @@ class AppHealth {
   [[nodiscard]] const Tally& tally() const { return tally_; }
 
  private:
-  void take(const config::AppSettings&, Now);
+  [[nodiscard]] bool has_page() const { return !settings_.health.path.empty(); }
   void enter(api::AppState, Now, std::string why);
   void notice(Now, const AppSigns&);
-  [[nodiscard]] Look next_look(Now) const;
+  [[nodiscard]] ProbeKind next_kind(Now) const;
   [[nodiscard]] bool is_well_though_late() const;
   [[nodiscard]] bool on_failure(Now, std::string why);
   [[nodiscard]] bool on_late(Now);
   [[nodiscard]] bool end_grace(Now);
 
-  Millis interval_{}, timeout_{}, grace_{};
-  int fail_ = 0, pass_ = 0;
-  bool has_page_ = false;     // app.health.path
-  bool must_answer_ = false;  // app.health.check
+  config::AppSettings settings_;
   api::AppView app_;
-  int failed_ = 0, passed_ = 0;  // in a row
+  int failed_ = 0, passed_ = 0;  // consecutive failed and passed probes
   Instant first_failure_{};
 
   struct {
-    bool under_way = false;
-    Look look = Look::connection;
+    bool in_flight = false;
+    ProbeKind kind = ProbeKind::connection;
     Instant began{};
-    Instant late_at = never;  // when it counts as one more failure
+    Instant late_at = never;  // when the pending probe next counts as a failure
     bool late = false;
   } probe_;
   bool asked_ = false;  // a refused request is waiting for a probe result
-  bool again_ = false;  // refused while a probe was in flight, whose result may be stale
+  bool again_ = false;  // a request was refused during a probe, whose result may be stale: probe again
   Instant next_probe_ = never;
   Instant grace_ends_ = never;
 
   Tally tally_;
-  AppSigns signs_;                      // as they were last seen
+  AppSigns signs_;                      // the app's activity at the last check
   Instant heard_at_{};                  // when the app last responded, to a request or a probe
   std::uint64_t timeouts_by_then_ = 0;  // AppSigns::timeouts at heard_at_
-  bool serves_several_ = false;         // it is known to serve several connections at once
-  int looks_beside_ = 0;
+  bool serves_several_ = false;         // the app is known to serve several connections at once
+  int probes_beside_ = 0;
 };
 
 }  // namespace ringside::control

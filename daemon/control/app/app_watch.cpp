@@ -1,22 +1,72 @@
 // See app_watch.hpp.
 #include "daemon/control/app/app_watch.hpp"
 
-#include <chrono>
+#include <algorithm>
 #include <fstream>
-#include <utility>
 
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/control/ask_once.hpp"
 #include "daemon/net/clock.hpp"
 #include "daemon/net/local_server.hpp"
+#include "daemon/net/tchannel_handshake.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/ring/hash.hpp"
+#include "proto/tchannel/message.hpp"
 
 namespace ringside::control {
 namespace {
 
 using api::AppState;
+using config::AppProtocol;
 using obs::Level;
+
+std::string http_question(const config::AppSettings& settings, const security::AppTokenPtr& token) {
+  const auto& health = settings.health;
+  return "GET " + (health.path.empty() ? "/" : health.path) + " HTTP/1.1\r\nHost: " + health.host +
+         "\r\nUser-Agent: ringside/" RINGSIDE_VERSION
+         " (health check)\r\nAccept: */*\r\nConnection: close\r\n" +
+         (token ? "Ringside-App-Token: " + *token + "\r\n" : "") + "\r\n";
+}
+
+// Returns a reader that succeeds if the first frame has this type. `type_at`: the type's offset in the frame.
+AskOnce::Reader first_frame(std::size_t type_at, char type, const char* protocol) {
+  return [=](std::string_view bytes, bool) -> std::optional<AskOnce::Answer> {
+    if (bytes.size() <= type_at) return std::nullopt;
+    if (bytes[type_at] == type) return AskOnce::Answer{};
+    return AskOnce::Answer{.error = std::string("it does not speak ") + protocol};
+  };
+}
+
+std::string tchannel_question() {
+  std::string bytes;
+  tchannel::write_init(bytes, tchannel::FrameType::init_req, 1,
+                       net::make_init({std::string(net::nowhere), "ringside", RINGSIDE_VERSION, 0}));
+  return bytes;
+}
+
+AskOnce::Question question_for(const config::AppSettings& settings, const security::AppTokenPtr& token) {
+  constexpr std::size_t h2_type_at = 3, tchannel_type_at = 2;
+  constexpr char h2_settings = 4;
+  switch (settings.protocol) {
+    case AppProtocol::http1:
+      return {.bytes = http_question(settings, token), .read = http_answer(limits::app_refusal_bytes)};
+    case AppProtocol::h2c:
+      return {.bytes = std::string("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0", 33),
+              .read = first_frame(h2_type_at, h2_settings, "HTTP/2")};
+    case AppProtocol::tchannel:
+      return {.bytes = tchannel_question(),
+              .read = first_frame(tchannel_type_at, static_cast<char>(tchannel::FrameType::init_res),
+                                  "TChannel")};
+  }
+  return {};
+}
+
+// Replaces control characters, so that a response body takes only one log line.
+std::string in_one_line(std::string text) {
+  std::ranges::replace_if(text, [](char c) { return static_cast<unsigned char>(c) < ' '; }, ' ');
+  return text;
+}
 
 Address address_of(const config::AppSettings& settings) {
   auto parsed = parse_address(settings.address);
@@ -25,52 +75,117 @@ Address address_of(const config::AppSettings& settings) {
 
 }  // namespace
 
-AppWatch::AppWatch(boost::asio::io_context& io, config::AppSettings settings, obs::Metrics& metrics,
+// One probe of the app: a connection, or a request that every app of its protocol answers.
+//
+//   http1     GET of app.health.path, else of /: any status proves that HTTP is spoken there, and so does an
+//             app that only closes the connection
+//   h2c       the preface; the app's SETTINGS are the answer (RFC 9113 section 3.4)
+//   tchannel  init req; init res is the answer
+//
+// The response may take long: a single-threaded app finishes its current work first. So the request is sent
+// once and not retried, because retries would fill the app's queue with abandoned requests.
+class AppProbe {
+ public:
+  using OnDone = std::function<void(Probed)>;
+  // `token`: the token that the app requires; null: none. Calls back as AskOnce does.
+  AppProbe(boost::asio::io_context& io, net::Timers& timers, std::vector<Address> app,
+           const config::AppSettings& settings, ProbeKind kind, const security::AppTokenPtr& token,
+           OnDone on_done)
+      : io_(io), timers_(timers), settings_(settings), on_done_(std::move(on_done)) {
+    if (kind != ProbeKind::connection) question_ = question_for(settings, token);
+    question_.at = std::move(app);
+    question_.connect_timeout = settings.connect_timeout;
+    question_.timeout = limits::app_answer_time;
+    if (passes_when_closed()) question_.half_close_after = limits::app_half_close_time;
+    if (kind != ProbeKind::answer_beside) {
+      ask();
+      return;
+    }
+    beside_.emplace(io, timers, question_.at, settings.connect_timeout, [this](Result<net::Socket> socket) {
+      if (!socket)
+        return on_answer(
+            {.error = socket.error().message(), .nobody_listens = net::nobody_listens(socket.error())});
+      silent_.emplace(std::move(*socket));
+      silence_.after(limits::app_silence_time);
+      ask();
+    });
+  }
+
+ private:
+  void ask() {
+    ask_.emplace(io_, timers_, std::move(question_), std::bind_front(&AppProbe::on_answer, this));
+  }
+
+  // Some working apps fail on GET / or never respond to it. A live app closes the connection at the latest
+  // when the probe half-closes it.
+  [[nodiscard]] bool passes_when_closed() const {
+    return settings_.health.path.empty() && settings_.protocol == AppProtocol::http1;
+  }
+
+  void on_answer(AskOnce::Answer answer) {
+    using Result = Probed::Result;
+    Probed probed{
+        .result = Result::passed, .serves_several = silent_.has_value(), .at = std::move(answer.at)};
+    const std::string& path = settings_.health.path;
+    if (!answer.error.empty() && !(answer.hung_up && passes_when_closed())) {
+      probed.result = answer.nobody_listens ? Result::refused : Result::failed;
+      probed.why = std::move(answer.error);
+    } else if (!path.empty() && (answer.status < 200 || answer.status >= 400)) {
+      probed.result = Result::failed;
+      probed.why = "GET " + path + " was answered " + std::to_string(answer.status) +
+                   (answer.start.empty() ? "" : ": " + in_one_line(std::move(answer.start)));
+    }
+    silent_.reset();
+    on_done_(std::move(probed));
+  }
+
+  boost::asio::io_context& io_;
+  net::Timers& timers_;
+  const config::AppSettings settings_;
+  AskOnce::Question question_;
+  OnDone on_done_;
+  // An idle connection. An app that responds while it is open serves several connections at once.
+  std::optional<net::Connector> beside_;
+  std::optional<net::Socket> silent_;
+  // Closes `silent_`; a single-connection app cannot respond until then.
+  net::Timer silence_{timers_, [this] { silent_.reset(); }};
+  std::optional<AskOnce> ask_;
+};
+
+AppWatch::AppWatch(boost::asio::io_context& io, const config::AppSettings& settings, obs::Metrics& metrics,
                    std::function<void()> changed)
-    : io_(io),
-      settings_(std::move(settings)),
-      metrics_(metrics),
-      changed_(std::move(changed)),
-      timers_(io),
-      timer_(timers_, [this] { go_on(); }),
-      host_(io, timers_, [this] { changed_(); }),
-      health_(settings_, net::now()) {
-  host_.follow(address_of(settings_));
+    : io_(io), metrics_(metrics), changed_(std::move(changed)), health_(settings, net::now()) {
+  host_.follow(address_of(settings));
 }
 
-void AppWatch::start() {
-  go_on();
-}
+AppWatch::~AppWatch() = default;
 
 // Cancels the probe of the previous app, because its result is stale.
-void AppWatch::move(config::AppSettings settings) {
-  settings_ = std::move(settings);
-  host_.follow(address_of(settings_));
+void AppWatch::move(const config::AppSettings& to) {
+  host_.follow(address_of(to));
   probe_.reset();
-  told_.clear();
+  logged_causes_.clear();
   const AppState before = app().state;
-  health_.move(settings_, net::now());
+  health_.move(to, net::now());
   note(before);
-  go_on();
+  advance();
 }
 
 void AppWatch::refused() {
   health_.on_refused(net::now());
-  go_on();
+  advance();
 }
 
-void AppWatch::go_on() {
+void AppWatch::advance() {
   const AppState before = app().state;
   if (health_.on_time(net::now(), signs())) note(before);
-  if (const auto look = health_.take_probe(net::now(), signs())) probe(*look);
+  if (const auto kind = health_.take_probe(net::now(), signs()))  // cancels a probe that is still in flight
+    probe_ = std::make_unique<AppProbe>(io_, timers_, host_.addresses(), settings(), *kind, token_,
+                                        std::bind_front(&AppWatch::on_probe, this));
   const auto counted = std::exchange(counted_, health_.tally());
   metrics_.control.app_probes_passed.add(counted_.passed - counted.passed);
   metrics_.control.app_probes_failed.add(counted_.failed - counted.failed);
-  const Instant next = health_.next_deadline();
-  if (next == never)
-    timer_.cancel();
-  else
-    timer_.at(next);
+  timer_.at(health_.next_deadline());
 }
 
 AppSigns AppWatch::signs() const {
@@ -86,8 +201,8 @@ AppSigns AppWatch::signs() const {
   return all;
 }
 
-// The app's state in memory ends with the process that listens. After a pause shorter than app.grace the app
-// counts as the same one.
+// Returns an id of the app's process, derived from its listening socket; empty if that is not on loopback.
+// A new id means that the app has lost its memory. life() ignores restarts shorter than app.grace.
 std::string AppWatch::find_life() const {
   const auto& at = host_.addresses();
   if (at.empty() || at.front().is_unix() || !at.front().is_loopback()) return {};
@@ -98,14 +213,8 @@ std::string AppWatch::find_life() const {
   return hex(ring::fingerprint32(boot + std::to_string(listener)), 8);
 }
 
-// Cancels a probe that is still in flight.
-void AppWatch::probe(Look look) {
-  probe_ = std::make_unique<AppProbe>(io_, timers_, host_.addresses(), settings_, look, token_,
-                                      [this](Probed probed) { on_probe(std::move(probed)); });
-}
-
 void AppWatch::on_probe(Probed probed) {
-  spent_ = std::move(probe_);
+  finished_ = std::move(probe_);
   if (host_.addresses().empty()) probed.why = host_.trouble();
   bool moved = false;
   if (probed.result == Probed::Result::passed) {
@@ -119,7 +228,7 @@ void AppWatch::on_probe(Probed probed) {
     note(before);
   else if (moved)
     changed_();
-  go_on();
+  advance();
 }
 
 void AppWatch::note(AppState before) {
@@ -129,36 +238,28 @@ void AppWatch::note(AppState before) {
     process_ = find_life();
     if (before != AppState::restarting) life_ = process_;
   }
-  // A draining member does not gossip that its app is down. Its sessions must end before the next app is up.
+  // Clearing life_ ends the app's sessions now, also on a draining member, which does not gossip `down`.
   if (state == AppState::down && !has_place()) life_.clear();
-  if (state != before) {
-    metrics_.control.app_changes.add();
-    switch (state) {
-      case AppState::up:
-        told_.clear();
-        obs::log(Level::info, "app_up", {{"app", settings_.address}});
-        break;
-      case AppState::restarting:
-        obs::log(Level::warn, "app_restarting",
-                 {{"app", settings_.address},
-                  {"cause", app().reason},
-                  {"grace_ms", std::int64_t{settings_.grace.count()}},
-                  {"meaning", "requests for its keys wait for it"}});
-        break;
-      case AppState::down:
-        obs::log(Level::warn, "app_down",
-                 {{"app", settings_.address},
-                  {"cause", app().reason},
-                  {"meaning", has_place() ? "its keys stay here all the same (app.health.required: false)"
-                                          : "its keys go to other members until it is back"}});
-        break;
-      case AppState::none:
-      case AppState::starting: break;
-    }
-  } else if (state != AppState::up && told_.size() < limits::app_causes_told &&
-             told_.insert(app().reason).second) {
+  if (state != before) metrics_.control.app_changes.add();
+  if (state != before && state == AppState::up) {
+    logged_causes_.clear();
+    obs::log(Level::info, "app_up", {{"app", settings().address}});
+  } else if (state != before && state == AppState::restarting) {
+    obs::log(Level::warn, "app_restarting",
+             {{"app", settings().address},
+              {"cause", app().reason},
+              {"grace_ms", std::int64_t{settings().grace.count()}},
+              {"meaning", "requests for its keys wait for it"}});
+  } else if (state != before && state == AppState::down) {
+    obs::log(Level::warn, "app_down",
+             {{"app", settings().address},
+              {"cause", app().reason},
+              {"meaning", has_place() ? "its keys stay here all the same (app.health.required: false)"
+                                      : "its keys go to other members until it is back"}});
+  } else if (state == before && state != AppState::up && logged_causes_.size() < limits::app_causes_told &&
+             logged_causes_.insert(app().reason).second) {
     obs::log(Level::warn, "app_not_up_yet",
-             {{"app", settings_.address},
+             {{"app", settings().address},
               {"cause", app().reason},
               {"remedy", "start the app at app.address; this member owns keys from then on"}});
   }

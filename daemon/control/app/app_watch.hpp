@@ -12,55 +12,66 @@
 #include "daemon/api/view.hpp"
 #include "daemon/config/config.hpp"
 #include "daemon/control/app/app_health.hpp"
-#include "daemon/control/app/app_probe.hpp"
 #include "daemon/net/host_watch.hpp"
 #include "daemon/net/timers.hpp"
 #include "daemon/obs/catalog.hpp"
+#include "daemon/security/tokens.hpp"
 
 namespace ringside::control {
+
+class AppProbe;
 
 class AppWatch {
  public:
   // `changed` is called when app(), addresses() or has_place() changes.
-  AppWatch(boost::asio::io_context&, config::AppSettings, obs::Metrics&, std::function<void()> changed);
+  AppWatch(boost::asio::io_context&, const config::AppSettings&, obs::Metrics&,
+           std::function<void()> changed);
+  ~AppWatch();
 
-  void start();
-  void move(config::AppSettings);  // switches to another app; an empty address: no app
-  void refused();                  // a request's connection was refused
-  void use_token(security::AppTokenPtr token) { token_ = std::move(token); }  // in probes; null: none
+  void start() { advance(); }
+  void move(const config::AppSettings&);  // switches to another app; an empty address: no app
+  void refused();                         // a request's connection was refused
+  void use_token(security::AppTokenPtr token) { token_ = std::move(token); }  // for probes; may be null
   [[nodiscard]] const security::AppTokenPtr& token() const { return token_; }
   [[nodiscard]] const api::AppView& app() const { return health_.app(); }
   // The app's addresses, starting with the last one that responded (api::View::app_at).
   [[nodiscard]] const std::vector<Address>& addresses() const { return host_.addresses(); }
-  [[nodiscard]] const config::AppSettings& settings() const { return settings_; }
+  [[nodiscard]] const config::AppSettings& settings() const { return health_.settings(); }
   [[nodiscard]] bool has_place() const { return health_.has_place(); }
   // An id that changes with each app restart that took longer than app.grace. It survives a restart of
-  // ringside. Empty: the app has lost its place, or is on another machine or in another network namespace.
+  // ringside. Empty: the app is down and out of the ring, or on another machine or network namespace.
   [[nodiscard]] const std::string& life() const { return life_; }
-  // An id that changes with each listening process. Empty: it is on another machine or in another network namespace.
+  // An id of the app's listening process. Empty: the app is on another machine or network namespace.
   [[nodiscard]] const std::string& process() const { return process_; }
 
  private:
-  void go_on();
+  void advance();
   [[nodiscard]] AppSigns signs() const;
-  void probe(Look);
   void on_probe(Probed);
   void note(api::AppState before);
   [[nodiscard]] std::string find_life() const;
 
   boost::asio::io_context& io_;
-  config::AppSettings settings_;
   security::AppTokenPtr token_;
   obs::Metrics& metrics_;
   std::function<void()> changed_;
-  net::Timers timers_;
-  net::Timer timer_;
-  net::HostWatch host_;
+  net::Timers timers_{io_};
+  net::Timer timer_{timers_, [this] { advance(); }};
+  net::HostWatch host_{io_, timers_, changed_};
   AppHealth health_;
   std::string life_, process_;
-  std::unique_ptr<AppProbe> probe_, spent_;  // spent_ keeps a probe alive during its own callback
-  AppHealth::Tally counted_;                 // already added to the metrics
-  std::set<std::string> told_;               // the logged reasons why the app is not up yet
+  std::unique_ptr<AppProbe> probe_, finished_;  // finished_ keeps a probe alive during its own callback
+  AppHealth::Tally counted_;                    // the probe results already added to the metrics
+  std::set<std::string> logged_causes_;         // the logged reasons why the app is not up yet
+};
+
+// Asks the app for what the adapter needs to know. Control thread.
+class AppObserver {
+ public:
+  virtual ~AppObserver() = default;
+  virtual void on_app() = 0;  // AppWatch::app() may have changed
+  [[nodiscard]] virtual std::shared_ptr<const api::AdapterView> view()
+      const = 0;  // null until the app has been up
 };
 
 }  // namespace ringside::control

@@ -6,36 +6,53 @@
 // joined);
 // - a peer that joins has connected to another one (while it knows nobody);
 // - this machine no longer has the address: a lease has ended, a container has changed its network;
-// - the other members cannot connect to it, and there is one at which some are connected.
+// - the other members cannot connect to the address, but some are connected to another local address.
 //
 // A configured address is never changed; if this machine loses it, that is logged. The check runs once a
 // second. Control thread.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <functional>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "daemon/base/address.hpp"
-#include "daemon/base/time.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/base/result.hpp"
+#include "daemon/net/timers.hpp"
 
 namespace ringside::control {
 
+// Chooses the advertised address: what peers dial, and the key of this node in every member list. This is the
+// initial choice; AddressKeeper changes it while the daemon runs.
+// `configured` is the option `advertise`; if it is empty, the listening address is used. A wildcard becomes
+// the kernel's source address towards the first literal seed, else towards the default route, else the first
+// non-loopback interface. The result is always ip:port, because a name and its address would be two different
+// members. The error is one sentence with the remedy.
+[[nodiscard]] Result<Address, std::string> advertised_address(const std::string& configured,
+                                                              const Address& listening,
+                                                              const std::vector<std::string>& seeds);
+
+// The addresses of this machine that are up and that others could dial, loopback ones too; without ports.
+[[nodiscard]] std::vector<std::string> own_hosts();
+// The kernel's source address for the first of these (ip:port) that has a route. Entries that are not IP
+// literals are skipped.
+[[nodiscard]] std::optional<std::string> host_towards(const std::vector<std::string>& addresses);
 class AddressKeeper {
  public:
   struct Network {
     std::function<std::vector<std::string>()> members;       // the others' ip:port, to find a route to them
-    std::function<std::vector<std::string>()> connected_at;  // hosts of this machine with connections to them
+    std::function<std::vector<std::string>()> connected_at;  // local IPs that members are connected to
     std::function<void(const std::string& address)> move;    // sets this node's new ip:port
     std::function<std::vector<std::string>()> own_hosts;     // control::own_hosts; replaced in tests
   };
-  // `chosen`: by ringside, and not configured.
+  // `now`: the current address. `chosen`: ringside chose it, so it may change; false: it was configured.
   AddressKeeper(boost::asio::io_context&, Address now, bool chosen, Network);
 
-  void start();
+  void start() { timer_.after(limits::own_address_time); }
   // Before this member has joined: the resolved seeds (ip:port, including this node's own).
   void on_seeds(const std::vector<std::string>& seeds);
   // A seed responded on a connection from this local address, or a peer connected to it.
@@ -44,7 +61,7 @@ class AddressKeeper {
   void on_judged(bool reachable);
 
  private:
-  void look();
+  void check();
   void try_next();
   void take(const std::string& host, std::string_view why);
   [[nodiscard]] bool is_better(const std::string& host) const;
@@ -52,12 +69,13 @@ class AddressKeeper {
   Address now_;
   bool chosen_;
   Network network_;
-  boost::asio::steady_timer timer_;
-  bool named_by_seeds_ = false;  // the seeds come from the operator, so they outrank connections
+  net::Timers timers_;
+  net::Timer timer_{timers_, [this] { check(); }};
+  bool named_by_seeds_ = false;  // the address is in join.seeds, so connections do not change it
   bool had_it_ = false;          // the address was one of this machine's
   bool unreachable_ = false;
   Instant moved_{};
-  std::set<std::string> tried_;  // since the others last reached this node
+  std::set<std::string> tried_;  // addresses tried since other members last reached this node
 };
 
 }  // namespace ringside::control

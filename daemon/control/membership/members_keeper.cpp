@@ -10,20 +10,50 @@
 #include <cstdio>
 #include <cstring>
 
+#include "daemon/base/address.hpp"
+#include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
 #include "daemon/net/whole_file.hpp"
 #include "daemon/obs/log.hpp"
+#include "proto/tchannel/checksum.hpp"
 
 namespace ringside::control {
 namespace {
 
 using obs::Level;
 
-constexpr const char* file_name = "/members";
-constexpr const char* aside_ending = ".set-aside";
+constexpr std::string_view first_line = "ringside members 1\n";
+constexpr std::string_view any_first_line = "ringside members ";
+constexpr std::string_view cluster_field = "cluster: ";
+constexpr std::string_view member_field = "member: ";
+constexpr std::string_view name_field = "name: ";
+constexpr std::string_view checksum_field = "checksum: ";
 
-std::string reason() {
-  return std::strerror(errno);
+std::string checksum_line(std::string_view text) {
+  return std::string(checksum_field) + hex(tchannel::crc32c(0, text), 8) + "\n";
+}
+
+// Parses the lines between the first line and the checksum, which has been verified.
+Result<MembersFile, std::string> read_fields(std::string_view lines) {
+  MembersFile file;
+  while (!lines.empty()) {
+    const std::string_view line = lines.substr(0, lines.find('\n'));
+    lines.remove_prefix(line.size() + 1);
+    if (line.starts_with(cluster_field)) file.cluster = line.substr(cluster_field.size());
+    if (line.starts_with(name_field) && !file.addresses.empty())
+      file.names[file.addresses.back()] = line.substr(name_field.size());
+    if (!line.starts_with(member_field)) continue;
+    const std::string_view address = line.substr(member_field.size());
+    const auto parsed = parse_address(address);
+    if (!parsed || parsed->is_unix() || parsed->port == 0)
+      return "names a member at " + quote(address) + ", which is no host:port";
+    if (file.addresses.size() >= limits::members)
+      return "names more than " + std::to_string(limits::members) + " members";
+    file.addresses.emplace_back(address);
+  }
+  if (file.cluster.empty()) return std::string("names no cluster");
+  return file;
 }
 
 // Reads at most one byte more than a valid file has. The error is an errno value.
@@ -32,31 +62,61 @@ Result<std::string, int> read_file(const std::string& path) {
   if (file < 0) return errno;
   std::string text(limits::members_file_bytes + 1, '\0');
   std::size_t size = 0;
-  while (size < text.size()) {
+  int error = 0;
+  while (size < text.size() && error == 0) {
     const ssize_t got = ::read(file, text.data() + size, text.size() - size);
-    if (got < 0 && errno == EINTR) continue;
-    if (got < 0) {
-      const int error = errno;
-      ::close(file);
-      return error;
-    }
     if (got == 0) break;
-    size += static_cast<std::size_t>(got);
+    if (got > 0) size += static_cast<std::size_t>(got);
+    if (got < 0 && errno != EINTR) error = errno;
   }
   ::close(file);
+  if (error != 0) return error;
   text.resize(size);
   return text;
 }
 
 }  // namespace
 
+std::string write_members_file(const MembersFile& file) {
+  std::string text(first_line);
+  text.append(cluster_field).append(file.cluster).append("\n");
+  for (const std::string& address : file.addresses) {
+    text.append(member_field).append(address).append("\n");
+    // A Ringpop node's name may be any text. A name with a newline would break the format and is omitted.
+    const auto name = file.names.find(address);
+    if (name != file.names.end() && name->second.find('\n') == std::string::npos)
+      text.append(name_field).append(name->second).append("\n");
+  }
+  text += checksum_line(text);
+  // Drops the names if the file exceeds the reader's size limit. The addresses alone always fit.
+  if (text.size() > limits::members_file_bytes && !file.names.empty())
+    return write_members_file({file.cluster, file.addresses});
+  return text;
+}
+
+Result<MembersFile, std::string> read_members_file(std::string_view text) {
+  if (text.size() > limits::members_file_bytes)
+    return "is larger than " + std::to_string(limits::members_file_bytes) + " bytes";
+  if (text.empty()) return std::string("is empty");
+  if (!text.starts_with(first_line)) {
+    if (first_line.starts_with(text)) return std::string("is cut short");
+    return text.starts_with(any_first_line) ? std::string("is of another version of ringside")
+                                            : std::string("is not a list of members");
+  }
+  if (text.back() != '\n') return std::string("is cut short");
+  const std::size_t last = text.rfind('\n', text.size() - 2) + 1;
+  const std::string_view before = text.substr(0, last);
+  if (!text.substr(last).starts_with(checksum_field)) return std::string("is cut short");
+  if (text.substr(last) != checksum_line(before)) return std::string("is damaged: its checksum is wrong");
+  return read_fields(before.substr(first_line.size()));
+}
+
 MembersKeeper::MembersKeeper(boost::asio::io_context& io, const std::string& folder, std::string cluster,
                              obs::ControlMetrics& metrics)
     : io_(io),
-      path_(folder.empty() ? folder : folder + file_name),
-      cluster_(std::move(cluster)),
+      path_(folder.empty() ? folder : folder + "/members"),
       metrics_(metrics),
-      timer_(io) {
+      current_{std::move(cluster), {}} {
   if (path_.empty()) return;
   disk_.emplace(1);
   read();
@@ -66,8 +126,8 @@ MembersKeeper::~MembersKeeper() {
   *alive_ = false;
   if (!disk_) return;
   disk_->join();
-  if (!dirty_) return;
-  const auto written = net::write_whole(path_, write_members_file({cluster_, addresses_, names_}));
+  if (!write_timer_.pending()) return;
+  const auto written = net::write_whole(path_, write_members_file(current_));
   if (!written) complain(written.error());
 }
 
@@ -75,74 +135,62 @@ void MembersKeeper::read() {
   const auto text = read_file(path_);
   if (!text) {
     if (text.error() == ENOENT) return;  // the first start
-    obs::log(Level::warn, "members_file_unreadable",
-             {{"file", path_},
-              {"cause", std::strerror(text.error())},
-              {"meaning", "this member joins by its seeds alone"},
-              {"remedy", "let this user read it, or remove it"}});
-    return;
+    return obs::log(Level::warn, "members_file_unreadable",
+                    {{"file", path_},
+                     {"cause", std::strerror(text.error())},
+                     {"meaning", "this member joins by its seeds alone"},
+                     {"remedy", "let this user read it, or remove it"}});
   }
   auto file = read_members_file(*text);
   if (!file) return set_aside(file.error());
-  if (file->cluster != cluster_)
-    return set_aside("is of the cluster '" + file->cluster + "', and this member is of '" + cluster_ + "'");
-  remembered_ = std::move(file->addresses);
-  addresses_ = remembered_;
-  names_ = remembered_names_ = std::move(file->names);
+  if (file->cluster != current_.cluster)
+    return set_aside("is of the cluster '" + file->cluster + "', and this member is of '" + current_.cluster +
+                     "'");
+  current_ = remembered_ = std::move(*file);
   obs::log(Level::info, "members_remembered",
-           {{"file", path_}, {"members", std::uint64_t{remembered_.size()}}});
+           {{"file", path_}, {"members", std::uint64_t{remembered().size()}}});
 }
 
 void MembersKeeper::set_aside(const std::string& cause) {
-  const std::string aside = path_ + aside_ending;
+  const std::string aside = path_ + ".set-aside";
   const bool moved = ::rename(path_.c_str(), aside.c_str()) == 0;
   obs::log(Level::warn, "members_file_set_aside",
            {{"file", path_},
             {"cause", "the file " + cause},
-            {"now", moved ? aside : "where it was: " + reason()},
+            {"now", moved ? aside : "where it was: " + std::string(std::strerror(errno))},
             {"meaning", "this member joins by its seeds alone, and makes a new file"}});
 }
 
 std::string MembersKeeper::remembered_name(const std::string& address) const {
-  const auto found = remembered_names_.find(address);
-  return found == remembered_names_.end() ? std::string() : found->second;
+  const auto found = remembered_.names.find(address);
+  return found == remembered_.names.end() ? std::string() : found->second;
 }
 
 bool MembersKeeper::remembers(std::string_view name, const std::string& address) const {
-  return std::ranges::any_of(remembered_names_,
+  return std::ranges::any_of(remembered_.names,
                              [&](const auto& each) { return each.first == address || each.second == name; });
 }
 
 void MembersKeeper::keep(std::vector<std::string> addresses, MemberNames names) {
-  if (!disk_ || addresses.empty() || (addresses == addresses_ && names == names_)) return;
-  names_ = std::move(names);
-  addresses_ = std::move(addresses);
-  if (!dirty_) write_after(limits::members_file_pause);
-}
-
-void MembersKeeper::write_after(Duration pause) {
-  dirty_ = true;
-  timer_.expires_after(pause);
-  timer_.async_wait([this](boost::system::error_code aborted) {
-    if (!aborted) write();
-  });
+  if (!disk_ || addresses.empty() || (addresses == current_.addresses && names == current_.names)) return;
+  current_.names = std::move(names);
+  current_.addresses = std::move(addresses);
+  if (!write_timer_.pending()) write_timer_.after(limits::members_file_pause);
 }
 
 void MembersKeeper::write() {
-  dirty_ = false;
-  boost::asio::post(
-      *disk_, [this, alive = alive_, text = write_members_file({cluster_, addresses_, names_})] {
-        const auto written = net::write_whole(path_, text);
-        boost::asio::post(io_, [this, alive, error = written ? std::string() : written.error()] {
-          if (*alive) on_written(error);
-        });
-      });
+  boost::asio::post(*disk_, [this, alive = alive_, text = write_members_file(current_)] {
+    const auto written = net::write_whole(path_, text);
+    boost::asio::post(io_, [this, alive, error = written ? std::string() : written.error()] {
+      if (*alive) on_written(error);
+    });
+  });
 }
 
 void MembersKeeper::on_written(const std::string& error) {
   (error.empty() ? metrics_.members_file_written : metrics_.members_file_failed).add();
   if (error != complaint_) complain(error);
-  if (!error.empty() && !dirty_) write_after(limits::members_file_retry);
+  if (!error.empty() && !write_timer_.pending()) write_timer_.after(limits::members_file_retry);
 }
 
 void MembersKeeper::complain(const std::string& error) {

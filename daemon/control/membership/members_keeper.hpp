@@ -5,18 +5,47 @@
 #pragma once
 
 #include <boost/asio/io_context.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <boost/asio/thread_pool.hpp>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
-#include "daemon/base/time.hpp"
-#include "daemon/control/membership/members_file.hpp"
+#include "daemon/base/result.hpp"
+#include "daemon/net/timers.hpp"
 #include "daemon/obs/catalog.hpp"
 
 namespace ringside::control {
+
+using MemberNames = std::map<std::string, std::string>;  // by address; members without a name are left out
+
+// The format of the file in node.data_dir that lists the members to contact after a restart. It holds the
+// addresses of all known members, including faulty ones, because after a power cut all others may be faulty.
+// It is never trusted as membership, so it contains neither status nor incarnation.
+//
+//   ringside members 1
+//   cluster: shop
+//   member: 10.0.0.1:7601
+//   member: 10.0.0.2:7601
+//   name: shop-b
+//   checksum: 72fe9003
+//
+// A name belongs to the member before it.
+// The checksum is CRC-32C of all lines before its own. Unknown fields from later releases are skipped. A
+// release that changes a field's meaning changes the number in the first line.
+struct MembersFile {
+  std::string cluster;                 // its name: printable, without spaces
+  std::vector<std::string> addresses;  // host:port
+  MemberNames names{};
+  friend bool operator==(const MembersFile&, const MembersFile&) = default;
+};
+
+[[nodiscard]] std::string write_members_file(const MembersFile&);  // returns the text; no file I/O
+// Parses the text. The error is a phrase that continues "the file", such as "is cut short".
+// Bounds: limits::members_file_bytes, limits::members.
+[[nodiscard]] Result<MembersFile, std::string> read_members_file(std::string_view text);
 
 class MembersKeeper {
  public:
@@ -24,12 +53,10 @@ class MembersKeeper {
   MembersKeeper(boost::asio::io_context&, const std::string& folder, std::string cluster,
                 obs::ControlMetrics&);
   ~MembersKeeper();  // writes pending changes first
-  MembersKeeper(const MembersKeeper&) = delete;
-  MembersKeeper& operator=(const MembersKeeper&) = delete;
 
   [[nodiscard]] bool keeps() const { return disk_.has_value(); }
-  // What the file held at the start.
-  [[nodiscard]] const std::vector<std::string>& remembered() const { return remembered_; }
+  // The members' addresses that the file held at startup.
+  [[nodiscard]] const std::vector<std::string>& remembered() const { return remembered_.addresses; }
   [[nodiscard]] std::string remembered_name(const std::string& address) const;  // empty: none
   // Whether the file held a member with this name, or one with this address.
   [[nodiscard]] bool remembers(std::string_view name, const std::string& address) const;
@@ -40,20 +67,18 @@ class MembersKeeper {
   void read();
   void set_aside(const std::string& cause);
   void write();
-  void write_after(Duration pause);
   void on_written(const std::string& error);
   void complain(const std::string& error);
 
   boost::asio::io_context& io_;
-  std::string path_, cluster_;
+  std::string path_;
   obs::ControlMetrics& metrics_;
-  std::vector<std::string> remembered_;
-  std::vector<std::string> addresses_;  // written or pending
-  MemberNames remembered_names_, names_;
-  bool dirty_ = false;     // a write is pending, and the timer runs
+  MembersFile remembered_;
+  MembersFile current_;    // the latest content, written or waiting to be written
   std::string complaint_;  // the last error, logged once
-  boost::asio::steady_timer timer_;
-  std::optional<boost::asio::thread_pool> disk_;  // one thread; none when nothing is kept
+  net::Timers timers_{io_};
+  net::Timer write_timer_{timers_, [this] { write(); }};  // runs while a write is pending
+  std::optional<boost::asio::thread_pool> disk_;          // one thread; none when nothing is kept
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -5,12 +5,16 @@
 #include "daemon/base/limits.hpp"
 
 namespace ringside::control {
+namespace {
+
 PeerKind kind_of(const net::TchannelIdentity& peer) noexcept {
   if (!peer.ringside_version.empty()) return PeerKind::ringside;
   if (peer.language == "go") return PeerKind::ringpop_go;
   if (peer.language == "node") return PeerKind::ringpop_node;
   return PeerKind::unknown;
 }
+
+}  // namespace
 
 bool PeerKinds::learn(const net::TchannelIdentity& peer) {
   if (peer.host_port.empty()) return false;  // a client, not a member

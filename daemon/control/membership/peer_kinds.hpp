@@ -15,8 +15,6 @@
 
 namespace ringside::control {
 
-[[nodiscard]] PeerKind kind_of(const net::TchannelIdentity&) noexcept;
-
 class PeerKinds {
  public:
   // Returns true if the table changed.
@@ -28,12 +26,12 @@ class PeerKinds {
   // Up to `max` members whose kind is unknown. Each is returned only once.
   std::vector<std::string> strangers(const std::vector<std::string>& members, std::size_t max);
   [[nodiscard]] bool full() const;
-  void keep_only(const std::vector<std::string>& members);  // sorted
+  void keep_only(const std::vector<std::string>& members);  // forgets all others; `members` is sorted
 
  private:
   struct Peer {
     PeerKind kind = PeerKind::unknown;
-    std::string version;  // of its ringside
+    std::string version;  // the peer's ringside version; empty: not a ringside
     friend bool operator==(const Peer&, const Peer&) = default;
   };
   std::map<std::string, Peer, std::less<>> kinds_;

@@ -9,12 +9,15 @@
 #include <boost/asio/io_context.hpp>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 
 #include "daemon/base/time.hpp"
 #include "daemon/net/listener.hpp"
+#include "daemon/net/stream.hpp"
+#include "daemon/net/timers.hpp"
 
 namespace ringside::control {
 
@@ -37,13 +40,10 @@ class PeerPort {
     tls,    // TLS is not configured here
   };
   struct Events {
-    std::function<bool(const std::string& remote)> allows{};  // whether it may connect; null: allows all
-    // The receiver owns fd. All but `tchannel` are for the workers.
-    std::function<void(int fd, std::string first_bytes, std::string remote)> tchannel;
-    std::function<void(int fd, std::string first_bytes, std::string remote)> http2;
-    std::function<void(int fd, std::string first_bytes)> calls{};
-    std::function<void(int fd, std::string first_bytes, std::string remote)> tls{};
-    std::function<void(TurnedAway, const std::string& remote)> turned_away{};
+    std::function<bool(const std::string& remote)> allows{};  // whether `remote` may connect; null: all may
+    // The receiver owns the descriptor. All protocols but `tchannel` are for the workers.
+    std::function<void(PeerProtocol, net::Stream::Released, std::string remote)> adopt;
+    std::function<void(TurnedAway, const std::string& remote)> turned_away = [](auto...) {};
   };
   // At most `undecided_max` connections wait for protocol detection, each for at most `silence`. At the
   // limit, the oldest is closed.
@@ -51,14 +51,22 @@ class PeerPort {
            Events);
   // Closes the undecided connections; no callback follows. Must not be called from a callback.
   ~PeerPort();
-  PeerPort(const PeerPort&) = delete;
-  PeerPort& operator=(const PeerPort&) = delete;
 
-  void take(bool plain, bool tls);  // initially only plain is accepted
+  void take(bool plain, bool tls);  // sets which connections are accepted; initially only plain ones
 
  private:
-  struct State;
-  std::unique_ptr<State> state_;
+  struct Undecided;
+  void accept(net::Socket, std::string remote);
+  void decide(Undecided&);
+  void drop(const Undecided&, TurnedAway);
+
+  std::size_t undecided_max_;
+  Duration silence_;
+  Events events_;
+  bool takes_plain_ = true, takes_tls_ = false;
+  net::Timers timers_;
+  std::map<std::uint64_t, std::unique_ptr<Undecided>> undecided_;  // the oldest first
+  std::uint64_t next_serial_ = 0;
   net::Acceptor acceptor_;
 };
 

@@ -4,7 +4,6 @@
 #include <span>
 #include <utility>
 
-#include "daemon/base/limits.hpp"
 #include "daemon/obs/log.hpp"
 
 namespace ringside::control {
@@ -15,13 +14,6 @@ constexpr std::string_view file_prefix = "file:";
 
 bool is_file(const std::string& seed) {
   return seed.starts_with(file_prefix);
-}
-
-std::vector<std::string> seed_files(const std::vector<std::string>& seeds) {
-  std::vector<std::string> paths;
-  for (const std::string& seed : seeds)
-    if (is_file(seed)) paths.push_back(seed.substr(file_prefix.size()));
-  return paths;
 }
 
 }  // namespace
@@ -36,17 +28,16 @@ SeedKeeper::SeedKeeper(boost::asio::io_context& io, std::vector<std::string> see
       self_(std::move(self)),
       refresh_(refresh),
       found_(std::move(found)),
-      resolver_(io, limits::seed_look_up_time, self_),
-      asked_resolver_(io, limits::seed_look_up_time, self_),
-      reload_resolver_(io, limits::seed_look_up_time, self_),
-      timer_(io),
       retry_(std::min(first_retry, refresh)) {
   std::erase(remembered_, self_);
   watch();
 }
 
 void SeedKeeper::watch() {
-  watch_.emplace(io_, seed_files(seeds_), [this] {
+  std::vector<std::string> paths;
+  for (const std::string& seed : seeds_)
+    if (is_file(seed)) paths.push_back(seed.substr(file_prefix.size()));
+  watch_.emplace(io_, std::move(paths), [this] {
     if (looked_up_) look_up();
   });
 }
@@ -60,15 +51,13 @@ void SeedKeeper::start() {
   found_({});
 }
 
-// Uses only a sample. After a full outage any member is as good as another, and a node whose peers are long
-// gone must not spend its startup contacting thousands.
+// Appends a random sample of the remembered members. After a full outage any member is as good as another,
+// and a node whose peers are long gone must not spend its startup contacting thousands.
 void SeedKeeper::add_remembered(std::vector<std::string>& addresses) {
   rng_.shuffle(std::span(remembered_));
-  std::vector<std::string> some(
-      remembered_.begin(), remembered_.begin() + static_cast<std::ptrdiff_t>(
-                                                     std::min(remembered_.size(), limits::remembered_seeds)));
-  std::ranges::sort(some);  // if all are used, the list is the same each time
-  addresses.insert(addresses.end(), some.begin(), some.end());
+  const auto some = std::span(remembered_).first(std::min(remembered_.size(), limits::remembered_seeds));
+  const auto added = addresses.insert(addresses.end(), some.begin(), some.end());
+  std::sort(added, addresses.end());  // if all are used, the list is the same each time
 }
 
 void SeedKeeper::look_up() {
@@ -76,17 +65,12 @@ void SeedKeeper::look_up() {
 }
 
 void SeedKeeper::on_resolved(const net::Resolved& resolved) {
-  complain(resolved);
+  log_failures(resolved);
   addresses_ = resolved.addresses;
   auto found = others(resolved);
   add_remembered(found);
-  // Only this node's address is a valid result (it is the first member). No address at all is retried sooner.
-  const Duration next =
-      resolved.addresses.empty() ? std::exchange(retry_, std::min(2 * retry_, refresh_)) : refresh_;
-  timer_.expires_after(next);
-  timer_.async_wait([this](boost::system::error_code aborted) {
-    if (!aborted) look_up();
-  });
+  // An empty result is retried sooner. This node's own address alone is fine: it is then the first member.
+  timer_.after(resolved.addresses.empty() ? std::exchange(retry_, std::min(2 * retry_, refresh_)) : refresh_);
   if (std::exchange(looked_up_, true) && found.empty()) return;
   found_(found);
 }
@@ -111,20 +95,21 @@ void SeedKeeper::set_self(std::string self) {
 }
 
 void SeedKeeper::ask(Found answer) {
-  askers_.push_back(std::move(answer));
-  if (!answering_) answer_askers();
+  waiting_.push_back(std::move(answer));
+  if (!answering_) answer_waiting();
 }
 
 // A concurrent call starts a new lookup afterwards: the one in progress may already have read the file.
-void SeedKeeper::answer_askers() {
+void SeedKeeper::answer_waiting() {
   answering_ = true;
-  asked_resolver_.resolve(seeds_, [this, askers = std::exchange(askers_, {})](const net::Resolved& resolved) {
-    complain(resolved);
-    const auto found = others(resolved);
-    for (const Found& asker : askers) asker(found);
-    answering_ = false;
-    if (!askers_.empty()) answer_askers();
-  });
+  asked_resolver_.resolve(seeds_,
+                          [this, callers = std::exchange(waiting_, {})](const net::Resolved& resolved) {
+                            log_failures(resolved);
+                            const auto found = others(resolved);
+                            for (const Found& caller : callers) caller(found);
+                            answering_ = false;
+                            if (!waiting_.empty()) answer_waiting();
+                          });
 }
 
 void SeedKeeper::reload(const std::string& file, std::function<void(const std::string& error)> done) {
@@ -144,7 +129,7 @@ void SeedKeeper::reload(const std::string& file, std::function<void(const std::s
   });
 }
 
-void SeedKeeper::complain(const net::Resolved& resolved) {
+void SeedKeeper::log_failures(const net::Resolved& resolved) {
   std::map<std::string, std::string> now;
   for (const auto& failure : resolved.failures) now.emplace(failure.seed, failure.cause);
   for (const auto& [seed, cause] : now) {

@@ -4,16 +4,17 @@
 #pragma once
 
 #include <boost/asio/io_context.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <functional>
 #include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "daemon/base/limits.hpp"
 #include "daemon/base/rng.hpp"
 #include "daemon/net/file_watch.hpp"
 #include "daemon/net/resolve.hpp"
+#include "daemon/net/timers.hpp"
 
 namespace ringside::control {
 
@@ -25,15 +26,16 @@ class SeedKeeper {
   SeedKeeper(boost::asio::io_context&, std::vector<std::string> seeds, std::vector<std::string> remembered,
              Rng rng, std::string self, Duration refresh, Found found);
 
-  // Calls `found` at once if there are no seeds, or with the remembered members, because DNS may be slow.
+  // Starts the lookups. DNS may be slow, so `found` first gets the remembered members, if there are any.
+  // Without seeds and remembered members, `found` is called at once with an empty list.
   void start();
   [[nodiscard]] bool looked_up() const { return looked_up_; }
   // The result of the last lookup: ip:port each, including this node's address.
   [[nodiscard]] const std::vector<std::string>& addresses() const { return addresses_; }
   [[nodiscard]] bool names(const std::string& address) const;
   [[nodiscard]] bool all_found() const { return complaints_.empty(); }  // every seed resolved in that lookup
-  [[nodiscard]] std::string last_failure() const;                       // of a failed seed; empty: none
-  void set_self(std::string self);                                      // this node's address has changed
+  [[nodiscard]] std::string last_failure() const;  // "seed: error" of a failed seed; empty: none
+  void set_self(std::string self);                 // this node's address has changed
   // Resolves the seeds now, outside the schedule: rereads files and resolves names again.
   void ask(Found answer);
   // Replaces the files among the seeds with this one. If it is unusable, or if no seed is a file, nothing
@@ -44,8 +46,8 @@ class SeedKeeper {
   void watch();
   void look_up();
   void on_resolved(const net::Resolved&);
-  void complain(const net::Resolved&);
-  void answer_askers();
+  void log_failures(const net::Resolved&);
+  void answer_waiting();
   [[nodiscard]] std::vector<std::string> others(const net::Resolved&) const;
   void add_remembered(std::vector<std::string>& addresses);
 
@@ -57,14 +59,15 @@ class SeedKeeper {
   Duration refresh_;
   Found found_;
   std::optional<net::FileWatch> watch_;
-  net::SeedResolver resolver_;
+  net::SeedResolver resolver_{io_, limits::seed_look_up_time, self_};
   // For ask(), so that it and the scheduled lookup do not cancel each other.
-  net::SeedResolver asked_resolver_;
-  net::SeedResolver reload_resolver_;
+  net::SeedResolver asked_resolver_{io_, limits::seed_look_up_time, self_};
+  net::SeedResolver reload_resolver_{io_, limits::seed_look_up_time, self_};
   bool reloading_ = false;
-  std::vector<Found> askers_;
+  std::vector<Found> waiting_;
   bool answering_ = false;
-  boost::asio::steady_timer timer_;
+  net::Timers timers_{io_};
+  net::Timer timer_{timers_, [this] { look_up(); }};
   Duration retry_;
   bool looked_up_ = false;
   std::vector<std::string> addresses_;

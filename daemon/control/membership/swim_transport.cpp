@@ -1,9 +1,11 @@
 #include "daemon/control/membership/swim_transport.hpp"
 
-#include <utility>
+#include <algorithm>
+#include <span>
 #include <variant>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/control/peer_calls.hpp"
 #include "daemon/obs/log.hpp"
 #include "proto/ringpop/codec.hpp"
 
@@ -19,22 +21,50 @@ std::string text_of(const wire::WireError& error) {
   return std::string(wire::describe(error.code)) + " at byte " + std::to_string(error.offset);
 }
 
-}  // namespace
-
-std::string rejection_body(const std::string& type, const std::string& message) {
-  return ringpop::encode(ringpop::Response(ringpop::Rejection{type, message}));
+bool is_its(const Speaker& speaker, const std::string& name) {
+  return std::ranges::find(speaker.names, name) != speaker.names.end();
 }
 
-SwimTransport::SwimTransport(IsForUs is_for_us, net::TchannelPeers& peers, obs::ControlMetrics& metrics,
-                             OnRequest on_request, OnResponse on_response, NameOf name_of,
-                             OnMisbehaved on_misbehaved)
-    : is_for_us_(std::move(is_for_us)),
-      peers_(peers),
-      metrics_(metrics),
-      on_request_(std::move(on_request)),
-      on_response_(std::move(on_response)),
-      name_of_(std::move(name_of)),
-      on_misbehaved_(std::move(on_misbehaved)) {}
+std::string not_its(const Speaker& speaker, std::string_view name) {
+  return "it speaks for " + std::string(name) + ", and its certificate is for " + speaker.names.front();
+}
+
+std::string by_records(const Speaker& speaker, std::span<const ringpop::Change> changes) {
+  for (const auto& change : changes) {
+    if (change.address != speaker.address) continue;
+    for (const auto& [key, name] : change.labels)
+      if (key == ringpop::identity_label && !is_its(speaker, name)) return not_its(speaker, name);
+  }
+  return {};
+}
+
+// The member records in a request or a response.
+std::span<const ringpop::Change> records_of(const auto& message) {
+  const auto of_body = [](const auto& body) -> std::span<const ringpop::Change> {
+    if constexpr (requires { body.changes; }) return body.changes;
+    if constexpr (requires { body.membership; }) return body.membership;
+    return {};
+  };
+  return std::visit(of_body, message);
+}
+
+}  // namespace
+
+std::string false_source(const Speaker& speaker, const ringpop::Request& request, const NameOf& name_of) {
+  if (speaker.names.empty()) return {};
+  const auto& source =
+      std::visit([](const auto& body) -> const std::string& { return body.source; }, request);
+  if (source != speaker.address)
+    return "it speaks for " + source + ", and says that it listens at " +
+           (speaker.address.empty() ? "no address" : speaker.address);
+  if (const auto name = name_of(source); !name.empty() && !is_its(speaker, name))
+    return not_its(speaker, name);
+  return by_records(speaker, records_of(request));
+}
+
+std::string false_source(const Speaker& speaker, const ringpop::Response& response) {
+  return speaker.names.empty() ? std::string() : by_records(speaker, records_of(response));
+}
 
 bool SwimTransport::serves(std::string_view endpoint) noexcept {
   return endpoint == ringpop::join_endpoint || endpoint == ringpop::ping_endpoint ||
@@ -44,19 +74,15 @@ bool SwimTransport::serves(std::string_view endpoint) noexcept {
 void SwimTransport::send(swim::Send&& send) {
   if (silent_)
     return peers_.fail_later([this, call = send.call](const net::CallResult& result) {
-      on_response_(call, make_error_code(result.error().code));
+      events_.response(call, make_error_code(result.error().code));
     });
   if (std::holds_alternative<ringpop::Ping>(send.body)) metrics_.pings_sent.add();
   if (std::holds_alternative<ringpop::PingReq>(send.body)) metrics_.ping_reqs_sent.add();
-  tchannel::CallRequest request;
-  request.service = ringpop::service;
-  request.headers = {{"as", "json"}, {"cn", std::string(ringpop::service)}};
-  if (!send.addressee.empty()) request.headers.emplace_back(addressee_header, send.addressee);
   const auto endpoint = ringpop::endpoint(send.body);
-  request.arg1 = endpoint;
-  request.arg2 = "{}";
-  request.arg3 = ringpop::encode(send.body);
-  // A ping response proves that the member is reachable at its address, where requests for it are sent.
+  auto request =
+      make_call(ringpop::service, endpoint, "json", ringpop::service, "{}", ringpop::encode(send.body));
+  if (!send.addressee.empty()) request.headers.emplace_back(addressee_header, send.addressee);
+  // A ping must prove that the member's address is reachable, so it uses a connection that this node dialled.
   const bool proves = std::holds_alternative<ringpop::Ping>(send.body);
   peers_.call(
       send.to, std::move(request), send.deadline,
@@ -71,22 +97,22 @@ void SwimTransport::on_answer(CallId call, const std::string& to, std::string_vi
   if (!result) {
     obs::log(obs::Level::debug, "call_failed",
              {{"peer", to}, {"endpoint", endpoint}, {"cause", result.error().message}});
-    return on_response_(call, make_error_code(result.error().code));
+    return events_.response(call, make_error_code(result.error().code));
   }
   std::size_t left_out = 0;
   auto response =
       ringpop::decode_response(endpoint, result->code != ok, result->arg3, decode_limits, &left_out);
   metrics_.refused_malformed.add(left_out);
-  if (response) {
-    const auto fault = false_source({to, peers_.peer_names(to)}, *response);
-    if (fault.empty()) return on_response_(call, std::move(*response));
-    on_misbehaved_(to, fault);
-    return on_response_(call, make_error_code(Errc::bad_message));
+  if (!response) {
+    metrics_.gossip_errors.add();
+    obs::log(obs::Level::warn, "bad_answer",
+             {{"peer", to}, {"endpoint", endpoint}, {"cause", text_of(response.error())}});
+  } else if (const auto fault = false_source({to, peers_.peer_names(to)}, *response); !fault.empty()) {
+    events_.misbehaved(to, fault);
+  } else {
+    return events_.response(call, std::move(*response));
   }
-  metrics_.gossip_errors.add();
-  obs::log(obs::Level::warn, "bad_answer",
-           {{"peer", to}, {"endpoint", endpoint}, {"cause", text_of(response.error())}});
-  on_response_(call, make_error_code(Errc::bad_message));
+  events_.response(call, make_error_code(Errc::bad_message));
 }
 
 void SwimTransport::receive(net::IncomingCall&& call) {
@@ -98,25 +124,24 @@ void SwimTransport::receive(net::IncomingCall&& call) {
     metrics_.gossip_errors.add();
     obs::log(obs::Level::debug, "bad_request",
              {{"endpoint", call.request.arg1}, {"cause", text_of(request.error())}});
-    return call.responder.answer(
-        application_error,
-        rejection_body("ringside.bad-request", "cannot read the body: " + text_of(request.error())));
+    return reject(call.responder, "ringside.bad-request",
+                  "cannot read the body: " + text_of(request.error()));
   }
-  if (const auto fault = false_source({call.peer, call.peer_names}, *request, name_of_); !fault.empty()) {
-    on_misbehaved_(call.peer, fault);
-    return call.responder.answer(application_error, rejection_body("ringside.not-its-name", fault));
+  if (const auto fault = false_source({call.peer, call.peer_names}, *request, events_.name_of);
+      !fault.empty()) {
+    events_.misbehaved(call.peer, fault);
+    return reject(call.responder, "ringside.not-its-name", fault);
   }
   if (std::holds_alternative<ringpop::Join>(*request)) metrics_.joins_received.add();
   if (std::holds_alternative<ringpop::Ping>(*request)) metrics_.pings_received.add();
   if (std::holds_alternative<ringpop::PingReq>(*request)) metrics_.ping_reqs_received.add();
   if (const auto addressee = tchannel::find(call.request.headers, addressee_header);
       !addressee.empty() &&
-      !is_for_us_(addressee, call.peer, std::holds_alternative<ringpop::Join>(*request)))
-    return call.responder.answer(application_error, rejection_body(std::string(swim::other_member_rejection),
-                                                                   "another member has this address now"));
+      !events_.is_for_us(addressee, call.peer, std::holds_alternative<ringpop::Join>(*request)))
+    return reject(call.responder, swim::other_member_rejection, "another member has this address now");
   const ReplyId id{next_reply_++};
   waiting_.emplace(id, std::move(call.responder));
-  on_request_(id, *request);
+  events_.request(id, *request);
 }
 
 void SwimTransport::reply(swim::Reply&& reply) {

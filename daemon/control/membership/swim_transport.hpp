@@ -1,15 +1,15 @@
 // Translates between the SWIM core's values and TChannel calls. A Send becomes a call to service `ringpop`,
 // and its result a Response. An incoming call becomes a Request, and its Reply the result. Malformed bodies
-// are rejected here with a reason, as are messages in another member's name (gossip_source.hpp). Control
-// thread.
+// are rejected here with a reason, as are messages in another member's name. Control thread.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <string>
+#include <utility>
+#include <vector>
 
-#include "daemon/control/membership/gossip_source.hpp"
 #include "daemon/net/tchannel_peers.hpp"
 #include "daemon/obs/catalog.hpp"
 #include "daemon/swim/node.hpp"
@@ -17,41 +17,52 @@
 
 namespace ringside::control {
 
+// The peer at the other end of a connection.
+struct Speaker {
+  std::string address;             // its listen address, as announced or as dialled
+  std::vector<std::string> names;  // the names in its certificate; empty: no certificate, nothing is checked
+};
+// The name of the member at an address; empty: unknown.
+using NameOf = std::function<std::string(const std::string& address)>;
+
+// With certificates, a member may speak only for itself: its gossip about itself must match its certificate.
+// Its gossip about other members is trusted, as SWIM requires.
+// Why the message cannot come from the speaker, in one sentence; empty: it is valid. A request must have the
+// speaker as its source and match its certificate. A response must not give it another member's name.
+[[nodiscard]] std::string false_source(const Speaker&, const ringpop::Request&, const NameOf&);
+[[nodiscard]] std::string false_source(const Speaker&, const ringpop::Response&);
+
 class SwimTransport {
  public:
-  using OnResponse = std::function<void(CallId, Result<ringpop::Response>)>;
-  using OnRequest = std::function<void(ReplyId, const ringpop::Request&)>;
-  using OnMisbehaved = std::function<void(const std::string& peer, const std::string& what)>;
-  // Whether this member accepts a call from the address `caller` that is meant for the name `addressee`.
-  using IsForUs = std::function<bool(std::string_view addressee, const std::string& caller, bool is_join)>;
-  SwimTransport(IsForUs, net::TchannelPeers&, obs::ControlMetrics&, OnRequest, OnResponse, NameOf,
-                OnMisbehaved);
+  struct Events {
+    // Whether this member accepts a call from the address `caller` that is meant for the name `addressee`.
+    std::function<bool(std::string_view addressee, const std::string& caller, bool is_join)> is_for_us;
+    std::function<void(ReplyId, const ringpop::Request&)> request;
+    std::function<void(CallId, Result<ringpop::Response>)> response;
+    NameOf name_of;
+    std::function<void(const std::string& peer, const std::string& what)> misbehaved;  // counts the error
+  };
+  SwimTransport(net::TchannelPeers& peers, obs::ControlMetrics& metrics, Events events)
+      : peers_(peers), metrics_(metrics), events_(std::move(events)) {}
 
   // While silent, every call fails without being sent. Used while another process has this node's address.
   void set_silent(bool silent) { silent_ = silent; }
   void send(swim::Send&&);
   void reply(swim::Reply&&);
-  // A call to one of Ringpop's protocol endpoints.
+  // Handles an incoming join, ping or ping-req.
   void receive(net::IncomingCall&&);
   [[nodiscard]] static bool serves(std::string_view endpoint) noexcept;
 
  private:
   void on_answer(CallId, const std::string& to, std::string_view endpoint, net::CallResult);
 
-  IsForUs is_for_us_;
   net::TchannelPeers& peers_;
   obs::ControlMetrics& metrics_;
-  OnRequest on_request_;
-  OnResponse on_response_;
-  NameOf name_of_;
-  OnMisbehaved on_misbehaved_;  // counts the error
+  Events events_;
   bool silent_ = false;
   std::uint64_t next_reply_ = 1;
-  std::map<ReplyId, net::CallResponder>
-      waiting_;  // bounded by the links' own tables: the core answers every request
+  // Calls that await the core's reply. The core always replies, so the connections' limits bound this map.
+  std::map<ReplyId, net::CallResponder> waiting_;
 };
-
-// {"type":"...","message":"..."}: the body of a Ringpop response with code 1 (spec B).
-[[nodiscard]] std::string rejection_body(const std::string& type, const std::string& message);
 
 }  // namespace ringside::control

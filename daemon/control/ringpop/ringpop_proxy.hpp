@@ -6,6 +6,7 @@
 #include <boost/asio/io_context.hpp>
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "daemon/api/view.hpp"
 #include "daemon/config/config.hpp"
@@ -18,18 +19,24 @@ namespace ringside::control {
 class RingpopProxy {
  public:
   // `serve` passes a validated request to a worker.
-  RingpopProxy(boost::asio::io_context&, net::TchannelPeers&, const config::Config&, obs::ControlMetrics&,
-               std::function<void(net::ProxiedRequest)> serve);
-  ~RingpopProxy();  // later responses are dropped
-  RingpopProxy(const RingpopProxy&) = delete;
-  RingpopProxy& operator=(const RingpopProxy&) = delete;
+  RingpopProxy(boost::asio::io_context& io, net::TchannelPeers& peers, const config::Config& config,
+               obs::ControlMetrics& metrics, std::function<void(net::ProxiedRequest)> serve)
+      : io_(io), peers_(peers), config_(config), metrics_(metrics), serve_(std::move(serve)) {}
 
   void receive(net::IncomingCall&&, const api::View&);
   void send(net::ProxyCall&&);
 
  private:
-  struct State;
-  std::shared_ptr<State> state_;
+  [[nodiscard]] std::optional<net::ProxyAnswer> refuse(const ringpop::ProxyRequest&, const api::View&);
+
+  boost::asio::io_context& io_;
+  net::TchannelPeers& peers_;
+  const config::Config& config_;
+  obs::ControlMetrics& metrics_;
+  std::function<void(net::ProxiedRequest)> serve_;
+  std::size_t in_flight_ = 0;
+  std::size_t held_bytes_ = 0;                              // body bytes of the requests in flight
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>();  // responses after the destructor are dropped
 };
 
 }  // namespace ringside::control

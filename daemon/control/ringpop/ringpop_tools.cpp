@@ -6,7 +6,8 @@
 #include <fstream>
 #include <utility>
 
-#include "daemon/control/control_plane_state.hpp"
+#include "daemon/control/control_plane.hpp"
+#include "daemon/control/peer_calls.hpp"
 
 namespace ringside::control {
 namespace {
@@ -20,6 +21,18 @@ std::uint64_t rss_bytes() {
   std::uint64_t resident = 0;
   statm >> total >> resident;
   return resident * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+}
+
+void send_trace(net::TchannelPeers& peers, const api::TraceSink& sink, const std::string& report) {
+  if (sink.kind == api::TraceSink::Kind::log)
+    return obs::log(sink.level, "trace", {{"message", sink.message}, {"report", report}});
+  // Not retried: the next change supersedes this report.
+  const auto done = [address = sink.address](const net::CallResult& result) {
+    if (!result)
+      obs::log(obs::Level::debug, "trace_failed", {{"peer", address}, {"cause", result.error().message}});
+  };
+  peers.call(sink.address, make_call(sink.service, sink.endpoint, "raw", "ringpop", "", report),
+             Clock::now() + limits::trace_call_time, done);
 }
 
 }  // namespace
@@ -95,24 +108,20 @@ api::RingpopStats RingpopTools::stats() const {
 }
 
 RingpopAnswer RingpopTools::set_gossip(bool on) {
-  plane_.step([&](swim::Node& node, Now time, swim::Outbox&) {
-    if (on)
-      node.start_gossip(time);
-    else
-      node.stop_gossip();
+  plane_.step([on](swim::Node& node, Now time, swim::Outbox&) {
+    if (on) return node.start_gossip(time);
+    node.stop_gossip();
   });
   obs::log(obs::Level::info, on ? "gossip_started" : "gossip_stopped", {{"by", "admin"}});
   return api::done("ok");
 }
 
 void RingpopTools::tick(const Answer& answer) {
-  plane_.step([&](swim::Node& node, Now time, swim::Outbox& out) {
-    const auto done = [&node, answer](const swim::Done& period) {
-      answer(period.error.empty() ? api::ticked(node.checksum())
-                                  : api::refused("ringpop.not-ready", period.error));
-    };
-    node.tick(time, plane_.ticket(done), out);
-  });
+  const auto done = [this, answer](const swim::Done& period) {
+    answer(period.error.empty() ? api::ticked(plane_.node->checksum())
+                                : api::refused("ringpop.not-ready", period.error));
+  };
+  plane_.step(&swim::Node::tick, plane_.ticket(done));
 }
 
 RingpopAnswer RingpopTools::join() {
@@ -121,10 +130,10 @@ RingpopAnswer RingpopTools::join() {
         "ringside.no-app",
         "this node has no app and so no place in the ring; set app.address or ring.without_app");
   if (plane_.drain.active())
-    return api::refused("ringside.draining",
-                        "this node is being drained; `ringside drain --cancel` brings it "
-                        "back, unless it is leaving");
-  plane_.step([](swim::Node& node, Now time, swim::Outbox& out) { node.rejoin(time, out); });
+    return api::refused(
+        "ringside.draining",
+        "this node is being drained; `ringside drain --cancel` brings it back, unless it is leaving");
+  plane_.step(&swim::Node::rejoin);
   obs::log(obs::Level::info, "rejoined", {{"by", "admin"}});
   return api::done("rejoined");
 }
@@ -132,7 +141,7 @@ RingpopAnswer RingpopTools::join() {
 RingpopAnswer RingpopTools::leave() {
   if (plane_.node->left() || !plane_.has_place())
     return api::refused("ringpop.invalid-leave.redundant", "this node has left already");
-  plane_.step([](swim::Node& node, Now time, swim::Outbox& out) { node.leave(time, out); });
+  plane_.step(&swim::Node::leave);
   obs::log(obs::Level::info, "left", {{"by", "admin"}});
   return api::done("ok");
 }
@@ -170,7 +179,7 @@ RingpopAnswer RingpopTools::add_trace(std::string_view body) {
   const WallTime time = now().wall;
   const auto order = api::read_trace_order(body, time);
   if (!order) return api::refused("ringpop.invalid-option", order.error());
-  if (!plane_.tracer->store().add(time, *order))
+  if (!traces_.add(time, *order))
     return api::refused("ringside.too-many-traces",
                         "there are as many traces as this node takes; remove one");
   return api::done("ok");
@@ -179,8 +188,15 @@ RingpopAnswer RingpopTools::add_trace(std::string_view body) {
 RingpopAnswer RingpopTools::remove_trace(std::string_view body) {
   const auto sink = api::read_trace_sink(body);
   if (!sink) return api::refused("ringpop.invalid-option", sink.error());
-  plane_.tracer->store().remove(*sink);
+  traces_.remove(*sink);
   return api::done("ok");
+}
+
+void RingpopTools::on_view(WallTime now, const api::View& view) {
+  if (std::exchange(checksum_, view.membership_checksum) == view.membership_checksum || traces_.empty())
+    return;
+  const auto report = api::trace_report(view.address, now, checksum_, view);
+  for (const auto& order : traces_.current(now)) send_trace(*plane_.peers, order.sink, report);
 }
 
 }  // namespace ringside::control

@@ -1,25 +1,55 @@
-// Serves the TChannel queries and executes the commands of Ringpop's tools (api/ringpop/ringpop_admin.hpp,
-// api/ringpop/ringpop_command.hpp). Control thread.
+// Serves the TChannel queries and executes the commands of Ringpop's tools (api/ringpop/ringpop_admin.hpp).
+// Control thread.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <vector>
 
-#include "daemon/api/ringpop/ringpop_command.hpp"
-#include "daemon/api/ringpop/ringpop_settings.hpp"
-#include "daemon/control/control_plane.hpp"
+#include "daemon/api/ringpop/ringpop_admin.hpp"
+#include "daemon/api/ringpop/ringpop_trace.hpp"
+#include "daemon/base/limits.hpp"
 #include "daemon/net/incoming_call.hpp"
 #include "daemon/obs/log.hpp"
 
 namespace ringside::control {
 
+class ControlPlane;
+
+// The subscribers to membership checksum changes (spec B.4): a few sinks, each with an expiry. Pure.
+class TraceStore {
+ public:
+  // Returns false if the store is full. An existing sink is renewed.
+  [[nodiscard]] bool add(WallTime now, const api::TraceOrder& order) {
+    remove(order.sink);
+    if (current(now).size() >= limits::traces) return false;
+    if (order.until > now) orders_.push_back(order);
+    return true;
+  }
+  void remove(const api::TraceSink& sink) {
+    std::erase_if(orders_, [&](const api::TraceOrder& order) { return order.sink.same_as(sink); });
+  }
+  // Removes the expired orders and returns the others.
+  [[nodiscard]] const std::vector<api::TraceOrder>& current(WallTime now) {
+    std::erase_if(orders_, [&](const api::TraceOrder& order) { return order.until <= now; });
+    return orders_;
+  }
+  [[nodiscard]] bool empty() const { return orders_.empty(); }
+
+ private:
+  std::vector<api::TraceOrder> orders_;
+};
+
 class RingpopTools {
  public:
-  explicit RingpopTools(ControlPlane::State& plane) : plane_(plane) {}
+  explicit RingpopTools(ControlPlane& plane) : plane_(plane) {}
 
   // Returns false, without responding, if the endpoint is not one of the tools'.
   [[nodiscard]] bool serve(const net::IncomingCall&);
+  // Reports a new membership checksum to the sinks of traces, as a log line or a fire-and-forget call. Call
+  // it with each new view.
+  void on_view(WallTime now, const api::View&);
 
  private:
   using Answer = std::function<void(const api::RingpopAnswer&)>;
@@ -35,9 +65,11 @@ class RingpopTools {
   [[nodiscard]] api::RingpopAnswer add_trace(std::string_view body);
   [[nodiscard]] api::RingpopAnswer remove_trace(std::string_view body);
 
-  ControlPlane::State& plane_;
+  ControlPlane& plane_;
   std::optional<obs::Level> quiet_level_;  // the log level before debugSet; nullopt: debugSet is off
   std::int64_t test_key_ = api::test_key_default;
+  TraceStore traces_;
+  std::uint32_t checksum_ = 0;  // of the previous view
 };
 
 }  // namespace ringside::control

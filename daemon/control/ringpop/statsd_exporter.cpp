@@ -1,10 +1,8 @@
 #include "daemon/control/ringpop/statsd_exporter.hpp"
 
 #include <algorithm>
-#include <array>
 #include <iterator>
 #include <utility>
-#include <variant>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/net/clock.hpp"
@@ -13,42 +11,26 @@
 namespace ringside::control {
 namespace {
 
-using obs::ControlMetrics;
 using obs::RingpopStat;
 using obs::WorkerMetrics;
 
 constexpr Duration tick = std::chrono::seconds(1);
-constexpr int ticks_between_checksums = 5;                     // as in both Ringpops
-constexpr Duration looked_up_again = std::chrono::minutes(1);  // a usual lifetime of a service's record
+constexpr int ticks_between_checksums = 5;                     // as in ringpop-go and ringpop-node
+constexpr Duration looked_up_again = std::chrono::minutes(1);  // a typical TTL of a DNS record
 constexpr Duration look_up_retry = std::chrono::seconds(5);
 
 // Statistics that reuse a counter of the metric catalog.
-struct CountedStat {
-  std::variant<obs::Counter WorkerMetrics::*, obs::Counter ControlMetrics::*> counter;
+struct WorkerStat {
+  obs::Counter WorkerMetrics::* counter;
   RingpopStat stat;
 };
-constexpr std::array counted_stats{
-    CountedStat{&WorkerMetrics::requests_forwarded, RingpopStat::request_proxy_egress},
-    CountedStat{&WorkerMetrics::requests_received, RingpopStat::request_proxy_ingress},
-    CountedStat{&WorkerMetrics::retries, RingpopStat::request_proxy_retry_attempted},
-    CountedStat{&WorkerMetrics::reroutes, RingpopStat::request_proxy_retry_reroute_remote},
-    CountedStat{&WorkerMetrics::proxy_send_success, RingpopStat::request_proxy_send_success},
-    CountedStat{&WorkerMetrics::proxy_send_error, RingpopStat::request_proxy_send_error},
-    CountedStat{&ControlMetrics::proxy_checksums_differ, RingpopStat::request_proxy_checksums_differ},
-    CountedStat{&ControlMetrics::proxy_keys_differ, RingpopStat::request_proxy_keys_differ},
-    CountedStat{&ControlMetrics::proxy_refused, RingpopStat::request_proxy_refused_inflight},
-};
-
-struct Read {
-  const obs::Metrics& metrics;
-  std::uint64_t operator()(obs::Counter WorkerMetrics::* counter) const {
-    std::uint64_t sum = 0;
-    for (const auto& worker : metrics.workers) sum += ((*worker).*counter).value();
-    return sum;
-  }
-  std::uint64_t operator()(obs::Counter ControlMetrics::* counter) const {
-    return (metrics.control.*counter).value();
-  }
+constexpr WorkerStat worker_stats[] = {
+    {&WorkerMetrics::requests_forwarded, "requestProxy.egress"},
+    {&WorkerMetrics::requests_received, "requestProxy.ingress"},
+    {&WorkerMetrics::retries, "requestProxy.retry.attempted"},
+    {&WorkerMetrics::reroutes, "requestProxy.retry.reroute.remote"},
+    {&WorkerMetrics::proxy_send_success, "requestProxy.send.success"},
+    {&WorkerMetrics::proxy_send_error, "requestProxy.send.error"},
 };
 
 std::int64_t missing_in(const ring::Snapshot& ring, std::span<const ring::Server> servers) {
@@ -59,10 +41,6 @@ std::int64_t missing_in(const ring::Snapshot& ring, std::span<const ring::Server
 
 }  // namespace
 
-bool StatsdExporter::wanted(const config::Config& config) {
-  return !config.observability.statsd.address.empty() || !config.observability.statsd.file.empty();
-}
-
 StatsdExporter::StatsdExporter(boost::asio::io_context& io, const config::Config& config,
                                const std::string& self, obs::Metrics& metrics)
     : config_(config),
@@ -70,20 +48,14 @@ StatsdExporter::StatsdExporter(boost::asio::io_context& io, const config::Config
       prefix_(config.observability.statsd.prefix.empty() ? obs::ringpop_prefix(self)
                                                          : config.observability.statsd.prefix),
       resolver_(io, limits::statsd_look_up_time),
-      timers_(io),
-      look_up_timer_(timers_, [this] { look_up(); }),
-      second_timer_(timers_, [this] { on_second(); }),
-      counted_(counted_stats.size()) {}
+      timers_(io) {}
 
 Result<void, std::string> StatsdExporter::open() {
   const auto& statsd = config_.observability.statsd;
   second_timer_.after(tick);
-  if (statsd.file.empty()) {
+  if (statsd.file.empty())
     look_up();
-    return {};
-  }
-  auto opened = sink_.write_to_file(statsd.file);
-  if (!opened)
+  else if (const auto opened = sink_.write_to_file(statsd.file); !opened)
     return "cannot write " + statsd.file + " (observability.statsd.file): " + opened.error() +
            "; choose a file that this user may write";
   return {};
@@ -129,54 +101,53 @@ void StatsdExporter::send(std::string_view datagram) {
 }
 
 void StatsdExporter::on_lookup(Duration took) {
-  add({RingpopStat::lookup, std::chrono::duration_cast<std::chrono::microseconds>(took).count()});
+  add({"lookup", std::chrono::duration_cast<std::chrono::microseconds>(took).count()});
 }
 
 void StatsdExporter::on_step(const swim::Outbox& outbox, std::uint32_t membership_checksum) {
   for (const auto& value : obs::ringpop_stats(outbox)) add(value);
   if (std::exchange(checksum_, membership_checksum) == membership_checksum) return;
-  add({RingpopStat::membership_checksum_computed});
-  add({RingpopStat::checksum, membership_checksum});
-  add({RingpopStat::membership_checksum, membership_checksum});
+  add({"membership.checksum-computed"});
+  add({"checksum", membership_checksum});
+  add({"membership.checksum", membership_checksum});
 }
 
 void StatsdExporter::on_ring(const ring::SnapshotPtr& ring) {
   const auto before = std::exchange(ring_, ring);
   if (before == ring) return;
-  const std::span<const ring::Server> none;
   const std::int64_t added = before ? missing_in(*before, ring->servers()) : std::ssize(ring->servers());
-  const std::int64_t removed = missing_in(*ring, before ? before->servers() : none);
-  add({RingpopStat::ring_changed});
-  if (added > 0) add({RingpopStat::ring_server_added, added});
-  if (removed > 0) add({RingpopStat::ring_server_removed, removed});
+  const std::int64_t removed = before ? missing_in(*ring, before->servers()) : 0;
+  add({"ring.changed"});
+  if (added > 0) add({"ring.server-added", added});
+  if (removed > 0) add({"ring.server-removed", removed});
   replica_checksum_ = ring->replica_checksum();
-  add({RingpopStat::ring_checksum_computed});
-  add({RingpopStat::ring_checksum, ring->checksum()});
-  add({RingpopStat::ring_checksums_replica, replica_checksum_});
+  add({"ring.checksum-computed"});
+  add({"ring.checksum", ring->checksum()});
+  add({"ring.checksums.replica", replica_checksum_});
 }
 
 void StatsdExporter::on_second() {
   second_timer_.after(tick);
-  read_counters();
-  if (++seconds_ % ticks_between_checksums == 0) repeat_checksums();
-}
-
-void StatsdExporter::repeat_checksums() {
-  if (checksum_) add({RingpopStat::membership_checksum_periodic, *checksum_});
-  if (!ring_) return;
-  add({RingpopStat::ring_checksum_periodic, ring_->checksum()});
-  add({RingpopStat::ring_checksums_periodic_replica, replica_checksum_});
-}
-
-void StatsdExporter::read_counters() {
-  for (std::size_t i = 0; i < counted_stats.size(); ++i) {
-    const std::uint64_t sum = std::visit(Read{metrics_}, counted_stats[i].counter);
-    const auto news = static_cast<std::int64_t>(sum - std::exchange(counted_[i], sum));
-    if (news > 0) add({counted_stats[i].stat, news});
+  const auto add_increase = [this](RingpopStat stat, std::uint64_t total) {
+    const auto increase = static_cast<std::int64_t>(total - std::exchange(counted_[stat.name], total));
+    if (increase > 0) add({stat, increase});
+  };
+  for (const auto& [counter, stat] : worker_stats) {
+    std::uint64_t sum = 0;
+    for (const auto& worker : metrics_.workers) sum += ((*worker).*counter).value();
+    add_increase(stat, sum);
   }
+  add_increase("requestProxy.checksumsDiffer", metrics_.control.proxy_checksums_differ.value());
+  add_increase("requestProxy.keysDiffer", metrics_.control.proxy_keys_differ.value());
+  add_increase("requestProxy.refused.inflight", metrics_.control.proxy_refused.value());
   std::int64_t in_flight = 0;
   for (const auto& worker : metrics_.workers) in_flight += worker->in_flight.value();
-  add({RingpopStat::request_proxy_inflight, in_flight});
+  add({"requestProxy.inflight", in_flight});
+  if (++seconds_ % ticks_between_checksums != 0) return;
+  if (checksum_) add({"membership.checksum-periodic", *checksum_});
+  if (!ring_) return;
+  add({"ring.checksum-periodic", ring_->checksum()});
+  add({"ring.checksums-periodic.replica", replica_checksum_});
 }
 
 }  // namespace ringside::control

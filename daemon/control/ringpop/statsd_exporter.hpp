@@ -4,6 +4,7 @@
 #pragma once
 
 #include <boost/asio/io_context.hpp>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -20,8 +21,6 @@ namespace ringside::control {
 
 class StatsdExporter {
  public:
-  // Whether the options enable StatsD.
-  [[nodiscard]] static bool wanted(const config::Config&);
   StatsdExporter(boost::asio::io_context&, const config::Config&, const std::string& self, obs::Metrics&);
 
   // The error is one sentence. An unresolvable server name is not an error: the lookup is retried.
@@ -38,8 +37,6 @@ class StatsdExporter {
   void look_up();
   void on_found(const net::Resolved&);
   void on_second();
-  void repeat_checksums();
-  void read_counters();
 
   const config::Config& config_;
   obs::Metrics& metrics_;
@@ -47,16 +44,16 @@ class StatsdExporter {
   obs::StatsdSink sink_;
   net::SeedResolver resolver_;
   net::Timers timers_;
-  net::Timer look_up_timer_;
-  net::Timer second_timer_;
-  std::string server_;              // its address, once resolved
-  std::vector<std::string> early_;  // datagrams queued until then, mainly about joining
-  std::string complaint_;           // the last logged error about its name
+  net::Timer look_up_timer_{timers_, [this] { look_up(); }};
+  net::Timer second_timer_{timers_, [this] { on_second(); }};
+  std::string server_;              // the StatsD server's address; empty: not resolved yet
+  std::vector<std::string> early_;  // datagrams queued until server_ is resolved, mainly about joining
+  std::string complaint_;           // the last logged error about reaching the server
   int seconds_ = 0;
   std::optional<std::uint32_t> checksum_;
   ring::SnapshotPtr ring_;
   std::uint32_t replica_checksum_ = 0;
-  std::vector<std::uint64_t> counted_;  // counter values at the last read
+  std::map<std::string_view, std::uint64_t> counted_;  // counter values at the last read
 };
 
 }  // namespace ringside::control

@@ -1,13 +1,14 @@
 #include "daemon/worker/downstream/api_request.hpp"
 
-#include "daemon/base/limits.hpp"
+#include <boost/asio/post.hpp>
+#include <utility>
+
+#include "daemon/api/stats.hpp"
 #include "daemon/net/clock.hpp"
-#include "daemon/obs/log_tap.hpp"
-#include "daemon/worker/downstream/watch.hpp"
-#include "daemon/worker/held_keys.hpp"
-#include "daemon/worker/request/http_exchange.hpp"
+#include "daemon/worker/state/placement.hpp"
 
 namespace ringside::worker {
+
 bool ApiRequest::begin(const http::RequestHead& head, const Client& client) {
   client_ = &client;
   method_ = head.method;
@@ -31,9 +32,8 @@ api::Response ApiRequest::answer(const Context& context, const Since& since) con
   const api::Request request{method_, target.substr(0, mark),
                              mark == std::string_view::npos ? std::string_view() : target.substr(mark + 1),
                              body_, last_event_id_};
-  const auto holder_of = [&context](std::string_view key) {
-    const HeldKeys::Holder holder = context.held_keys->peek(key, Clock::now());
-    return holder.here ? context.view->name : holder.member;
+  const auto served_by = [&context](std::string_view key) {
+    return std::string(place_of(context, key).member.name);
   };
   api::Response answer = api::handle({.view = *context.view,
                                       .metrics = context.all_metrics,
@@ -44,7 +44,7 @@ api::Response ApiRequest::answer(const Context& context, const Since& since) con
                                       .stats = since.stats,
                                       .logs_full = context.watches->logs_full(),
                                       .recent_log = obs::recent_log,
-                                      .holder_of = holder_of},
+                                      .served_by = served_by},
                                      request);
   if (answer.full == api::Later::poll) context.metrics.full_long_polls.add();
   if (answer.full == api::Later::stream) context.metrics.full_event_streams.add();
@@ -57,23 +57,202 @@ api::Problem api_body_too_large() {
           .detail = "API bodies are limited to " + std::to_string(limits::api_body_bytes) + " bytes"};
 }
 
-http::ResponseHead head_of(const api::Response& response) {
-  http::ResponseHead head;
-  head.status = response.status;
-  if (!response.body.empty()) {
-    head.framing = {http::BodyKind::length, response.body.size()};
-    head.fields.push_back({"Content-Type", response.content_type});
+Watch::Watch(Context& context, Downstream& downstream, ApiRequest request, api::Response first, bool to_head)
+    : context_(context),
+      downstream_(downstream),
+      request_(std::move(request)),
+      kind_(first.later),
+      to_head_(to_head),
+      subscription_(first.subscription),
+      index_(context.view->index),
+      timer_(context.timers, [this] { on_time(); }) {
+  context_.watches->all_.push_back(this);
+  switch (kind_) {
+    case api::Later::no: break;
+    case api::Later::poll:
+      ++context_.watches->polls_;
+      context_.metrics.long_polls.add(1);
+      timer_.after(first.wait);
+      break;
+    case api::Later::stream:
+      ++context_.watches->streams_;
+      context_.metrics.event_streams.add(1);
+      begin_stream(first);
+      break;
+    case api::Later::stats: gather(); break;
+    case api::Later::logs:
+      ++context_.watches->logs_;
+      context_.metrics.log_streams.add(1);
+      begin_stream(first);
+      read_log(first.log_level);
+      break;
   }
-  for (const auto& [name, value] : response.headers) head.fields.push_back({name, value});
-  return head;
 }
 
-void send_whole(Downstream& downstream, const api::Response& response, bool to_head) {
-  const bool without_body = response.body.empty() || to_head;
-  downstream.send_reply(head_of(response), without_body);
-  if (without_body) return;
-  downstream.send_reply_body(response.body);
-  downstream.send_reply_end({});
+Watch::~Watch() {
+  leave();
+}
+
+void Watch::leave() {
+  switch (std::exchange(kind_, api::Later::no)) {
+    case api::Later::no: return;
+    case api::Later::poll:
+      --context_.watches->polls_;
+      context_.metrics.long_polls.add(-1);
+      break;
+    case api::Later::stream:
+      --context_.watches->streams_;
+      context_.metrics.event_streams.add(-1);
+      break;
+    case api::Later::stats: break;
+    case api::Later::logs:
+      --context_.watches->logs_;
+      context_.metrics.log_streams.add(-1);
+      break;
+  }
+  log_.reset();
+  timer_.cancel();
+  alive_.reset();
+  std::erase(context_.watches->all_, this);
+}
+
+void Watch::cancel() {
+  leave();
+}
+
+void Watch::answer(const api::Response& response) {
+  leave();
+  send_whole(downstream_, response, to_head_);
+}
+
+void Watch::view_changed() {
+  switch (kind_) {
+    case api::Later::poll:
+      if (context_.view->index != index_) answer(request_.answer(context_, {.waited = true}));
+      return;
+    case api::Later::stream: return write_on();
+    case api::Later::no:
+    case api::Later::logs:
+    case api::Later::stats: return;
+  }
+}
+
+void Watch::end() {
+  switch (kind_) {
+    case api::Later::poll: return answer(request_.answer(context_, {.waited = true}));
+    case api::Later::stream:
+    case api::Later::logs:
+      write_on();
+      leave();
+      return downstream_.send_reply_end({});
+    case api::Later::no:
+    case api::Later::stats: return;  // the statistics are already being collected
+  }
+}
+
+void Watch::on_time() {
+  switch (kind_) {
+    case api::Later::poll: return answer(request_.answer(context_, {.waited = true}));
+    case api::Later::stream:
+    case api::Later::logs: return look_after_stream();
+    case api::Later::no:
+    case api::Later::stats: return;
+  }
+}
+
+// --- streams
+
+void Watch::begin_stream(const api::Response& first) {
+  http::ResponseHead head = head_of(first);
+  head.fields.push_back({"Content-Type", first.content_type});
+  head.framing.kind = http::BodyKind::chunked;
+  downstream_.send_reply(head, false);
+  write_on();
+  timer_.after(limits::event_comment_time);
+}
+
+void Watch::drained() {
+  if (has_no_end(kind_)) write_on();
+}
+
+void Watch::write_on() {
+  for (;;) {
+    const std::size_t backlog = downstream_.reply_backlog();
+    if (backlog >= limits::event_backlog_bytes) return;
+    const std::string text = next_piece(limits::event_backlog_bytes - backlog);
+    if (text.empty()) return;
+    quiet_ = false;
+    downstream_.send_reply_body(text);
+  }
+}
+
+std::string Watch::next_piece(std::size_t room) {
+  if (kind_ == api::Later::logs) return next_lines(room);
+  const auto piece = subscription_->next(*context_.view, net::wall_now(), room);
+  if (piece.reset) context_.metrics.event_resets.add();
+  return piece.text;
+}
+
+// --- the log
+
+void Watch::read_log(obs::Level level) {
+  log_.emplace(level, [this, alive = std::weak_ptr(alive_), &io = context_.io] {
+    boost::asio::post(io, [this, alive] {
+      if (!alive.expired()) write_on();
+    });
+  });
+}
+
+std::string Watch::next_lines(std::size_t room) {
+  if (!log_) return {};
+  auto [text, lost] = log_->take(room);
+  if (lost == 0) return text;
+  context_.metrics.log_stream_lost.add(lost);
+  return obs::lost_line(lost) + text;
+}
+
+// An idle stream sends an SSE comment periodically, so that each side can detect that the other is gone. A
+// reader that reads none of its pending output is disconnected.
+void Watch::look_after_stream() {
+  const Instant now = Clock::now();
+  const std::size_t backlog = downstream_.reply_backlog();
+  if (backlog == 0 || backlog < backlog_)
+    stuck_since_ = never;
+  else if (stuck_since_ == never)
+    stuck_since_ = now;
+  else if (now - stuck_since_ >= limits::event_stall_time) {
+    context_.metrics.event_streams_slow.add();
+    leave();
+    return downstream_.abort_reply();
+  }
+  const bool silent = kind_ == api::Later::stream && backlog == 0;  // only events have SSE comments
+  if (silent && std::exchange(quiet_, true))
+    downstream_.send_reply_body(subscription_->comment(*context_.view));
+  backlog_ = downstream_.reply_backlog();
+  timer_.after(limits::event_comment_time);
+}
+
+// --- statistics
+
+void Watch::gather() {
+  context_.control->gather_stats(
+      [this, alive = std::weak_ptr(alive_), &io = context_.io](std::shared_ptr<const api::Stats> stats) {
+        boost::asio::post(io, [this, alive, stats = std::move(stats)] {
+          if (!alive.expired()) answer(request_.answer(context_, {.stats = stats.get()}));
+        });
+      });
+}
+
+// --- all watches
+
+void Watches::on_view() {
+  const auto all = all_;
+  for (Watch* watch : all) watch->view_changed();
+}
+
+void Watches::end_all() {
+  const auto all = all_;
+  for (Watch* watch : all) watch->end();
 }
 
 }  // namespace ringside::worker

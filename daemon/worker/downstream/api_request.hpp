@@ -2,12 +2,21 @@
 // view.
 #pragma once
 
+#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "daemon/api/api.hpp"
-#include "daemon/worker/context.hpp"
-#include "daemon/worker/downstream/client.hpp"
+#include "daemon/api/subscription.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/net/timers.hpp"
+#include "daemon/obs/log_tap.hpp"
+#include "daemon/worker/exchange/context.hpp"
+#include "daemon/worker/exchange/http_exchange.hpp"
+#include "daemon/worker/exchange/own_response.hpp"
+#include "daemon/worker/request/client.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::worker {
@@ -17,7 +26,7 @@ class ApiRequest {
   // Both return false if the body is, or will be, larger than limits::api_body_bytes.
   [[nodiscard]] bool begin(const http::RequestHead&, const Client&);
   [[nodiscard]] bool add(std::string_view body);
-  // The results of waiting, for a response that could not be sent at once.
+  // What has happened since a response was deferred: the long poll has waited, or statistics have arrived.
   struct Since {
     bool waited = false;
     const api::Stats* stats = nullptr;
@@ -31,7 +40,7 @@ class ApiRequest {
  private:
   std::string method_, target_, authority_, body_, last_event_id_;
   bool takes_trailers_ = false;
-  const Client* client_ = nullptr;  // of the connection, which outlives its requests
+  const Client* client_ = nullptr;  // owned by the connection, which outlives its requests
 };
 
 // Whether the response is a stream. A response to HEAD has no body, so it is not a stream.
@@ -42,11 +51,67 @@ class ApiRequest {
 // The response to an API request whose body is too large.
 [[nodiscard]] api::Problem api_body_too_large();
 
-// The head of a response that ringside generates. Its string views point into the response. No body follows
-// if the response has none.
-[[nodiscard]] http::ResponseHead head_of(const api::Response&);
-class Downstream;
-// Sends a complete response that ringside generated. `to_head`: without its body.
-void send_whole(Downstream&, const api::Response&, bool to_head);
+// An API request that is not answered at once: a read that waits for a change (long poll), a stream of events
+// or log lines, or a request that collects data from all workers. It uses the same connection interface as an
+// HttpExchange. Events that a stream has not written yet stay in the event log (api/subscription.hpp), so a
+// slow reader costs only a bounded buffer and delays no other reader.
+class Watch {
+ public:
+  // `first`: the initial response, which defers the rest. `to_head`: no body is sent; a HEAD request for a
+  // stream needs no Watch. The Watch must outlive the reply_end or abort_reply call that it makes.
+  Watch(Context&, Downstream&, ApiRequest, api::Response first, bool to_head);
+  ~Watch();
+  Watch(const Watch&) = delete;
+  Watch& operator=(const Watch&) = delete;
+
+  // --- from the connection
+  void drained();  // reply_backlog() has fallen
+  void cancel();   // the client is gone
+
+  // --- from the worker
+  void view_changed();
+  void end();  // the worker is shutting down
+
+ private:
+  void begin_stream(const api::Response& first);
+  void read_log(obs::Level);
+  [[nodiscard]] std::string next_piece(std::size_t room);
+  [[nodiscard]] std::string next_lines(std::size_t room);
+  void gather();
+  void write_on();
+  void on_time();
+  void look_after_stream();
+  void answer(const api::Response&);
+  void leave();
+
+  Context& context_;
+  Downstream& downstream_;
+  ApiRequest request_;
+  api::Later kind_;  // `no`: finished
+  bool to_head_;
+  std::optional<api::Subscription> subscription_;
+  std::optional<obs::LogTap> log_;
+  std::uint64_t index_;          // index of the view that a long poll's client already has
+  bool quiet_ = true;            // for a stream: nothing was written since the last check
+  std::size_t backlog_ = 0;      // unread output at the last check, in bytes
+  Instant stuck_since_ = never;  // since when the reader has made no progress
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // guards posted callbacks
+  net::Timer timer_;
+};
+
+// All watches of one worker.
+class Watches {
+ public:
+  [[nodiscard]] bool polls_full() const noexcept { return polls_ >= limits::long_polls; }
+  [[nodiscard]] bool streams_full() const noexcept { return streams_ >= limits::event_streams; }
+  [[nodiscard]] bool logs_full() const noexcept { return logs_ >= limits::log_streams; }
+  void on_view();
+  void end_all();
+
+ private:
+  friend class Watch;
+  std::vector<Watch*> all_;
+  std::size_t polls_ = 0, streams_ = 0, logs_ = 0;
+};
 
 }  // namespace ringside::worker

@@ -1,7 +1,5 @@
 #include "daemon/worker/downstream/client_request.hpp"
 
-#include <utility>
-
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/worker/request/grpc.hpp"
@@ -43,7 +41,7 @@ void ClientRequest::begin(const http::RequestHead& head, const Client& client, b
   if (head.framing.kind == http::BodyKind::length && head.framing.length > body_max)
     return refuse(too_large(context_, "has " + std::to_string(head.framing.length) + " bytes"));
   if (ends_here(head)) return answer({.status = 200, .content_type = {}, .body = {}, .headers = {}});
-  if (client.listener == Listener::dapr) return begin_dapr(head, client, end);
+  if (client.listener == Listener::adapter) return begin_adapter(head, client, end);
   Route& wanted = context_.route;
   route_of(head, client, context_.config, context_.routes.back(), wanted);
   if (wanted.kind == Route::Kind::refused) return refuse(wanted.problem);
@@ -52,11 +50,11 @@ void ClientRequest::begin(const http::RequestHead& head, const Client& client, b
   exchange_->start_from_client(head, wanted, client, end);
 }
 
-void ClientRequest::begin_dapr(const http::RequestHead& head, const Client& client, bool end) {
-  kind_ = Kind::dapr;
-  if (!dapr_) dapr_ = std::make_unique<DaprRequest>(context_, connection_);
+void ClientRequest::begin_adapter(const http::RequestHead& head, const Client& client, bool end) {
+  kind_ = Kind::adapter;
+  if (!adapter_) adapter_ = context_.adapter->make_request(connection_);
   if (!end) await_body();
-  dapr_->begin(head, client, end);
+  adapter_->begin(head, client, end);
 }
 
 void ClientRequest::begin_for_peer(const http::RequestHead& head, bool end) {
@@ -75,7 +73,7 @@ void ClientRequest::refuse_unread(const Client& client, const api::Problem& prob
 
 // --- the body
 
-// A gRPC stream may be idle indefinitely, because the resources that it holds here are bounded.
+// Starts the body's timeout. A gRPC stream has none, because the resources that it holds are bounded.
 void ClientRequest::await_body() {
   if (grpc_) return;
   body_since_ = Clock::now();
@@ -86,7 +84,7 @@ bool ClientRequest::count_body(std::size_t bytes, std::uint64_t announced) {
   body_bytes_ += bytes;
   if (record_) record_->request_body(bytes);
   const auto most = static_cast<std::uint64_t>(context_.config.forward.body_max);
-  const bool limited = is_exchange() || kind_ == Kind::dapr;
+  const bool limited = is_exchange() || kind_ == Kind::adapter;
   if (tunnel_ || from_peer_ || !limited || (body_bytes_ <= most && announced <= most - body_bytes_))
     return true;
   fail(too_large(context_, "is too long"));
@@ -95,13 +93,13 @@ bool ClientRequest::count_body(std::size_t bytes, std::uint64_t announced) {
 
 std::size_t ClientRequest::body_room() const {
   if (kind_ == Kind::api) return limits::stream_window_bytes;
-  if (kind_ == Kind::dapr) return dapr_->body_room();
+  if (kind_ == Kind::adapter) return adapter_->body_room();
   return kind_ == Kind::exchange ? exchange_->body_room() : 0;
 }
 
 void ClientRequest::body(std::string_view data) {
   if (kind_ == Kind::exchange) return exchange_->body(data);
-  if (kind_ == Kind::dapr) return dapr_->body(data);
+  if (kind_ == Kind::adapter) return adapter_->body(data);
   if (kind_ == Kind::api && !api_->add(data)) refuse(api_body_too_large());
 }
 
@@ -109,21 +107,21 @@ void ClientRequest::body_end(const http::Trailers& trailers) {
   timer_.cancel();
   body_ended_ = true;
   if (kind_ == Kind::exchange) return exchange_->body_end(trailers);
-  if (kind_ == Kind::dapr) return dapr_->body_end(trailers);
+  if (kind_ == Kind::adapter) return adapter_->body_end(trailers);
   if (kind_ == Kind::api) answer_api();
 }
 
 void ClientRequest::continue_sent() {
-  if ((kind_ != Kind::exchange && kind_ != Kind::dapr) || !timer_.pending()) return;
+  if ((kind_ != Kind::exchange && kind_ != Kind::adapter) || !timer_.pending()) return;
   body_since_ = Clock::now();  // until now the client was waiting for this node
   timer_.after(context_.client_limits.body_grace);
 }
 
-// A slow body occupies a request slot on this node and a connection to the app.
+// Refuses a body that arrives too slowly: it occupies a request slot and a connection to the app.
 void ClientRequest::check_body() {
   if (kind_ == Kind::api) return fail(too_slow("the request's body took too long"));
-  if (!is_exchange() && kind_ != Kind::dapr) return;
-  const bool app_is_slow = body_room() == 0 || (is_exchange() && exchange_->expects_continue());
+  if (!is_exchange() && kind_ != Kind::adapter) return;
+  const bool app_is_slow = body_room() == 0 || (is_exchange() && exchange_->forwarding().awaits_continue());
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(Clock::now() - body_since_).count();
   if (!app_is_slow && body_bytes_ < static_cast<std::uint64_t>(seconds) * limits::body_bytes_a_second)
     return fail(too_slow("the request's body came at less than " +
@@ -177,7 +175,7 @@ void ClientRequest::refuse(const api::Problem& problem) {
   context_.metrics.bad_requests.add();
   refused_ = true;
   api::Response response = grpc_ ? render_for_grpc(problem) : api::render(problem);
-  if (problem.code == api::Code::method_not_allowed)  // the known methods; others are served too
+  if (problem.code == api::Code::method_not_allowed)  // Allow lists only the common methods
     response.headers.emplace_back("Allow", "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS");
   answer(response);
 }
@@ -209,7 +207,7 @@ void ClientRequest::drained() {
   if (kind_ == Kind::exchange) return exchange_->reply_drained();
   if (kind_ == Kind::watch) watch_->drained();
   if (kind_ == Kind::scatter) scatter_->drained();
-  if (kind_ == Kind::dapr) dapr_->drained();
+  if (kind_ == Kind::adapter) adapter_->drained();
 }
 
 // --- the end
@@ -218,11 +216,11 @@ bool ClientRequest::client_ended() {
   switch (kind_) {
     case Kind::exchange: return exchange_->client_ended();
     case Kind::command: return true;
-    case Kind::dapr: return dapr_->client_ended();
+    case Kind::adapter: return adapter_->client_ended();
     case Kind::none:
     case Kind::api:
     case Kind::scatter:
-    case Kind::watch: return false;  // the client was waiting for updates
+    case Kind::watch: return false;  // a client that half-closes wants no more updates
   }
   return false;
 }
@@ -240,7 +238,7 @@ void ClientRequest::client_ended_and_waits() {
 }
 
 void ClientRequest::leave_exchange() {
-  if (kind_ == Kind::dapr) dapr_->cancel();
+  if (kind_ == Kind::adapter) adapter_->cancel();
   exchange_.leave();
 }
 

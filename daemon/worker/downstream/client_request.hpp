@@ -5,19 +5,43 @@
 // The connection reports its input to this class, and sends the output that it is given (Downstream).
 #pragma once
 
+#include <boost/asio/post.hpp>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string_view>
+#include <utility>
 
+#include "daemon/api/api.hpp"
 #include "daemon/net/timers.hpp"
-#include "daemon/worker/dapr/dapr_request.hpp"
 #include "daemon/worker/downstream/api_request.hpp"
 #include "daemon/worker/downstream/scatter_call.hpp"
-#include "daemon/worker/downstream/watch.hpp"
-#include "daemon/worker/pending_command.hpp"
-#include "daemon/worker/request/exchange_handle.hpp"
+#include "daemon/worker/exchange/context.hpp"
+#include "daemon/worker/exchange/exchange_handle.hpp"
+#include "daemon/worker/state/adapter.hpp"
 
 namespace ringside::worker {
+
+// An admin command that the control thread runs for an API request, which owns this object. The reply is
+// posted back to this thread. A reply that arrives after forget() or after destruction is dropped.
+class PendingCommand {
+ public:
+  using OnReply = std::function<void(const api::Response&)>;
+
+  void start(Context& context, api::Command command, OnReply on_reply) {
+    waiting_ = std::make_shared<OnReply>(std::move(on_reply));
+    context.control->run(std::move(command),
+                         [weak = std::weak_ptr(waiting_), &io = context.io](api::Response reply) {
+                           boost::asio::post(io, [weak, reply = std::move(reply)] {
+                             if (const auto waiting = weak.lock()) (*waiting)(reply);
+                           });
+                         });
+  }
+  void forget() { waiting_.reset(); }
+
+ private:
+  std::shared_ptr<OnReply> waiting_;
+};
 
 class ClientRequest {
  public:
@@ -26,7 +50,7 @@ class ClientRequest {
   // --- from the connection
   // Begins another request. `end`: it has no body. The head's views are needed only during the call.
   void begin(const http::RequestHead&, const Client&, bool end);
-  void begin_for_peer(const http::RequestHead&, bool end);  // of another ringside
+  void begin_for_peer(const http::RequestHead&, bool end);  // a request from a ringside
   // Answers a request whose head could not be read. It is also written to the access log.
   void refuse_unread(const Client&, const api::Problem&, bool to_head);
 
@@ -36,18 +60,18 @@ class ClientRequest {
   [[nodiscard]] std::size_t body_room() const;  // bytes that body() takes now
   void body(std::string_view);
   void body_end(const http::Trailers&);
-  // The body is invalid. The app must not mistake it for a complete one.
+  // Fails the request because its body is invalid, so that the app cannot mistake the body for complete.
   void fail(const api::Problem&);
 
   void drained();  // reply_backlog() has fallen
   // The client has ended its half of the connection. Returns false if the response is no longer needed.
   [[nodiscard]] bool client_ended();
-  void client_ended_and_waits();  // limits::half_closed_time has passed since then
+  void client_ended_and_waits();  // limits::half_closed_time has passed since client_ended()
   void cancel();                  // the client is gone
   void cut(Cut what) {
     if (kind_ == Kind::exchange) exchange_->cut(what);
     if (kind_ == Kind::scatter) scatter_->cut(what);
-    if (kind_ == Kind::dapr) dapr_->cut(what);
+    if (kind_ == Kind::adapter) adapter_->cut(what);
   }
 
   // --- what the connection has sent
@@ -65,23 +89,23 @@ class ClientRequest {
   }
   [[nodiscard]] bool is_exchange() const { return kind_ == Kind::exchange && exchange_->active(); }
   [[nodiscard]] bool is_command() const { return kind_ == Kind::command; }
-  [[nodiscard]] bool refused() const { return refused_; }  // its connection may be out of step
+  [[nodiscard]] bool refused() const { return refused_; }  // if so, its body may be partly unread
   [[nodiscard]] bool to_head() const { return to_head_; }
   [[nodiscard]] bool has_response() const { return response_began_; }
 
  private:
   enum class Kind : unsigned char {
     none,      // no request, or its response is complete
-    exchange,  // for an app
-    api,       // for the API; its body is being gathered
-    command,   // the control thread is executing it
+    exchange,  // a request for an app
+    api,       // an API request whose body is being collected
+    command,   // an API request that the control thread is executing
     watch,     // an API request that waits, or a stream of events
     scatter,   // an API request that asks many apps
-    dapr,      // a request for Dapr's API
+    adapter,   // a request for the adapter's API
   };
 
   void begin_api(const http::RequestHead&, const Client&, bool end);
-  void begin_dapr(const http::RequestHead&, const Client&, bool end);
+  void begin_adapter(const http::RequestHead&, const Client&, bool end);
   void await_body();
   void answer_api();
   void refuse(const api::Problem&);
@@ -98,13 +122,13 @@ class ClientRequest {
   bool tunnel_ = false;  // the connection has been upgraded
   std::uint64_t body_bytes_ = 0;
   Instant body_since_{};             // when the body began to be awaited
-  std::unique_ptr<ApiRequest> api_;  // of a request for the API; most connections never have one
+  std::unique_ptr<ApiRequest> api_;  // only for a request for the API; usually null
   PendingCommand command_;
-  std::unique_ptr<Watch> watch_;          // until the next request
-  std::unique_ptr<ScatterCall> scatter_;  // likewise
-  std::unique_ptr<DaprRequest> dapr_;     // only on listen.dapr
-  std::unique_ptr<AccessRecord> record_;  // null: the request gets no line in the access log
-  net::Timer timer_;                      // detects a body that arrives too slowly
+  std::unique_ptr<Watch> watch_;             // kept until the next request begins
+  std::unique_ptr<ScatterCall> scatter_;     // kept until the next request begins
+  std::unique_ptr<AdapterRequest> adapter_;  // only on the adapter's listener
+  std::unique_ptr<AccessRecord> record_;     // null: the request gets no line in the access log
+  net::Timer timer_;                         // detects a body that arrives too slowly
   ExchangeHandle exchange_;
 };
 

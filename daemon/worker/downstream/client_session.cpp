@@ -1,10 +1,16 @@
 #include "daemon/worker/downstream/client_session.hpp"
 
+#include <sys/socket.h>
+
 #include <algorithm>
+#include <array>
+#include <string>
 #include <utility>
 
+#include "daemon/api/problem.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/obs/log.hpp"
+#include "daemon/worker/downstream/api_request.hpp"
 #include "proto/http2/preface.hpp"
 #include "proto/proxy_protocol/header.hpp"
 
@@ -13,6 +19,29 @@ namespace {
 
 constexpr std::size_t buffer_max = limits::head_bytes + limits::read_ahead_bytes;
 constexpr std::string_view continue_line = "HTTP/1.1 100 Continue\r\n\r\n";
+
+std::string make_answer() {
+  const api::Response response =
+      api::render({.code = api::Code::overloaded,
+                   .detail = "as many connections of clients are open on this worker as it takes"});
+  http::ResponseHead head = head_of(response);
+  head.keep_alive = false;
+  std::string out;
+  http1::write(out, head);
+  return out + response.body;
+}
+
+void tell(Context& context, std::string_view event, std::string_view from, std::size_t limit,
+          std::string_view remedy) {
+  if (!context.turned_away.due(Clock::now())) return;
+  obs::log(obs::Level::warn, event,
+           {{"from", from},
+            {"cause", "a worker takes " + std::to_string(limit) + " connections, and as many are open"},
+            {"remedy", remedy}});
+}
+
+constexpr std::string_view client_remedy =
+    "let clients reuse their connections, or raise `workers`: each worker takes so many";
 
 }  // namespace
 
@@ -74,7 +103,7 @@ bool ClientSession::greet() {
   return true;
 }
 
-// The load balancer's PROXY header has the client's address.
+// Reads the load balancer's PROXY header, which has the client's address.
 bool ClientSession::read_proxy_header() {
   const auto step = proxy_protocol::read_header(stream_.buffered());
   if (std::holds_alternative<proxy_protocol::NeedMore>(step)) return false;
@@ -150,7 +179,7 @@ bool ClientSession::read_head() {
   return true;
 }
 
-// The first bytes of the connection decide. They stay in the buffer until then.
+// Returns true once the first bytes are known not to be the HTTP/2 preface. They stay in the buffer.
 bool ClientSession::is_http1() {
   if (!on_http2_) return true;
   switch (http2::tell_preface(stream_.buffered())) {
@@ -193,7 +222,7 @@ void ClientSession::read_body() {
     if (!piece.data.empty()) expects_continue_ = false;
     context_.metrics.bytes_in.add(piece.consumed);
     request_.body(piece.data);
-    if (state_ != State::request) return;  // it has been answered, so the rest is not needed
+    if (state_ != State::request) return;  // already answered: the body is dropped
     stream_.consume(piece.consumed);
     if (piece.finished) {
       body_left_ = false;
@@ -210,7 +239,7 @@ void ClientSession::read_body() {
   stream_.read();
 }
 
-// The head was malformed or incomplete.
+// Refuses a request whose head was malformed or incomplete.
 void ClientSession::refuse_unread(const api::Problem& problem) {
   const auto bytes = stream_.buffered();
   const auto begin = std::min(bytes.find_first_not_of("\r\n"), bytes.size());
@@ -334,7 +363,7 @@ void ClientSession::flush() {
 }
 
 void ClientSession::next_request() {
-  // A client that sends requests without reading the responses has to wait, since they would fill the memory.
+  // The next request waits while too much output is unread, or the responses would fill the memory.
   timer_.after(context_.client_limits.idle_time);
   if (stream_.backlog() > limits::stream_window_bytes) return;
   state_ = State::head;
@@ -363,7 +392,7 @@ void ClientSession::end() {
   close();
 }
 
-// A client that has just connected will probably send a request.
+// A connection without a request so far stays open: its client will probably send one.
 void ClientSession::drain() {
   if (!idle()) return;
   if (asked_) return end();
@@ -447,6 +476,30 @@ void ClientSession::close() {
   timer_.cancel();
   request_.cancel();
   on_closed_(*this);
+}
+
+// Never waits for the client. Reads what the client has already sent: closing with unread bytes
+// causes a reset, which can overtake the response.
+void turn_away(Context& context, net::Socket socket, const Client& client) {
+  context.metrics.clients_refused.add();
+  tell(context, "client_refused", client.address, context.client_limits.connections, client_remedy);
+  if (client.secured) return;
+  static const std::string answer = make_answer();
+  std::array<char, 4096> unread;
+  (void)::recv(socket.native_handle(), unread.data(), unread.size(), MSG_DONTWAIT);
+  (void)::send(socket.native_handle(), answer.data(), answer.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+void turn_away(Context& context, Caller caller) {
+  switch (caller) {
+    case Caller::client:
+      context.metrics.clients_refused.add();
+      return tell(context, "client_refused", "listen.tchannel", limits::client_connections, client_remedy);
+    case Caller::member:
+      context.metrics.member_calls_refused.add();
+      return tell(context, "peer_refused", "listen.peer", limits::peer_connections,
+                  "see which members dial so often: `ringside members`");
+  }
 }
 
 }  // namespace ringside::worker

@@ -2,26 +2,31 @@
 // parsed in place, and requests are answered one after the other. ClientRequest does the rest.
 #pragma once
 
+#include <cstdint>
 #include <functional>
-#include <memory>
-#include <string>
 
+#include "daemon/net/listener.hpp"
 #include "daemon/net/stream.hpp"
 #include "daemon/worker/downstream/client_request.hpp"
+#include "daemon/worker/exchange/context.hpp"
+#include "daemon/worker/request/client.hpp"
 #include "proto/http1/parser.hpp"
 #include "proto/http1/writer.hpp"
 
 namespace ringside::worker {
 
-class ClientSession final : public Downstream, public net::StreamEvents, public Flushable, public Deletable {
+class ClientSession final : public Downstream,
+                            public net::StreamEvents,
+                            public net::Flushable,
+                            public net::Deletable {
  public:
   using OnClosed = std::function<void(ClientSession&)>;
-  using OnHttp2 = std::function<void(net::Stream&&, Client)>;  // its first bytes are the preface
+  using OnHttp2 = std::function<void(net::Stream&&, Client)>;  // takes over HTTP/2 connections
   ClientSession(Context&, net::Socket, Client, OnClosed, OnHttp2);
   ~ClientSession() override;
 
   void drain();   // answer the current request, then close
-  void cut(Cut);  // end the current request, if it is of this kind
+  void cut(Cut);  // end the current request, if the Cut selects it
   [[nodiscard]] bool idle() const {
     return state_ == State::greeting || (state_ == State::head && !parser_.mid_head());
   }
@@ -74,7 +79,7 @@ class ClientSession final : public Downstream, public net::StreamEvents, public 
   void end();
   void await_response();
   void check_response();
-  void note_bad_handshake(std::string_view cause);  // if the handshake has failed
+  void note_bad_handshake(std::string_view cause);  // reports a failed TLS handshake, if any
   void out_of_time();
   void close();
 
@@ -91,17 +96,27 @@ class ClientSession final : public Downstream, public net::StreamEvents, public 
   bool secured_ = false;     // the TLS handshake is over
   bool asked_ = false;       // a request has begun
 
-  // of the current request
+  // --- state of the current request
   bool body_left_ = false;  // some of the request body is still buffered or not yet received
   bool keep_alive_ = true;
   bool http10_ = false;
   bool expects_continue_ = false;
   bool chunked_reply_ = false;
-  bool reply_moved_ = false;   // since check_response() last ran
+  bool reply_moved_ = false;   // the reply progressed since check_response() last ran
   bool upgraded_ = false;      // the connection now carries another protocol
-  std::size_t discarded_ = 0;  // while lingering
+  std::size_t discarded_ = 0;  // input bytes dropped in State::lingering
 
   ClientRequest request_;
 };
+
+// Closes connections over the limit at once, after accepting them. Each is counted, and at most one a second
+// is logged.
+
+// An HTTP client gets a 503 with Retry-After, unless it has yet to begin TLS.
+void turn_away(Context&, net::Socket, const Client&);
+
+// Counts and logs a refused TChannel connection of a client or of another member.
+enum class Caller : std::uint8_t { client, member };
+void turn_away(Context&, Caller);
 
 }  // namespace ringside::worker

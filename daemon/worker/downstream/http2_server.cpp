@@ -7,10 +7,164 @@
 
 namespace ringside::worker {
 
+ServedStream::ServedStream(Http2Server& link) : link_(link), request_(link.context_, *this) {}
+
+void ServedStream::begin(http2::StreamId id) {
+  id_ = id;
+  pending_.clear();
+  taken_ = 0;
+  window_ = StreamWindow(link_.sender_ == Sender::peer ? StreamWindow::Grows::yes : StreamWindow::Grows::no);
+  trailers_.clear();
+  body_ended_ = gone_ = spliced_ = false;
+  wants_continue_ = true;
+}
+
+// --- the request
+
+void ServedStream::begin_for_peer(const http::RequestHead& head, bool end) {
+  body_ended_ = end;
+  request_.begin_for_peer(head, end);
+}
+
+void ServedStream::begin_for_client(const http::RequestHead& head, const Client& client, bool end) {
+  body_ended_ = end;
+  wants_continue_ = head.expect_continue;
+  request_.begin(head, client, end);
+}
+
+// Bytes that the request cannot accept yet wait in `pending_`. The stream's window limits their number.
+void ServedStream::take_body(std::string_view data) {
+  if (!request_.count_body(data.size()) || !request_.active())
+    return link_.session_.consume(id_, data.size());  // already answered: the body is dropped
+  window_.received(data.size());
+  const std::size_t now = pending_.empty() ? std::min(request_.body_room(), data.size()) : 0;
+  if (now > 0) request_.body(data.substr(0, now));
+  pending_.append(data.substr(now));
+  more_body();
+}
+
+void ServedStream::take_end(const http::Trailers& trailers) {
+  trailers_.assign(trailers);
+  body_ended_ = true;
+  more_body();
+}
+
+void ServedStream::more_body() {
+  if (gone_) return;
+  const std::size_t count = std::min(request_.body_room(), pending_.size() - taken_);
+  if (count > 0) {
+    request_.body(std::string_view(pending_).substr(taken_, count));
+    taken_ += count;
+    if (2 * taken_ >= pending_.size()) pending_.erase(0, std::exchange(taken_, 0));
+  }
+  open_window();
+  if (pending_.empty() && body_ended_ && request_.active() && !request_.body_finished())
+    request_.body_end(trailers_.get());
+}
+
+// Extends the sender's flow-control window by the bytes that the next hop has accepted.
+void ServedStream::open_window() {
+  const std::size_t unsent = limits::stream_window_bytes - request_.body_room();
+  const std::size_t more = window_.give_back(pending_.size() - taken_ + unsent);
+  if (more == 0) return;
+  link_.session_.consume(id_, more);
+  link_.wants_flush();
+}
+
+void ServedStream::gone() {
+  gone_ = true;
+  request_.cancel();
+  std::string().swap(pending_);  // nearly always empty; this object may be unused for long
+}
+
+bool ServedStream::reads_answers() const {
+  return !link_.crowded();
+}
+
+// --- the response
+
+void ServedStream::send_continue() {
+  if (gone_ || body_ended_ || !std::exchange(wants_continue_, false)) return;
+  link_.session_.submit_continue(id_);
+  link_.wants_flush();
+  request_.continue_sent();
+}
+
+void ServedStream::send_interim(const http::ResponseHead& head) {
+  if (gone_) return;
+  link_.session_.submit_interim(id_, head);
+  link_.wants_flush();
+}
+
+void ServedStream::send_reply(const http::ResponseHead& head, bool end) {
+  if (gone_) return;
+  if (link_.sender_ == Sender::client) {
+    http::ResponseHead dated = head;
+    link_.context_.date.add_to(dated);
+    link_.session_.submit_response(id_, dated, end);
+    request_.response_began(dated);
+  } else {
+    link_.session_.submit_response(id_, head, end);
+    request_.response_began(head);
+  }
+  if (end) request_.response_ended();
+  link_.wants_flush();
+}
+
+void ServedStream::send_reply_body(std::string_view data) {
+  if (gone_) return;
+  send_body(link_.session_, link_.stream_, id_, data);
+  body_sent(data.size());
+}
+
+void ServedStream::send_reply_body_of(net::Pipe& pipe) {
+  if (gone_) return Downstream::send_reply_body_of(pipe);
+  if (link_.sender_ == Sender::peer && !std::exchange(spliced_, true)) link_.session_.report_empty_queue(id_);
+  const std::size_t size = pipe.size();
+  send_body(link_.session_, link_.stream_, id_, pipe);
+  body_sent(size);
+}
+
+void ServedStream::body_sent(std::size_t bytes) {
+  link_.count_out(bytes);
+  request_.response_sent(bytes);
+  link_.wants_flush();
+}
+
+void ServedStream::send_reply_end(const http::Trailers& trailers) {
+  if (gone_) return;
+  link_.session_.send_end(id_, trailers);
+  if (!request_.is_exchange()) request_.response_ended();  // a tunnel continues in the other direction
+  link_.wants_flush();
+}
+
+void ServedStream::abort_reply() {
+  if (gone_) return;
+  link_.session_.reset(id_, http2::Code::internal_error);
+  link_.wants_flush();
+}
+
+void ServedStream::writable() {
+  request_.drained();
+}
+
+std::size_t ServedStream::reply_backlog() const {
+  return gone_ ? 0 : link_.session_.queued(id_);
+}
+
+// Returns how many reply bytes are accepted now. Queued bytes are copied three times, so a spliced body waits
+// in its source socket. Only a short piece is queued, and more is accepted once that piece has been sent.
+std::size_t ServedStream::reply_room() const {
+  if (!spliced_ || gone_) return Downstream::reply_room();
+  if (reply_backlog() > 0) return 0;
+  const std::size_t at_once = link_.stream_.backlog() > 0 ? 0 : link_.session_.send_window(id_);
+  return std::clamp(at_once, limits::long_piece_bytes, limits::stream_window_bytes);
+}
+
 Http2Server::Http2Server(Context& context, net::Socket socket, std::string_view first_bytes,
                          OnClosed on_closed)
     : context_(context),
-      asker_(Asker::peer),
+      sender_(Sender::peer),
       on_closed_(std::move(on_closed)),
       session_(http2::Role::server, context.peer_settings(context.view->name), *this),
       stream_(std::move(socket), *this, limits::link_buffer_bytes),
@@ -23,7 +177,7 @@ Http2Server::Http2Server(Context& context, net::Socket socket, std::string_view 
 
 Http2Server::Http2Server(Context& context, net::Stream&& stream, OnClosed on_closed)
     : context_(context),
-      asker_(Asker::peer),
+      sender_(Sender::peer),
       on_closed_(std::move(on_closed)),
       session_(http2::Role::server, context.peer_settings(context.view->name), *this),
       stream_(std::move(stream), *this, limits::link_buffer_bytes),
@@ -35,7 +189,7 @@ Http2Server::Http2Server(Context& context, net::Stream&& stream, OnClosed on_clo
 
 Http2Server::Http2Server(Context& context, net::Stream&& stream, Client client, OnClosed on_closed)
     : context_(context),
-      asker_(Asker::client),
+      sender_(Sender::client),
       client_(std::move(client)),
       on_closed_(std::move(on_closed)),
       session_(http2::Role::server, client_settings, *this),
@@ -48,7 +202,7 @@ Http2Server::Http2Server(Context& context, net::Stream&& stream, Client client, 
 }
 
 Http2Server::~Http2Server() {
-  (asker_ == Asker::peer ? context_.metrics.peer_links : context_.metrics.connections_open).add(-1);
+  (sender_ == Sender::peer ? context_.metrics.peer_links : context_.metrics.connections_open).add(-1);
 }
 
 ServedStream* Http2Server::find(http2::StreamId id) {
@@ -80,7 +234,7 @@ void Http2Server::cut(Cut what) {
 }
 
 void Http2Server::flush() {
-  const std::size_t most = asker_ == Asker::peer ? limits::link_streams_kept : limits::client_streams_kept;
+  const std::size_t most = sender_ == Sender::peer ? limits::link_streams_kept : limits::client_streams_kept;
   for (auto& stream : closed_streams_)
     if (spent_.size() < most) spent_.push_back(std::move(stream));
   closed_streams_.clear();
@@ -97,7 +251,7 @@ void Http2Server::on_bytes() {
   if (closed_) return;
   moved_ = true;
   const auto bytes = stream_.buffered();
-  if (asker_ == Asker::client) context_.metrics.bytes_in.add(bytes.size());
+  if (sender_ == Sender::client) context_.metrics.bytes_in.add(bytes.size());
   const bool good = session_.receive(
       bytes, std::chrono::duration_cast<std::chrono::seconds>(Clock::now().time_since_epoch()));
   stream_.consume(bytes.size());
@@ -136,8 +290,8 @@ void Http2Server::close() {
   on_closed_(*this);
 }
 
-// Responses that ringside generates are held completely in memory, so a client that does not read them gets
-// no more.
+// Returns true if too much output is unread. Responses that ringside generates are held completely in memory,
+// so a client that does not read them gets no more.
 bool Http2Server::crowded() const {
   std::size_t unread = stream_.backlog();
   for (const auto& [id, stream] : streams_) unread += session_.queued(id);
@@ -145,16 +299,16 @@ bool Http2Server::crowded() const {
 }
 
 void Http2Server::count_out(std::size_t bytes) {
-  if (asker_ == Asker::client) context_.metrics.bytes_out.add(bytes);
+  if (sender_ == Sender::client) context_.metrics.bytes_out.add(bytes);
 }
 
 // --- events of the session
 
 void Http2Server::on_request(http2::StreamId id, const http::RequestHead& head, bool end) {
   ServedStream& stream = open(id);
-  switch (asker_) {
-    case Asker::peer: return stream.begin_for_peer(head, end);
-    case Asker::client: return stream.begin_for_client(head, client_, end);
+  switch (sender_) {
+    case Sender::peer: return stream.begin_for_peer(head, end);
+    case Sender::client: return stream.begin_for_client(head, client_, end);
   }
 }
 
@@ -186,9 +340,9 @@ void Http2Server::on_writable(http2::StreamId id) {
   if (ServedStream* stream = find(id)) stream->writable();
 }
 
-// The node that received the request from the client decides how long to wait for the response.
+// A peer reports that its client has half-closed. That peer decides how long to wait for the response.
 void Http2Server::on_client_ended(http2::StreamId id) {
-  ServedStream* stream = asker_ == Asker::peer ? find(id) : nullptr;
+  ServedStream* stream = sender_ == Sender::peer ? find(id) : nullptr;
   if (stream != nullptr) stream->client_ended();
 }
 
@@ -196,7 +350,7 @@ void Http2Server::on_client_ended(http2::StreamId id) {
 // member that had its address before. The peer's requests are not executed, and it learns this node's cluster
 // from the SETTINGS.
 void Http2Server::on_settings() {
-  if (asker_ == Asker::client || !context_.is_of_other_cluster(session_.peer_mark(), context_.view->name))
+  if (sender_ == Sender::client || !context_.is_of_other_cluster(session_.peer_mark(), context_.view->name))
     return;
   context_.metrics.links_other_cluster.add();
   session_.goaway();

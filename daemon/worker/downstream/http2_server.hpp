@@ -11,14 +11,71 @@
 #include <vector>
 
 #include "daemon/net/stream.hpp"
-#include "daemon/worker/downstream/served_stream.hpp"
+#include "daemon/worker/downstream/client_request.hpp"
+#include "daemon/worker/upstream/stream_window.hpp"
 #include "proto/http2/session.hpp"
 
 namespace ringside::worker {
 
-enum class Asker : std::uint8_t { peer, client };
+class Http2Server;
 
-class Http2Server final : public net::StreamEvents, public http2::Events, public Flushable, public Deletable {
+// One stream of an accepted HTTP/2 connection: the framing that ClientRequest needs. Requests of another
+// ringside have their key in the head. Those of a client are not trusted, as on an HTTP/1 connection
+// (client_session.hpp).
+class ServedStream final : public Downstream {
+ public:
+  explicit ServedStream(Http2Server& link);
+
+  // --- from the Http2Server
+  void begin(http2::StreamId id);  // may be called again after gone(), for another stream
+  void begin_for_peer(const http::RequestHead&, bool end);
+  void begin_for_client(const http::RequestHead&, const Client&, bool end);
+  void take_body(std::string_view data);
+  void take_end(const http::Trailers&);
+  void writable();
+  void gone();  // the stream has been closed
+  void client_ended() {
+    if (request_.is_exchange()) (void)request_.client_ended();
+  }
+  void cut(Cut what) { request_.cut(what); }
+  [[nodiscard]] bool active() const { return request_.active(); }
+
+  void send_continue() override;
+  void send_interim(const http::ResponseHead&) override;
+  void send_reply(const http::ResponseHead&, bool end) override;
+  void send_reply_body(std::string_view) override;
+  void send_reply_body_of(net::Pipe&) override;
+  void send_reply_end(const http::Trailers&) override;
+  void abort_reply() override;
+  [[nodiscard]] std::size_t reply_backlog() const override;
+  [[nodiscard]] std::size_t reply_room() const override;
+  void more_body() override;
+  [[nodiscard]] bool reads_answers() const override;
+
+ private:
+  void open_window();
+  void body_sent(std::size_t bytes);
+
+  Http2Server& link_;
+  http2::StreamId id_ = 0;
+  std::string pending_;    // body bytes that the request could not accept yet
+  std::size_t taken_ = 0;  // bytes of `pending_` already given to the request
+  StreamWindow window_{StreamWindow::Grows::no};
+  http::OwnedTrailers trailers_;  // given to the request after `pending_`
+  bool body_ended_ = false;       // the sender has sent the whole body
+  bool gone_ = false;
+  bool spliced_ = false;        // the reply passes from socket to socket, to a peer
+  bool wants_continue_ = true;  // always for a peer: 100 tells it that the request was accepted
+
+  ClientRequest request_;
+};
+
+enum class Sender : std::uint8_t { peer, client };
+
+class Http2Server final : public net::StreamEvents,
+                          public http2::Events,
+                          public net::Flushable,
+                          public net::Deletable {
  public:
   using OnClosed = std::function<void(Http2Server&)>;
   // A connection from another ringside. `first_bytes` were read to detect the protocol.
@@ -31,7 +88,7 @@ class Http2Server final : public net::StreamEvents, public http2::Events, public
 
   [[nodiscard]] bool plain() const { return stream_.tls() == nullptr; }
   void drain();   // sends GOAWAY: finishes the current requests, accepts no new ones
-  void cut(Cut);  // ends the current requests of this kind
+  void cut(Cut);  // ends the current requests that the Cut selects
 
   void on_bytes() override;
   void on_eof() override;
@@ -63,14 +120,14 @@ class Http2Server final : public net::StreamEvents, public http2::Events, public
   void count_out(std::size_t bytes);
 
   Context& context_;
-  Asker asker_;
+  Sender sender_;
   Client client_;
   OnClosed on_closed_;
   http2::Session session_;
   net::Stream stream_;
   boost::unordered_flat_map<http2::StreamId, std::unique_ptr<ServedStream>> streams_;
   std::vector<std::unique_ptr<ServedStream>> closed_streams_;  // may still be on the stack until flush()
-  std::vector<std::unique_ptr<ServedStream>> spent_;           // for reuse
+  std::vector<std::unique_ptr<ServedStream>> spent_;           // ended streams, kept for reuse
   net::Timer timer_;                                           // closes a client's idle connection
   bool moved_ = false;  // bytes were received or sent since the timer was set
   bool closed_ = false;

@@ -8,7 +8,7 @@
 #include "daemon/api/api.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
-#include "daemon/worker/request/exchange_handle.hpp"
+#include "daemon/worker/exchange/exchange_handle.hpp"
 
 namespace ringside::worker {
 
@@ -19,7 +19,7 @@ class ScatterCall::Part final : public Downstream {
   enum class State : unsigned char {
     idle,
     asked,
-    refused,  // a ringside refused it; the problem body is still arriving
+    refused,  // a ringside refused the request; the problem body is still arriving
     answers,  // the response head has arrived
     whole,
     broken,  // the response was truncated
@@ -37,10 +37,8 @@ class ScatterCall::Part final : public Downstream {
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool is_full() const { return state_ == State::answers && room_beside(reply_backlog()) == 0; }
   enum class Written : unsigned char { nothing, some, all };
-  [[nodiscard]] Written write(std::string& out);  // appends more of its line
+  [[nodiscard]] Written write(std::string& out);  // appends more of this app's output line
 
-  void send_continue() override {}
-  void send_interim(const http::ResponseHead&) override {}
   void send_reply(const http::ResponseHead&, bool end) override;
   void send_reply_body(std::string_view data) override {
     buffer_ += data;
@@ -70,7 +68,7 @@ class ScatterCall::Part final : public Downstream {
   std::string error_;          // the error code, if a ringside refused it
   std::string buffer_;         // the response body
   std::size_t taken_ = 0;      // bytes at the start of buffer_ that are already written
-  std::size_t body_sent_ = 0;  // bytes of the request body
+  std::size_t body_sent_ = 0;  // bytes of the request body that were sent
   std::optional<api::AnswerLine> line_;
   ExchangeHandle exchange_;
 };

@@ -7,13 +7,12 @@
 #include <deque>
 #include <memory>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "daemon/api/scatter.hpp"
 #include "daemon/net/timers.hpp"
-#include "daemon/worker/context.hpp"
 #include "daemon/worker/downstream/api_request.hpp"
+#include "daemon/worker/exchange/context.hpp"
 
 namespace ringside::worker {
 
@@ -66,10 +65,10 @@ class ScatterCall {
   Phase phase_ = Phase::gathering;
   Instant deadline_;
   std::size_t next_ = 0;                                         // index of the next target to call
-  std::vector<std::unique_ptr<Part>> parts_;                     // as many as were ever in flight at once
+  std::vector<std::unique_ptr<Part>> parts_;                     // one per concurrent call; reused
   std::deque<Part*> complete_;                                   // finished parts whose line has not begun
-  Part* writing_ = nullptr;                                      // its line has begun
-  std::size_t answered_ = 0, failed_ = 0;                        // numbers of finished lines
+  Part* writing_ = nullptr;                                      // the part whose line is being written
+  std::size_t answered_ = 0, failed_ = 0;                        // finished lines, by outcome
   std::string out_;                                              // lines for the client
   std::shared_ptr<bool> awake_ = std::make_shared<bool>(false);  // step() has been posted
   net::Timer timer_;

@@ -13,7 +13,7 @@ constexpr std::size_t handshake_buffer_max = 16 * 1024;
 
 }  // namespace
 
-class TlsAcceptor::Handshake final : public net::StreamEvents, public Deletable {
+class TlsAcceptor::Handshake final : public net::StreamEvents, public net::Deletable {
  public:
   Handshake(TlsAcceptor& door, std::uint64_t number, net::Socket socket, std::string_view first_bytes,
             std::string remote)
@@ -48,10 +48,6 @@ class TlsAcceptor::Handshake final : public net::StreamEvents, public Deletable 
 };
 
 TlsAcceptor::TlsAcceptor(Context& context, Exits exits) : context_(context), exits_(std::move(exits)) {}
-
-void TlsAcceptor::close_all() {
-  handshakes_.clear();
-}
 
 TlsAcceptor::~TlsAcceptor() = default;
 

@@ -15,7 +15,7 @@
 #include <string_view>
 
 #include "daemon/net/stream.hpp"
-#include "daemon/worker/context.hpp"
+#include "daemon/worker/exchange/context.hpp"
 
 namespace ringside::worker {
 
@@ -31,7 +31,6 @@ class TlsAcceptor {
 
   // `first_bytes` were read from the socket. If this node does not use TLS, the socket is closed.
   void enter(net::Socket, std::string_view first_bytes, std::string remote);
-  void close_all();
 
  private:
   class Handshake;

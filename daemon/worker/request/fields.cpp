@@ -1,7 +1,6 @@
 #include "daemon/worker/request/fields.hpp"
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <cstdint>
 #include <limits>
@@ -39,22 +38,22 @@ std::string_view next_word(std::string_view& text) noexcept {
 }
 
 // Returns the HTTP version at the entry node.
-std::string_view read_passport(std::string_view text, Passport& passport) {
+std::string_view read_metadata(std::string_view text, Metadata& metadata) {
   const auto hops = next_word(text);
-  std::from_chars(hops.data(), hops.data() + hops.size(), passport.hops);
-  passport.hops = std::max(passport.hops, 1);
+  std::from_chars(hops.data(), hops.data() + hops.size(), metadata.hops);
+  metadata.hops = std::max(metadata.hops, 1);
   const auto version = next_word(text);
-  passport.from = next_word(text);
-  passport.client = next_word(text);
-  if (passport.client == nobody) passport.client.clear();
-  passport.request_id = text;
+  metadata.from = next_word(text);
+  metadata.client = next_word(text);
+  if (metadata.client == nobody) metadata.client.clear();
+  metadata.request_id = text;
   return version;
 }
 
 // Decrements Max-Forwards for the next hop. A value that is not a number is passed on unchanged.
-bool take_max_forwards(std::string_view value, Passport& passport) {
+bool take_max_forwards(std::string_view value, Metadata& metadata) {
   const auto left = http1::parse_length(value);
-  if (left) passport.max_forwards = std::to_string(*left - (*left > 0));
+  if (left) metadata.max_forwards = std::to_string(*left - (*left > 0));
   return left.has_value();
 }
 
@@ -106,36 +105,36 @@ bool take_hex(std::string_view text, std::uint32_t& number) {
 
 // Reads the check that the entry node requests of the receiver. An unknown word comes from a newer ringside.
 // The default then applies: the key's ownership is checked.
-void take_check(std::string_view value, Passport& passport) {
+void take_check(std::string_view value, Metadata& metadata) {
   const auto word = next_word(value);
-  if (word == "none") passport.check = config::ForwardCheck::none;
-  if (word == "view" && take_hex(value, passport.ring)) passport.check = config::ForwardCheck::view;
+  if (word == "none") metadata.check = config::ForwardCheck::none;
+  if (word == "view" && take_hex(value, metadata.ring)) metadata.check = config::ForwardCheck::view;
 }
 
 // Reads a field that carries a setting of the entry node's route, or an option of the caller.
-void take_from_entry(std::string_view name, std::string_view value, Passport& passport) {
+void take_from_entry(std::string_view name, std::string_view value, Metadata& metadata) {
   if (http::equals_ignore_case(name, "ringside-patience")) {
-    if (const auto patience = parse_duration(value))
-      passport.patience = std::clamp(*patience, Millis::zero(), Millis(limits::timeout_max));
+    if (const auto timeout = parse_duration(value))
+      metadata.response_timeout = std::clamp(*timeout, Millis::zero(), Millis(limits::timeout_max));
   } else if (http::equals_ignore_case(name, "ringside-keyless")) {
-    passport.keyless = true;
+    metadata.keyless = true;
   } else if (http::equals_ignore_case(name, "ringside-secured")) {
-    passport.secured = true;
+    metadata.secured = true;
   } else if (http::equals_ignore_case(name, "ringside-check")) {
-    take_check(value, passport);
+    take_check(value, metadata);
   } else if (http::equals_ignore_case(name, "ringside-session")) {
-    passport.session = routes::parse_session(value);
+    metadata.session = routes::parse_session(value);
   } else if (http::equals_ignore_case(name, "ringside-held")) {
-    passport.held = true;
+    metadata.held = true;
   } else if (http::equals_ignore_case(name, "ringside-stay")) {
-    passport.stays = true;
-    passport.to_holder = value == "held";
+    metadata.stays = true;
+    metadata.to_holder = value == "held";
   } else if (http::equals_ignore_case(name, "ringside-visit")) {
-    passport.visits = true;
+    metadata.visits = true;
   } else if (http::equals_ignore_case(name, "ringside-state-call")) {
-    passport.of_state = true;
+    metadata.of_state = true;
   } else if (http::equals_ignore_case(name, "ringside-node")) {
-    passport.node = value;
+    metadata.node = value;
   }
 }
 
@@ -150,6 +149,47 @@ void take_override(std::string_view name, std::string_view value, Overrides& ove
       overrides.fault = "Ringside-App is there more than once, or empty; it is the name of one app";
     overrides.app = value;
   }
+}
+
+constexpr std::string_view for_field = "x-forwarded-for";
+constexpr std::string_view elements_field = "forwarded";
+
+std::string_view scheme(bool secured) {
+  return secured ? "https" : "http";
+}
+
+// Moves all fields of this name into one value, in order (RFC 9110 5.3). Returns true if there was any.
+bool gather(http::RequestHead& head, std::string_view name, std::string& into) {
+  into.clear();
+  for (const auto& field : head.fields)
+    if (http::equals_ignore_case(field.name, name)) (into += into.empty() ? "" : ", ") += field.value;
+  return std::erase_if(head.fields, [name](const http::Field& field) {
+           return http::equals_ignore_case(field.name, name);
+         }) > 0;
+}
+
+// RFC 7239 4: an IPv6 address is bracketed and quoted. A client without an address is "unknown".
+void add_element(std::string& elements, const std::string& address, bool secured) {
+  elements += elements.empty() ? "for=" : ", for=";
+  if (address == "unix") {
+    elements += "unknown";
+  } else if (address.find(':') != std::string::npos) {
+    elements += "\"[" + address + "]\"";
+  } else {
+    elements += address;
+  }
+  elements.append(";proto=").append(scheme(secured));
+}
+
+constexpr std::size_t trace_at = 3, parent_at = 36, flags_at = 53, whole = 55;
+
+bool is_hex(std::string_view text) noexcept {
+  return std::all_of(text.begin(), text.end(),
+                     [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
+}
+
+bool is_id(std::string_view text) noexcept {
+  return is_hex(text) && text.find_first_not_of('0') != std::string_view::npos;
 }
 
 }  // namespace
@@ -210,15 +250,15 @@ void append_via(std::string& via, std::string_view version, std::string_view nam
   via.append(version).append(" ").append(name);
 }
 
-void write_passport(const Passport& passport, int hops, std::string_view version, std::string& out) {
+void write_passport(const Metadata& metadata, int hops, std::string_view version, std::string& out) {
   std::array<char, 12> digits;
   const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), hops).ptr;
   out.assign(digits.data(), end);
-  out.append(" ").append(version).append(" ").append(passport.from).append(" ");
-  out.append(passport.client.empty() ? nobody : passport.client).append(" ").append(passport.request_id);
+  out.append(" ").append(version).append(" ").append(metadata.from).append(" ");
+  out.append(metadata.client.empty() ? nobody : metadata.client).append(" ").append(metadata.request_id);
 }
 
-void Passport::clear() {
+void Metadata::clear() {
   from.clear();
   client.clear();
   secured = false;
@@ -230,7 +270,7 @@ void Passport::clear() {
   via.clear();
   repeatable = false;
   max_forwards.clear();
-  patience.reset();
+  response_timeout.reset();
   keyless = false;
   session.reset();
   check = config::ForwardCheck::key;
@@ -265,12 +305,12 @@ void remove_fields(http::RequestHead& head, http::Name name) {
   std::erase_if(head.fields, [name](const http::Field& field) { return field.known == name; });
 }
 
-void take_passport(http::RequestHead& head, bool from_peer, Passport& passport, bool keep_forwarding,
+void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, bool keep_forwarding,
                    Overrides* overrides) {
-  passport.clear();
-  if (from_peer) passport.hops = 1;  // the minimum, because a peer has forwarded it
+  metadata.clear();
+  if (from_peer) metadata.hops = 1;  // the minimum, because a peer has forwarded it
   std::string_view version;
-  passport.repeatable = http::is_idempotent(head.method);
+  metadata.repeatable = http::is_idempotent(head.method);
   std::optional<Millis> grpc_timeout;
   const bool nominated = std::any_of(head.fields.begin(), head.fields.end(), [](const http::Field& field) {
     return field.known == http::Name::connection && nominates(field.value);
@@ -280,44 +320,44 @@ void take_passport(http::RequestHead& head, bool from_peer, Passport& passport, 
     const auto [name, value, known] = field;
     switch (known) {
       case http::Name::ringside_timeout:
-        if (!from_peer && passport.timeout > Millis::zero())
-          passport.fault = "Ringside-Timeout is there more than once";
+        if (!from_peer && metadata.timeout > Millis::zero())
+          metadata.fault = "Ringside-Timeout is there more than once";
         else if (const auto timeout = parse_limit(value))
-          passport.timeout = std::min(*timeout, Millis(limits::timeout_max));
+          metadata.timeout = std::min(*timeout, Millis(limits::timeout_max));
         else if (!from_peer)
-          passport.fault = "Ringside-Timeout: " + timeout.error();
+          metadata.fault = "Ringside-Timeout: " + timeout.error();
         return true;
-      case http::Name::ringside_retry: passport.retries = parse_retries(value); return true;
+      case http::Name::ringside_retry: metadata.retries = parse_retries(value); return true;
       case http::Name::grpc_timeout: grpc_timeout = parse_grpc_timeout(value); return false;
       case http::Name::idempotency_key:  // an empty key does not let the app recognise a repeat
-        passport.repeatable = passport.repeatable || !value.empty();
+        metadata.repeatable = metadata.repeatable || !value.empty();
         return false;
       case http::Name::x_request_id:
         if (value.size() <= limits::request_id_bytes && http::all_of(value, http::token_byte))
-          passport.request_id = value;
+          metadata.request_id = value;
         return true;
       case http::Name::via:
-        if (!passport.via.empty()) passport.via += ", ";
-        passport.via += value;
+        if (!metadata.via.empty()) metadata.via += ", ";
+        metadata.via += value;
         return true;
       case http::Name::max_forwards:
-        return !from_peer && head.method == "OPTIONS" && take_max_forwards(value, passport);
+        return !from_peer && head.method == "OPTIONS" && take_max_forwards(value, metadata);
       case http::Name::ringside_passport:
-        if (from_peer) version = read_passport(value, passport);
+        if (from_peer) version = read_metadata(value, metadata);
         return true;
       case http::Name::ringside_state_ttl:
-        if (from_peer) passport.state_ttl = value;
+        if (from_peer) metadata.state_ttl = value;
         if (overrides != nullptr) overrides->state_ttl = value;
         return true;
       case http::Name::ringside_alarm:
-        if (from_peer) passport.alarm = value;
+        if (from_peer) metadata.alarm = value;
         if (overrides != nullptr) overrides->alarm = value;
         return true;
       case http::Name::ringside:
         // Not accepted from clients of listen.ingress, because tickets are not secret.
         if ((from_peer || overrides != nullptr) && http::equals_ignore_case(name, "ringside-call-chain"))
-          passport.callers = value;
-        if (from_peer) take_from_entry(name, value, passport);
+          metadata.callers = value;
+        if (from_peer) take_from_entry(name, value, metadata);
         if (overrides != nullptr) take_override(name, value, *overrides);
         return true;
       default:
@@ -326,10 +366,10 @@ void take_passport(http::RequestHead& head, bool from_peer, Passport& passport, 
     }
   });
   // The entry node omits Via if it would hold only that node's entry, so it is reconstructed here.
-  if (passport.hops == 1 && passport.via.empty() && !version.empty())
-    append_via(passport.via, version, passport.from);
-  if (grpc_timeout && passport.timeout == Millis::zero())
-    passport.timeout = std::min(*grpc_timeout, Millis(limits::timeout_max));
+  if (metadata.hops == 1 && metadata.via.empty() && !version.empty())
+    append_via(metadata.via, version, metadata.from);
+  if (grpc_timeout && metadata.timeout == Millis::zero())
+    metadata.timeout = std::min(*grpc_timeout, Millis(limits::timeout_max));
 }
 
 void fit_head(http::RequestHead& head, std::size_t own) {
@@ -373,7 +413,7 @@ ReplyNotes take_reply(http::ResponseHead& head) {
       case http::Name::ringside_executed: notes.executed = value; return true;
       case http::Name::ringside:
         if (http::equals_ignore_case(name, "ringside-repeat")) notes.repeat = value;
-        if (http::equals_ignore_case(name, "ringside-waits")) notes.waits = value;
+        if (http::equals_ignore_case(name, "ringside-state-unchecked")) notes.is_unchecked = true;
         return true;
       default: return http::is_of_one_connection(known) || http::is_ringside(known);
     }
@@ -385,37 +425,6 @@ ReplyNotes take_reply(http::ResponseHead& head) {
 http::Trailers without_own_fields(http::Trailers trailers) {
   std::erase_if(trailers, [](const http::Field& field) { return http::is_ringside(field.known); });
   return trailers;
-}
-
-std::string write_waits(const state::WaitPaths& paths) {
-  std::string text;
-  for (const auto& path : paths) {
-    if (text.size() > limits::deadlock_paths_bytes) break;
-    if (!text.empty()) text += ", ";
-    for (const auto& hold : path) {
-      if (&hold != &path.front()) text += ' ';
-      append_hex(text, hold.ticket, 16);
-      text.append("=").append(http::percent_encode(hold.key));
-    }
-  }
-  return text;
-}
-
-state::WaitPaths parse_waits(std::string_view text) {
-  state::WaitPaths paths;
-  while (!text.empty()) {
-    state::WaitPath path;
-    for (const auto& hold : split(http::next_element(text), ' ')) {
-      std::uint64_t ticket = 0;
-      const auto end = std::from_chars(hold.data(), hold.data() + hold.size(), ticket, 16).ptr;
-      auto key =
-          http::percent_decode(std::string_view(hold).substr(std::min(hold.find('=') + 1, hold.size())));
-      if (end == hold.data() + hold.size() || *end != '=' || !key) break;
-      path.push_back({ticket, std::move(*key)});
-    }
-    if (!path.empty()) paths.push_back(std::move(path));
-  }
-  return paths;
 }
 
 Result<WallTime, std::string> parse_alarm(std::string_view text, WallTime now) {
@@ -434,6 +443,75 @@ bool ends_here(const http::RequestHead& head) {
   if (head.method != "OPTIONS") return false;
   const auto left = http::find(head.fields, http::Name::max_forwards);
   return left && http1::parse_length(*left) == 0;
+}
+
+void append_forwarded(http::RequestHead& head, const Client& client, ForwardedStore& store) {
+  if (client.forwarded != config::ForwardedFields::append) return;
+  auto& fields = head.fields;
+  gather(head, for_field, store.addresses);
+  (store.addresses += store.addresses.empty() ? "" : ", ") += client.address;
+  fields.push_back({"X-Forwarded-For", store.addresses, http::Name::x_forwarded});
+  if (gather(head, elements_field, store.elements)) {
+    add_element(store.elements, client.address, client.secured);
+    fields.push_back({"Forwarded", store.elements});
+  }
+  if (!http::find(fields, "x-forwarded-proto"))
+    fields.push_back({"X-Forwarded-Proto", scheme(client.secured), http::Name::x_forwarded});
+  if (!head.authority.empty() && !http::find(fields, "x-forwarded-host"))
+    fields.push_back({"X-Forwarded-Host", head.authority, http::Name::x_forwarded});
+}
+
+void put_forwarded(http::RequestHead& head, std::string_view address, bool secured) {
+  head.fields.push_back({"X-Forwarded-For", address, http::Name::x_forwarded});
+  head.fields.push_back({"X-Forwarded-Proto", scheme(secured), http::Name::x_forwarded});
+  if (!head.authority.empty())
+    head.fields.push_back({"X-Forwarded-Host", head.authority, http::Name::x_forwarded});
+}
+
+bool is_forwarded_from_tls(const http::RequestHead& head) {
+  const auto first_of = [&head](std::string_view name) {
+    std::string_view list = http::find(head.fields, name).value_or("");
+    return http::next_element(list);
+  };
+  const auto says_tls = [](std::string_view pair) {
+    pair = http::trim(pair);
+    return http::equals_ignore_case(pair, "proto=https") ||
+           http::equals_ignore_case(pair, R"(proto="https")");
+  };
+  return http::equals_ignore_case(first_of("x-forwarded-proto"), "https") ||
+         std::ranges::any_of(split(first_of(elements_field), ';'), says_tls);
+}
+
+bool is_traceparent(std::string_view text) noexcept {
+  if (text.size() < whole || text[trace_at - 1] != '-' || text[parent_at - 1] != '-' ||
+      text[flags_at - 1] != '-')
+    return false;
+  const auto version = text.substr(0, 2);
+  if (!is_hex(version) || version == "ff") return false;
+  if (text.size() > whole && (version == "00" || text[whole] != '-')) return false;
+  return is_id(text.substr(trace_at, 32)) && is_id(text.substr(parent_at, 16)) &&
+         is_hex(text.substr(flags_at, 2));
+}
+
+void ensure_traceparent(http::RequestHead& head, Rng& rng, std::string& text) {
+  std::size_t there = 0;
+  bool good = true;
+  for (const auto& field : head.fields) {
+    if (field.known != http::Name::traceparent) continue;
+    ++there;
+    good = good && is_traceparent(field.value);
+  }
+  if (there == 1 && good) return;
+  std::erase_if(head.fields, [&](const http::Field& field) {
+    return field.known == http::Name::traceparent || field.known == http::Name::tracestate;
+  });
+  text = "00-";
+  append_hex(text, rng.next(), 16);
+  append_hex(text, rng.next() | 1, 16);
+  text += '-';
+  append_hex(text, rng.next() | 1, 16);
+  text += "-00";
+  head.fields.push_back({"traceparent", text});
 }
 
 }  // namespace ringside::worker

@@ -7,11 +7,12 @@
 #include <string>
 #include <string_view>
 
+#include "daemon/base/rng.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/config/config.hpp"
 #include "daemon/forward/routing.hpp"
 #include "daemon/routes/session.hpp"
-#include "daemon/state/call_waits.hpp"
+#include "daemon/worker/request/client.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::worker {
@@ -30,7 +31,7 @@ class OwnedHead {
 };
 
 // The forwarding metadata that ringsides exchange about a request.
-struct Passport {
+struct Metadata {
   std::string from;          // name of the entry node
   int hops = 0;              // number of ringsides that have forwarded it
   Millis timeout{};          // remainder of the caller's timeout; 0: not set
@@ -41,23 +42,23 @@ struct Passport {
   std::string request_id;    // X-Request-Id of the caller, or generated at the entry node
   std::string via;           // Via of the request so far
   bool repeatable = false;   // idempotent method or Idempotency-Key
-  std::string max_forwards;  // of a client's OPTIONS: the value for the next hop
+  std::string max_forwards;  // Max-Forwards of a client's OPTIONS, decremented for the next hop
   // Settings of the entry node's route, where they differ from this node's defaults.
-  std::optional<Millis> patience;  // response head timeout, from the body's last piece; 0: no limit
-  bool keyless = false;            // the key only serves to choose a node; hidden from the app
+  std::optional<Millis> response_timeout;  // from the request's end to the response head; 0: none
+  bool keyless = false;                    // the key only serves to choose a node; hidden from the app
   // Instructions of the entry node that override this node's usual behaviour.
   config::ForwardCheck check = config::ForwardCheck::key;
-  std::uint32_t ring = 0;                  // with `view`: the digest of the entry's ring
+  std::uint32_t ring = 0;                  // if `check` is `view`: the digest of the entry node's ring
   std::optional<routes::Session> session;  // where the session ids are, if the route has sessions
   std::string node;        // name of the only member that may serve it; empty: the key's owner
   bool held = false;       // waits for events by design: a long poll or an event stream
-  bool stays = false;      // its key stays where it is in use
-  bool to_holder = false;  // and the sender takes this member for the key's holder
-  bool visits = false;     // goes to the holder without prolonging the stay (held_keys.hpp)
+  bool stays = false;      // the key stays on the member that uses it, even if the ring changes
+  bool to_holder = false;  // the sender believes that this member holds the staying key
+  bool visits = false;     // goes to the holder without prolonging the stay (keys/stay.hpp)
   bool of_state = false;   // a call for the key's state (/v1/state), not for the app
   std::string state_ttl;   // Ringside-State-TTL of a state call; empty: as configured
   std::string alarm;       // Ringside-Alarm of a state call; empty: unchanged
-  std::string callers;     // tickets of the requests in its call chain (state::Access)
+  std::string callers;     // tickets of the requests in its call chain (keys::Access)
 
   void clear();  // keeps the memory
 };
@@ -78,7 +79,7 @@ struct Overrides {
 // are trusted. Of a client's Ringside-* fields only Ringside-Timeout and Ringside-Retry are accepted, and its
 // X-Forwarded-* and Forwarded fields are dropped unless `keep_forwarding`. If `overrides` is not null, the
 // client's overrides and Ringside-Call-Chain are read too; otherwise they are dropped.
-void take_passport(http::RequestHead&, bool from_peer, Passport&, bool keep_forwarding = false,
+void take_metadata(http::RequestHead&, bool from_peer, Metadata&, bool keep_forwarding = false,
                    Overrides* overrides = nullptr);
 
 // Removes all fields of this name.
@@ -87,12 +88,7 @@ void remove_fields(http::RequestHead&, http::Name);
 // The value of Ringside-Passport on a link: `<hops> <HTTP version at the entry> <from> <client, or ->
 // <request id>`. These share one field, because each field costs both ends as much as the rest of a hop's
 // header processing. `hops` includes the current hop.
-void write_passport(const Passport&, int hops, std::string_view version, std::string& out);
-
-// The value of Ringside-Waits: `<ticket>=<key> <ticket>=<key>, ...`, a list of paths. Malformed parts are
-// skipped.
-[[nodiscard]] std::string write_waits(const state::WaitPaths&);
-[[nodiscard]] state::WaitPaths parse_waits(std::string_view);
+void write_passport(const Metadata&, int hops, std::string_view version, std::string& out);
 
 // The value of Ringside-Check on a link, unless it is `key`: `none`, or `view <digest of this node's ring>`.
 void write_check(config::ForwardCheck, std::uint32_t ring, std::string& out);
@@ -117,8 +113,8 @@ struct ReplyNotes {
   // Fields set by a ringside. state_fields.hpp reads those of an app.
   std::string_view served_by, hops, error, executed;
   bool has_request_id = false;
-  std::string_view repeat{};                // Ringside-Repeat of a ringside
-  std::optional<std::string_view> waits{};  // Ringside-Waits of an interim response of a ringside
+  std::string_view repeat{};  // Ringside-Repeat of a ringside
+  bool is_unchecked = false;  // the response has Ringside-State-Unchecked
 };
 
 // Parses Ringside-Alarm of a response or a PUT of state: a duration from now (parse_time_left), an RFC 3339
@@ -143,7 +139,7 @@ class OwnedReply {
   http::ResponseHead head_;
 };
 
-// Like take_passport(), for a response: reads the notes, and removes hop-by-hop and all Ringside-* fields.
+// Like take_metadata(), for a response: reads the notes, and removes hop-by-hop and all Ringside-* fields.
 ReplyNotes take_reply(http::ResponseHead&);
 [[nodiscard]] http::Trailers without_own_fields(http::Trailers);  // without Ringside-*
 
@@ -153,5 +149,35 @@ ReplyNotes take_reply(http::ResponseHead&);
 
 // Matches Ringside-* case-insensitively, with any punctuation in place of the hyphen.
 [[nodiscard]] bool is_ringside_field(std::string_view name) noexcept;
+
+// X-Forwarded-For, -Proto, -Host and Forwarded (RFC 7239) tell an app the path of a request before it reached
+// the entry node. Pure; the rules are in proto/spec/forwarding.md, section "Header fields".
+
+// Storage for new values of these fields. It must outlive the head that they are put into.
+struct ForwardedStore {
+  std::string addresses, elements;
+};
+
+// With `append`, keeps the received fields and adds this client to them. Otherwise changes nothing.
+void append_forwarded(http::RequestHead&, const Client&, ForwardedStore& store);
+
+// With `replace`, take_metadata() has dropped the received fields, and the app learns only the client's
+// address and whether it used TLS. Both travel in the forwarding metadata until this call.
+void put_forwarded(http::RequestHead&, std::string_view address, bool secured);
+
+// Whether the first proxy reports that its client used TLS, in X-Forwarded-Proto or in `proto` of the first
+// element of Forwarded (RFC 7239 5.4). Call it after take_metadata(), which drops these fields if their
+// sender is not trusted.
+[[nodiscard]] bool is_forwarded_from_tls(const http::RequestHead&);
+
+// The traceparent of W3C Trace Context (level 1, section 3.2): which trace a request belongs to. Pure.
+
+// The format is version-trace-parent-flags in lower-case hex, and neither id may be all zeros. A version
+// above 00 may append more fields.
+[[nodiscard]] bool is_traceparent(std::string_view) noexcept;
+
+// Starts a new trace if the request has no valid traceparent. The new value is stored in `text` and replaces
+// the request's traceparent; tracestate is removed. The trace is not marked as sampled (flags 00).
+void ensure_traceparent(http::RequestHead&, Rng&, std::string& text);
 
 }  // namespace ringside::worker

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <charconv>
 
-#include "daemon/base/limits.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::worker {

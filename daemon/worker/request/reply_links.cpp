@@ -36,7 +36,7 @@ std::optional<Link> read_link(std::string_view text) {
   return link;
 }
 
-// The default ports of http and https are implied.
+// Removes the default port of http or https, so that equal authorities compare equal.
 std::string_view without_default_port(std::string_view authority) {
   for (const std::string_view port : {":80", ":443"})
     if (authority.ends_with(port)) return authority.substr(0, authority.size() - port.size());
@@ -60,7 +60,8 @@ std::optional<std::string> changed(std::string_view text, const Change& change) 
   return link ? change(*link) : std::nullopt;
 }
 
-// `5; url=/next`, also with quotes (HTML, "shared declarative refresh steps").
+// Rewrites the link in a Refresh value: `5; url=/next`, also with quotes (HTML, "shared declarative refresh
+// steps").
 template <class Change>
 std::optional<std::string> changed_refresh(std::string_view value, const Change& change) {
   std::size_t at = value.find_first_of(";,");

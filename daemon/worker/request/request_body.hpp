@@ -1,5 +1,6 @@
 // The part of a request body that has arrived. It is buffered so that another attempt can resend all of it.
-// The buffer is dropped when the body exceeds forward.retry.buffer, which requires an accepted attempt.
+// The body may grow beyond forward.retry.buffer only after an attempt is accepted; the buffer is then
+// dropped.
 #pragma once
 
 #include <algorithm>

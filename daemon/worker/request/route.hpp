@@ -3,15 +3,49 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "daemon/api/problem.hpp"
+#include "daemon/base/address.hpp"
+#include "daemon/config/config.hpp"
 #include "daemon/routes/decide.hpp"
-#include "daemon/worker/downstream/client.hpp"
+#include "daemon/worker/request/client.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::worker {
+
+// Protects the API from web pages. Any page can make its visitor's browser send requests to addresses in the
+// visitor's own network: under a name of the page's domain that resolves there (DNS rebinding), or across
+// sites. The first is detected by a Host that is not one of this node's names, the second by what browsers
+// say about the page: Origin and Sec-Fetch-Site. Other programs only need a correct Host.
+
+// The rules of one listener; immutable. An accepted request allocates no memory.
+class WebGuard {
+ public:
+  // `listener` has the actual port; `advertised` is the address that peers dial.
+  WebGuard(const config::Config&, const Address& listener, const std::string& advertised);
+
+  // The reason to refuse this request, if there is one.
+  [[nodiscard]] std::optional<api::Problem> refusal(const http::RequestHead&) const;
+
+ private:
+  void add_name(const std::string&);
+  [[nodiscard]] bool is_own(const http::RequestHead&) const;
+  [[nodiscard]] bool is_own_name(std::string_view host) const;
+  [[nodiscard]] api::Problem wrong_host(std::string_view authority) const;
+  [[nodiscard]] bool is_listed(std::string_view origin) const;
+
+  std::string_view scheme_;         // the scheme of the listener's own origin
+  std::string port_;                // the listener's port; empty on a unix socket
+  std::vector<std::string> names_;  // accepted without a port and with the listener's port
+  std::vector<std::string> exact_;  // name:port, as in security.api_hosts
+  std::vector<std::string> origins_;
+  bool any_host_ = false;
+  bool any_address_ = false;
+};
 
 // The protocols that a request may be upgraded to. Its connection then carries that protocol to the app.
 enum class Upgrades : std::uint8_t { none, websocket, any };
@@ -29,16 +63,16 @@ struct Route {
   Kind kind = Kind::api;
   std::string key;                       // bytes, decoded; with Kind::key
   std::string node;                      // name or address of a member, decoded; with Kind::node
-  std::string other_app;                 // app in dapr.apps whose ringside gets it; with Kind::local
+  std::string other_app;                 // another app that the adapter calls; with Kind::local
   std::string target;                    // path and query as the app sees them
   std::string prefix;                    // path prefix that the app does not see; usually empty
   const routes::Entry* entry = nullptr;  // matched entry of `routes`, with its limits; null: general limits
   Upgrades upgrades = Upgrades::websocket;
-  bool of_state = false;               // for the key's state, not for the app
-  bool calls_actor = false;            // listen.dapr calls a method of an actor
+  bool of_state = false;               // a call for the key's state, not for the app
+  bool calls_actor = false;            // the adapter calls a method of an actor
   bool authorization_is_ours = false;  // Authorization held an API token; hidden from the app
   api::Problem problem;                // with Kind::refused
-  routes::Decision decision;           // memory for ingress_route
+  routes::Decision decision;           // scratch memory that ingress_route() reuses
 };
 
 // These functions overwrite `out` and reuse its memory, because they run for every request.
@@ -52,7 +86,7 @@ void api_route(const http::RequestHead&, Route& out);
 // no upgrade. Only a GET is upgraded, and to websocket only if it has the handshake fields (RFC 6455 4.1).
 std::string_view upgrade_of(const http::RequestHead&, Upgrades);
 
-// On the ingress listener everything is for an app (routes::decide).
+// Finds the route on the ingress listener, where every request is for an app (routes::decide).
 void ingress_route(const http::RequestHead&, const Client&, const config::Config&, const routes::Table&,
                    Route& out);
 

@@ -5,15 +5,32 @@
 
 namespace ringside::worker {
 
+std::optional<api::Problem> objection_to_key(const HttpExchange& exchange) {
+  if (exchange.upstream_head().key().size() <= limits::state_key_bytes) return std::nullopt;
+  return api::Problem{.code = api::Code::bad_key,
+                      .detail = "keys with state have at most " + std::to_string(limits::state_key_bytes) +
+                                " bytes in Ringside-Key"};
+}
+
+void KeyCall::serve() {
+  if (auto objection = objection_to_key(owner_)) return owner_.answer(std::move(*objection));
+  attach(owner_.attempt());
+  replying_ = false;
+  start(owner_.request(), owner_.request_body().empty());
+  if (is_active()) owner_.send_buffered_body();
+  // The body may exceed the buffer that is kept for another attempt.
+  if (is_active() && !owner_.body_finished()) owner_.accepted();
+}
+
 void KeyCall::reply(http::ResponseHead head, std::string body) {
   replying_ = true;
   reply_ = std::move(body);
   sent_ = 0;
   const bool may_have_body = !http::has_no_body(head.status);
   if (may_have_body) head.framing = {http::BodyKind::length, reply_.size()};
-  const bool whole = !may_have_body || reply_.empty() || exchange()->to_head();
+  const bool whole = !may_have_body || reply_.empty() || owner_.request().to_head();
   if (whole) {
-    if (exchange()->to_head()) head.framing.kind = http::BodyKind::none;
+    if (owner_.request().to_head()) head.framing.kind = http::BodyKind::none;
     return detach().reply(head, true);
   }
   exchange()->reply(head, false);
@@ -33,7 +50,7 @@ void KeyCall::more_reply() {
 }
 
 void KeyCall::refuse(api::Problem problem) {
-  detach().refuse_call(std::move(problem));
+  detach().answer(std::move(problem));
 }
 
 }  // namespace ringside::worker

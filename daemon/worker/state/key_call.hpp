@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <string>
 
-#include "daemon/worker/request/http_exchange.hpp"
+#include "daemon/worker/exchange/http_exchange.hpp"
 
 namespace ringside::worker {
 
@@ -13,20 +13,18 @@ class KeyCall : public Upstream {
  public:
   ~KeyCall() override = default;
 
-  // `end`: the request has no body.
-  virtual void start(const IncomingRequest&, bool end) = 0;
+  void serve();  // serves the exchange's current attempt
 
   [[nodiscard]] std::size_t body_backlog() const override { return 0; }
   [[nodiscard]] bool sent() const override { return true; }
   void more_reply() override;
 
  protected:
-  KeyCall(Context& context, HttpExchange& exchange) : context_(context), attempt_(exchange.attempt()) {}
+  explicit KeyCall(HttpExchange& owner) : context_(owner.context()), owner_(owner) {}
 
-  void begin() {
-    attach(attempt_);
-    replying_ = false;
-  }
+  // `end`: the request has no body.
+  virtual void start(const IncomingRequest&, bool end) = 0;
+
   [[nodiscard]] bool is_active() const { return exchange() != nullptr; }
   [[nodiscard]] bool is_replying() const { return replying_; }
   // Sends the response and ends the call. `head` has all fields except the framing.
@@ -36,10 +34,13 @@ class KeyCall : public Upstream {
   Context& context_;
 
  private:
-  Attempt& attempt_;  // of the request that owns this call
+  HttpExchange& owner_;  // the exchange that this call serves
   bool replying_ = false;
   std::string reply_;
   std::size_t sent_ = 0;
 };
+
+// Returns the error for a request whose key is too long for the store.
+[[nodiscard]] std::optional<api::Problem> objection_to_key(const HttpExchange&);
 
 }  // namespace ringside::worker

@@ -5,24 +5,23 @@
 #include <charconv>
 #include <utility>
 
-#include "daemon/api/key_text.hpp"
 #include "daemon/api/query.hpp"
 #include "daemon/api/state_keys.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
-#include "daemon/dapr/actor_name.hpp"
+#include "daemon/key_service/store_threads.hpp"
 #include "daemon/net/clock.hpp"
-#include "daemon/worker/dapr/actor_service.hpp"
+#include "daemon/worker/state/adapter.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::worker {
 namespace {
 
 using api::Code;
-using state::Version;
+using keys::Version;
 
-// If-Match and If-None-Match (RFC 9110 13.1): * or a list of entity tags. A tag here is a quoted version.
-bool names(std::string_view list, const state::Seen& seen) {
+// Whether an If-Match or If-None-Match list (RFC 9110 13.1) matches the state. A tag is a quoted version.
+bool names(std::string_view list, const keys::Seen& seen) {
   if (list == "*") return seen.value != nullptr;
   const std::string etag = '"' + to_string(seen.version) + '"';
   while (!list.empty()) {
@@ -59,14 +58,13 @@ Result<StateCall::Method, api::Problem> StateCall::method_of(const http::Request
 }
 
 void StateCall::start(const IncomingRequest& request, bool end) {
-  begin();
   body_.clear();
   value_.reset();
   seen_ = {};
   key_ = request.key;
-  callers_ = request.passport.callers;
+  callers_ = request.metadata.callers;
   const http::RequestHead& head = request.http();
-  if (context_.state == nullptr || !context_.state->service().has_store())
+  if (context_.store == nullptr)
     return refuse({.code = Code::not_found,
                    .detail = "no state is kept (state.store is not set)",
                    .remedy = "Set state.store, or start the app with `ringside run --state`."});
@@ -83,19 +81,19 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   };
   type_ = field("content-type");
   if (!std::ranges::all_of(type_, [](char c) { return c >= 0x20 && c < 0x7f; })) type_.clear();
-  if (type_ == state::own_type)
+  if (type_ == keys::own_type)
     return refuse(
         {.code = Code::bad_request, .detail = "the Content-Type " + type_ + " is reserved for ringside"});
   if_match_ = field("if-match");
   if_none_match_ = field("if-none-match");
   lifetime_ = context_.config.state.ttl;
-  if (const std::string& ttl = request.passport.state_ttl; !ttl.empty()) {
+  if (const std::string& ttl = request.metadata.state_ttl; !ttl.empty()) {
     const auto time = parse_ttl(ttl);
     if (!time) return refuse({.code = Code::bad_request, .detail = "Ringside-State-TTL: " + time.error()});
     lifetime_ = *time;
   }
   alarm_.reset();
-  if (const std::string& text = request.passport.alarm; !text.empty()) {
+  if (const std::string& text = request.metadata.alarm; !text.empty()) {
     if (method_ == Method::erase)
       return refuse(
           {.code = Code::bad_request, .detail = "erasure deletes the alarm, and takes no Ringside-Alarm"});
@@ -103,7 +101,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
     if (!time) return refuse({.code = Code::bad_request, .detail = "Ringside-Alarm: " + time.error()});
     alarm_ = *time;
   }
-  if (end) run(false);
+  if (end) run();
 }
 
 void StateCall::send_body(std::string_view data) {
@@ -116,65 +114,34 @@ void StateCall::send_body(std::string_view data) {
 }
 
 void StateCall::send_end(const http::Trailers&) {
-  if (is_active() && !is_replying()) run(false);
+  if (is_active() && !is_replying()) run();
 }
 
-void StateCall::run(bool anew) {
-  anew_ = anew;
-  state::Seen seen;
-  switch (context_.state->begin(*this, key_, {.takes_turn = false, .reads_only = !writes(), .anew = anew},
-                                seen)) {
-    case state::Begun::runs: return state_is_here(std::move(seen));
-    case state::Begun::waits: return;
-    case state::Begun::queue_full:
-    case state::Begun::store_away: return store_is_away();
-  }
+void StateCall::run() {
+  row_.start(
+      key_, writes() ? RowEdit::Kind::change : RowEdit::Kind::read,
+      [this](const keys::Seen& seen) { return edit(seen); },
+      [this](const RowEdit::End& end) { end ? reply_settled(*end) : refuse(end.error()); });
 }
 
-void StateCall::store_is_away() {
-  refuse({.code = Code::store_unreachable, .detail = context_.state->service().trouble(key_)});
-}
-
-bool StateCall::allowed(const state::Seen& seen) const {
+bool StateCall::allowed(const keys::Seen& seen) const {
   return (if_match_.empty() || names(if_match_, seen)) &&
          (if_none_match_.empty() || !names(if_none_match_, seen));
 }
 
-// The store validates a change, but not the decision to change nothing, and this member may have lost the key
-// without knowing it. That decision therefore requires a value that was read for this call.
-void StateCall::state_is_here(state::Seen&& seen) {
-  seen_ = std::move(seen);
-  differs_ = writes() && !allowed(seen_);
-  const bool has_any = seen_.value != nullptr || seen_.has_expired || seen_.alarm != WallTime{};
-  changes_ = writes() && !differs_ && (method_ != Method::remove || has_any);
-  if (writes() && !changes_ && !anew_) {
-    context_.state->end(*this, key_);
-    return run(true);
-  }
-  if (method_ == Method::put && !value_)
-    value_ = std::make_shared<const state::Value>(state::Value{std::exchange(body_, {}), type_});
-  state::Change change{.value = value_, .lifetime = lifetime_, .alarm = alarm_, .callers = callers_};
-  if (!if_match_.empty() || !if_none_match_.empty()) change.over = seen_.version;
-  change.erases = changes_ && method_ == Method::erase;
-  // The app has an actor's state in memory. Deactivation comes first, so that no save can follow the erasure.
-  if (change.erases && context_.actors != nullptr && dapr::is_actor(key_))
-    context_.actors->use([this](dapr::Actors& actors) { actors.erase_state(key_, Clock::now()); });
-  switch (context_.state->answer(*this, key_, changes_ ? &change : nullptr)) {
-    case state::Answered::stored: return reply_settled(seen_.version);
-    case state::Answered::waits: return;
-    case state::Answered::changed:
-    case state::Answered::changed_by_own_call: return run(true);
-  }
-}
+std::optional<keys::Change> StateCall::edit(const keys::Seen& seen) {
+  seen_ = seen;
+  differs_ = writes() && !allowed(seen);
+  const bool has_any = seen.value != nullptr || seen.has_expired || seen.alarm != WallTime{};
+  if (!writes() || differs_ || (method_ == Method::remove && !has_any)) return std::nullopt;
 
-void StateCall::answer_settled(const state::Settled& settled) {
-  const state::Fate fate = settled.fate;
-  if (fate == state::Fate::stored) return reply_settled(settled.version);
-  if (fate == state::Fate::late || fate == state::Fate::dropped)
-    return refuse(context_.state->problem_of(settled));
-  if (fate == state::Fate::refused || !changes_) return run(true);
-  refuse({.code = Code::state_changed,
-          .detail = "the store lost a reply, and another member has changed the key's state"});
+  if (method_ == Method::put && !value_)
+    value_ = std::make_shared<const keys::Value>(keys::Value{std::exchange(body_, {}), type_});
+  keys::Change change{.value = value_, .lifetime = lifetime_, .alarm = alarm_, .callers = callers_};
+  if (!if_match_.empty() || !if_none_match_.empty()) change.over = seen.version;
+  change.erases = method_ == Method::erase;
+  if (change.erases && context_.adapter != nullptr) context_.adapter->on_erase(key_);
+  return change;
 }
 
 // --- the response
@@ -187,7 +154,8 @@ void StateCall::reply_settled(Version version) {
   if (seen_.value == nullptr)
     return refuse(
         {.code = Code::no_state, .detail = "the key has no state; its version is " + to_string(version)});
-  if (method_ == Method::get && !callers_.empty()) context_.state->service().note_shown(key_, callers_);
+  if (method_ == Method::get && !callers_.empty())
+    context_.key_service->with_key(key_, [this](keys::Table& table) { table.note_shown(key_, callers_); });
   if (!if_none_match_.empty() && names(if_none_match_, seen_)) return reply_with(304, {}, {}, version);
   const std::string& type = seen_.value->type;
   reply_with(200, seen_.value->bytes, type.empty() ? "application/octet-stream" : type, version);
@@ -205,7 +173,7 @@ void StateCall::reply_with(int status, std::string body, std::string_view type, 
 
 void StateCall::cancel() {
   page_.reset();
-  if (uses_state()) context_.state->end(*this, key_);
+  row_.cancel();
 }
 
 // --- pages of keys and of alarms
@@ -236,18 +204,18 @@ void StateCall::list(std::string_view target) {
     return api::Problem{.code = Code::store_unreachable, .detail = failure.text};
   };
   if (target.starts_with("/v1/alarms")) {
-    const auto last = after.empty() ? std::optional(state::Alarm{}) : api::parse_after(after);
+    const auto last = after.empty() ? std::optional(keys::Alarm{}) : api::parse_after(after);
     if (!last)
       return refuse(
           {.code = Code::bad_request, .detail = "after is a time and a key, as in `next` of a page"});
-    return context_.state->service().alarms(
+    return context_.store->alarms(
         *last, WallTime::max(), most,
-        [most, answer, failed](const store::Answer<std::vector<state::Alarm>>& found) {
+        [most, answer, failed](const store::Answer<std::vector<keys::Alarm>>& found) {
           answer(found ? Page(api::state_alarms(*found, most)) : Page(failed(found.error())));
         });
   }
   const std::string prefix(query->get("prefix").value_or(""));
-  context_.state->service().list(
+  context_.store->list(
       prefix, after, most,
       [prefix, most, answer, failed](const store::Answer<std::vector<store::Listed>>& found) {
         answer(found ? Page(api::state_keys(*found, prefix, most)) : Page(failed(found.error())));

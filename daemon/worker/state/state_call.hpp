@@ -8,16 +8,14 @@
 #include <string>
 #include <string_view>
 
-#include "daemon/store/store.hpp"
 #include "daemon/worker/state/key_call.hpp"
-#include "daemon/worker/state/state_client.hpp"
+#include "daemon/worker/state/row_edit.hpp"
 
 namespace ringside::worker {
 
-class StateCall final : public KeyCall, public StateClient::User {
+class StateCall final : public KeyCall {
  public:
-  StateCall(Context& context, HttpExchange& exchange) : KeyCall(context, exchange) {}
-  ~StateCall() override { cancel(); }
+  explicit StateCall(HttpExchange& owner) : KeyCall(owner), row_(context_) {}
 
   // Without a key the call lists the keys that have state.
   void start(const IncomingRequest&, bool end) override;
@@ -26,22 +24,18 @@ class StateCall final : public KeyCall, public StateClient::User {
   void send_end(const http::Trailers&) override;
   void cancel() override;
 
-  void state_is_here(state::Seen&&) override;
-  void store_is_away() override;
-  void answer_settled(const state::Settled&) override;
-  void ring_moved_while_waiting() override {}
-
  private:
   enum class Method : std::uint8_t { get, head, put, remove, erase };
   using Page = Result<std::string, api::Problem>;
   using OnPage = std::function<void(const Page&)>;
 
   [[nodiscard]] static Result<Method, api::Problem> method_of(const http::RequestHead&);
-  void run(bool anew);
+  void run();
+  [[nodiscard]] std::optional<keys::Change> edit(const keys::Seen&);
   [[nodiscard]] bool writes() const { return method_ != Method::get && method_ != Method::head; }
-  [[nodiscard]] bool allowed(const state::Seen&) const;
-  void reply_settled(state::Version);
-  void reply_with(int status, std::string body, std::string_view type, state::Version);
+  [[nodiscard]] bool allowed(const keys::Seen&) const;
+  void reply_settled(keys::Version);
+  void reply_with(int status, std::string body, std::string_view type, keys::Version);
   void list(std::string_view target);
 
   Method method_ = Method::get;
@@ -49,12 +43,11 @@ class StateCall final : public KeyCall, public StateClient::User {
   Millis lifetime_{};
   std::optional<WallTime> alarm_;
   std::string body_;
-  state::ValuePtr value_;
-  bool anew_ = false;     // the state was read for this call
+  keys::ValuePtr value_;
   bool differs_ = false;  // the state fails If-Match or If-None-Match
-  bool changes_ = false;
   std::string etag_;
-  state::Seen seen_;
+  keys::Seen seen_;
+  RowEdit row_;
   std::shared_ptr<OnPage> page_;
 };
 

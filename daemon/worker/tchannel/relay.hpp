@@ -5,6 +5,7 @@
 // left. The app has a few connections; the one in use is the first in the list.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -13,11 +14,42 @@
 #include <vector>
 
 #include "daemon/base/address.hpp"
+#include "daemon/net/tchannel_tunnel.hpp"
 #include "daemon/security/tls.hpp"
+#include "daemon/worker/tchannel/relay_call.hpp"
 #include "daemon/worker/tchannel/tchannel_session.hpp"
-#include "daemon/worker/tchannel/tunnel.hpp"
 
 namespace ringside::worker {
+
+// The worker's end of a TChannel connection of the control thread. A Ringpop peer sends its app's calls over
+// its gossip connection, and their frames are posted here. A RelayCall treats it like any other connection.
+// The peer chose this node as the owner, so each call counts as forwarded once.
+class Tunnel final : public FrameSink, public net::Flushable, public net::Deletable {
+ public:
+  explicit Tunnel(Context&);
+  void take(net::TunnelNews);
+  void drop_calls() { incoming_.drop_all(); }
+
+  std::string& out() override { return pending_; }
+  void wants_flush() override { context_.batch.flush(*this); }
+  bool has_room() override;
+  void resume() override;
+  void break_off(std::uint32_t id, const std::string& why) override;
+  void flush() override;
+
+ private:
+  void take_frames();
+
+  Context& context_;
+  std::function<void(std::string frames, std::size_t taken)> answer_;
+  std::string held_;           // frames that their call cannot accept yet; bounded by the control thread
+  std::size_t taken_ = 0;      // bytes consumed since the last report to the control thread
+  std::string pending_;        // response frames, until the end of the loop iteration
+  std::size_t unwritten_ = 0;  // response bytes not yet written to the peer
+  bool stalled_ = false;       // the first frame of held_ was not accepted
+  bool was_full_ = false;      // has_room() has returned false
+  IncomingCalls incoming_;
+};
 
 class Relay {
  public:
@@ -49,9 +81,9 @@ class Relay {
   Context& context_;
   OnIdle on_idle_;
   std::unordered_map<TchannelSession*, std::unique_ptr<TchannelSession>> sessions_;
-  std::map<std::pair<std::string, int>, TchannelSession*> to_peers_;  // these accept new calls
+  std::map<std::pair<std::string, int>, TchannelSession*> to_peers_;  // by address and hop count
   std::vector<TchannelSession*> to_app_;
-  std::map<std::uint64_t, std::unique_ptr<Tunnel>> tunnels_;  // by the control thread's number
+  std::map<std::uint64_t, std::unique_ptr<Tunnel>> tunnels_;  // by TunnelNews::connection
   std::size_t clients_ = 0, peers_ = 0;
 };
 

@@ -5,15 +5,17 @@
 #include <utility>
 
 #include "daemon/base/limits.hpp"
-#include "daemon/worker/request/cluster.hpp"
-#include "daemon/worker/tchannel/incoming_calls.hpp"
+#include "daemon/net/tchannel_handshake.hpp"
+#include "daemon/worker/state/placement.hpp"
 #include "daemon/worker/tchannel/relay.hpp"
 #include "daemon/worker/tchannel/tchannel_session.hpp"
+#include "proto/ringpop/codec.hpp"
 
 namespace ringside::worker {
 namespace {
 
 using tchannel::ErrorCode;
+using tchannel::FrameType;
 
 static_assert(limits::replay_bytes >= tchannel::frame_bytes_max, "the first frame of a call is always kept");
 
@@ -27,7 +29,7 @@ std::string our_text(api::Code code, std::string_view detail) {
 // Whether another ringside refused the call, before executing it, so that the owner must be looked up again.
 // The entry repeats the lookup: an intermediate node may already have the current ring, and would wait in
 // vain.
-bool refusal_says_look_again(const tchannel::Error& error) {
+bool asks_for_new_lookup(const tchannel::Error& error) {
   static constexpr std::array codes{api::Code::not_owner, api::Code::not_joined, api::Code::draining};
   return error.code == ErrorCode::declined && std::ranges::any_of(codes, [&](api::Code code) {
            return error.message.starts_with(our_text(code, ""));
@@ -51,39 +53,8 @@ ErrorCode error_code(api::Code code) {
     case api::Code::bad_key:
     case api::Code::missing_key:
     case api::Code::app_protocol: return ErrorCode::bad_request;
-    case api::Code::key_queue_full:
-    case api::Code::no_state:
-    case api::Code::state_differs:
-    case api::Code::state_changed:
-    case api::Code::answer_not_kept:
-    case api::Code::idempotency_mismatch:
-    case api::Code::state_too_large:
-    case api::Code::store_unreachable:
-    case api::Code::state_unconfirmed:
-    case api::Code::state_not_stored:
-    case api::Code::key_moved:
-    case api::Code::circuit_open:
-    case api::Code::wrong_host:
-    case api::Code::wrong_origin:
-    case api::Code::unauthorized:
-    case api::Code::forbidden:
-    case api::Code::not_found:
-    case api::Code::method_not_allowed:
-    case api::Code::body_too_large:
-    case api::Code::peer_has_no_http:
-    case api::Code::low_coverage:
-    case api::Code::loop:
-    case api::Code::deadlock:
-    case api::Code::unknown_node:
-    case api::Code::unknown_app:
-    case api::Code::no_route:
-    case api::Code::reserved_path:
-    case api::Code::conflict:
-    case api::Code::bad_setting:
-    case api::Code::keys_refused:
-    case api::Code::internal: return ErrorCode::unexpected;  // these occur only for HTTP
+    default: return ErrorCode::unexpected;  // the other codes occur only for HTTP
   }
-  return ErrorCode::unexpected;
 }
 
 }  // namespace
@@ -95,7 +66,7 @@ RelayCall::RelayCall(Context& context, IncomingCalls& table, FrameSink& caller, 
       id_(id),
       hops_(hops),
       request_(context.self_address, nullptr, nullptr, &context.past_rings),
-      timer_(context.timers, [this] { out_of_time(); }) {
+      timer_(context.timers, [this] { act(request_.timeout(facts(), {.sent = true})); }) {
   context_.metrics.calls_in_flight.add(1);
 }
 
@@ -130,7 +101,7 @@ void RelayCall::start(std::string_view frame, const tchannel::RequestHead& head)
   const Instant deadline = now + std::min<Duration>(Millis(head.ttl_ms), limits::timeout_max);
   request_.renew(policy, {.key = key_, .hops = hops_, .deadline = deadline, .pinned = !has_key},
                  context_.self_address, {.limited = true});
-  act(request_.start({now, cluster_of(context_), true}));
+  act(request_.start({now, facts().cluster, true}));
 }
 
 bool RelayCall::takes(std::size_t bytes) {
@@ -147,21 +118,19 @@ void RelayCall::request_frame(std::string_view frame, bool more) {
   }
   if (!sent_) return;
   context_.metrics.call_request_bytes.add(frame.size());
-  tchannel::write_with_id(callee_->out(), frame, callee_id_);
-  callee_->wants_flush();
+  callee_->relay(callee_id_, frame);
 }
 
 void RelayCall::cancelled(std::string_view frame, const std::string& why) {
   if (sent_) {
-    tchannel::write_with_id(callee_->out(), frame, callee_id_);
-    callee_->wants_flush();
+    callee_->relay(callee_id_, frame);
     release();
   }
   context_.metrics.calls_cancelled.add();
   answer_error(ErrorCode::cancelled, why.empty() ? "cancelled by the caller" : why);
 }
 
-void RelayCall::callee_may_go_on() {
+void RelayCall::resume_callee() {
   if (callee_ != nullptr) callee_->resume();
 }
 
@@ -175,10 +144,13 @@ void RelayCall::abandon() {
 // --- actions of forward::Request
 
 forward::Facts RelayCall::facts() const {
-  return {Clock::now(), cluster_of(context_), keeping_};
+  const Instant now = Clock::now();
+  const keys::Place place =
+      place_of(context_, key_, request_.routing().key_hash(), {.may_stand_in = true}, now);
+  return {now, cluster_of(context_, place), keeping_};
 }
 
-// A call has none of the other waiting stages, so the remaining actions of forward::Request do not apply.
+// Carries out an action of forward::Request. Those that concern only HTTP requests are ignored.
 void RelayCall::act(const forward::Action& action) {
   if (request_.wake_at() != never) timer_.at(request_.wake_at());
   count_at_app();
@@ -278,10 +250,6 @@ void RelayCall::give_up(const forward::GiveUp& end) {
   }
 }
 
-void RelayCall::out_of_time() {
-  act(request_.timeout(facts(), {.sent = true}));
-}
-
 void RelayCall::ring_changed() {
   act(request_.ring_changed(facts()));
 }
@@ -296,54 +264,45 @@ void RelayCall::refuse(api::Code code, const std::string& detail) {
 }
 
 void RelayCall::answer_error(ErrorCode code, const std::string& message) {
-  tchannel::write(caller_.out(), id_, tchannel::Error{code, tracing_, message});
-  caller_.wants_flush();
+  caller_.send(id_, tchannel::Error{code, tracing_, message});
   finish();
 }
 
 // --- from the connection of the current attempt
 
-bool RelayCall::response_begins(std::string_view frame, const tchannel::ResponseHead& head) {
-  if (!sent_ || request_.has_response()) return false;
-  request_.response_began(Clock::now(), false);
-  stop_keeping();
-  if (request_.routing().rerouted()) context_.metrics.reroutes.add();
-  app_error_ = head.code != 0;
-  pass_back(frame, head.more);
-  return true;
-}
-
-bool RelayCall::response_goes_on(std::string_view frame, bool more) {
-  if (!request_.has_response()) return false;
-  pass_back(frame, more);
-  return true;
-}
-
-void RelayCall::pass_back(std::string_view frame, bool more) {
+bool RelayCall::response_frame(std::string_view frame, const tchannel::ResponseHead* head, bool more) {
   auto& metrics = context_.metrics;
+  if (head != nullptr) {
+    if (!sent_ || request_.has_response()) return false;
+    request_.response_began(Clock::now(), false);
+    stop_keeping();
+    if (request_.routing().rerouted()) metrics.reroutes.add();
+    app_error_ = head->code != 0;
+  } else if (!request_.has_response()) {
+    return false;
+  }
   metrics.call_response_bytes.add(frame.size());
-  tchannel::write_with_id(caller_.out(), frame, id_);
-  caller_.wants_flush();
-  if (more) return;
+  caller_.relay(id_, frame);
+  if (more) return true;
   answered_ = true;
   (app_error_ ? metrics.calls_app_error : metrics.calls_ok).add();
   finish();
+  return true;
 }
 
 void RelayCall::error_frame(std::string_view frame, const tchannel::Error& error) {
-  const auto looks_again = [this] {
-    return hops_ == 0 || request_.routing().owned_lately(Clock::now(), cluster_of(context_));
+  const auto repeats_lookup = [this] {
+    return hops_ == 0 || request_.routing().owned_lately(Clock::now(), facts().cluster);
   };
   const bool from_member = !request_.routing().local();
-  if (from_member && !request_.has_response() && refusal_says_look_again(error) && looks_again()) {
+  if (from_member && !request_.has_response() && asks_for_new_lookup(error) && repeats_lookup()) {
     release();
     last_failure_ = error.message;
     return act(request_.failed(facts(), forward::Outcome::ring_differs));
   }
   answered_ = request_ended_ = true;  // the other side is done with the call: it need not be cancelled
   context_.metrics.calls_error.add();
-  tchannel::write_with_id(caller_.out(), frame, id_);
-  caller_.wants_flush();
+  caller_.relay(id_, frame);
   finish();
 }
 
@@ -364,16 +323,14 @@ void RelayCall::release() {
   sent_ = false;
   if (callee == nullptr) return;
   callee->detach(callee_id_);
-  callee->resume();  // it may be holding back a frame for this call
+  callee->resume();  // the callee may be holding back a frame for this call
 }
 
 // Sends a cancel to the callee if the request or the response is incomplete.
 void RelayCall::end() {
   context_.ring_waiters.leave(*this);
-  if (sent_ && !(answered_ && request_ended_)) {
-    tchannel::write(callee_->out(), callee_id_, tchannel::Cancel{1, tracing_, "the caller does not wait"});
-    callee_->wants_flush();
-  }
+  if (sent_ && !(answered_ && request_ended_))
+    callee_->send(callee_id_, tchannel::Cancel{1, tracing_, "the caller does not wait"});
   release();
   request_.ended();
   count_at_app();
@@ -391,6 +348,95 @@ void RelayCall::finish() {
 void RelayCall::stop_keeping() {
   keeping_ = false;
   std::string().swap(kept_);
+}
+
+IncomingCalls::IncomingCalls(Context& context, FrameSink& connection, int hops)
+    : context_(context), connection_(connection), hops_(hops), control_(context.io, context.timers, *this) {}
+
+bool IncomingCalls::take(const tchannel::FrameView& frame) {
+  if (frame.type == FrameType::call_req) return begin(frame);
+  if (frame.type == FrameType::cancel) return cancel(frame);
+  return continue_call(frame);
+}
+
+bool IncomingCalls::begin(const tchannel::FrameView& frame) {
+  if (!connection_.has_room()) return false;  // the call may need space for an immediate error
+  const auto head = tchannel::parse_request_head(frame.payload);
+  if (!head) return broken(frame.id, "malformed call: " + net::text_of(head.error()));
+  if (head->ttl_ms == 0) return broken(frame.id, "the ttl of a call must not be 0");
+  if (calls_.contains(frame.id) || control_.contains(frame.id))
+    return broken(frame.id, "call id " + std::to_string(frame.id) + " is still open");
+  if (head->service == ringpop::service) {
+    control_.take(frame);
+    return true;
+  }
+  if (calls_.size() >= limits::relay_calls) {
+    connection_.send(frame.id, tchannel::Error{ErrorCode::busy, head->tracing,
+                                               "ringside: overloaded: too many open calls"});
+    return true;
+  }
+  auto& call = calls_[frame.id];
+  call = std::make_unique<RelayCall>(context_, *this, connection_, frame.id, hops_);
+  call->start(tchannel::bytes_of(frame), *head);
+  return true;
+}
+
+// A continuation with an unknown id belongs to a call that has already been answered.
+bool IncomingCalls::continue_call(const tchannel::FrameView& frame) {
+  if (control_.contains(frame.id)) {
+    control_.take(frame);
+    return true;
+  }
+  const auto found = calls_.find(frame.id);
+  if (found == calls_.end()) return true;
+  const auto more = tchannel::parse_more(frame.payload);
+  if (!more) return broken(frame.id, "malformed call: " + net::text_of(more.error()));
+  if (!found->second->takes(frame.size)) return false;
+  found->second->request_frame(tchannel::bytes_of(frame), *more);
+  return true;
+}
+
+bool IncomingCalls::cancel(const tchannel::FrameView& frame) {
+  const auto cancel = tchannel::parse_cancel(frame.payload);
+  if (!cancel) return broken(frame.id, "malformed cancel: " + net::text_of(cancel.error()));
+  control_.cancel(frame.id);
+  const auto found = calls_.find(frame.id);
+  if (found != calls_.end()) found->second->cancelled(tchannel::bytes_of(frame), cancel->why);
+  return true;
+}
+
+bool IncomingCalls::broken(std::uint32_t id, const std::string& why) {
+  connection_.break_off(id, why);
+  return true;
+}
+
+void IncomingCalls::on_call(net::IncomingCall&& call) {
+  call.local = hops_ == 0;
+  context_.control->receive(std::move(call));
+}
+
+void IncomingCalls::write_answer(std::uint32_t id, const net::AnswerStyle& style, net::CallOutcome outcome) {
+  net::write_outcome(connection_.out(), id, style, std::move(outcome));
+  connection_.wants_flush();
+}
+
+void IncomingCalls::resume_callees() {
+  for (const auto& entry : calls_) entry.second->resume_callee();
+}
+
+void IncomingCalls::drop_all() {
+  for (auto& [id, call] : std::exchange(calls_, {})) {
+    call->abandon();
+    context_.batch.delete_later(std::move(call), nullptr);
+  }
+  control_.drop_all();
+}
+
+void IncomingCalls::remove(std::uint32_t id) {
+  const auto found = calls_.find(id);
+  if (found == calls_.end()) return;
+  context_.batch.delete_later(std::move(found->second), nullptr);
+  calls_.erase(found);
 }
 
 }  // namespace ringside::worker

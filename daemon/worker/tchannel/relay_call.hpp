@@ -8,14 +8,18 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 
 #include "daemon/api/problem.hpp"
 #include "daemon/forward/request.hpp"
+#include "daemon/net/served_calls.hpp"
 #include "daemon/net/timers.hpp"
-#include "daemon/worker/context.hpp"
+#include "daemon/worker/exchange/context.hpp"
 #include "proto/tchannel/call_frames.hpp"
+#include "proto/tchannel/message.hpp"
 
 namespace ringside::worker {
 
@@ -29,6 +33,16 @@ class FrameSink {
   virtual void resume() = 0;  // there may be space now for the frames that this connection held back
   virtual void break_off(std::uint32_t id, const std::string& why) = 0;  // the other side broke the protocol
 
+  template <class Message>
+  void send(std::uint32_t id, const Message& message) {
+    tchannel::write(out(), id, message);
+    wants_flush();
+  }
+  void relay(std::uint32_t id, std::string_view frame) {  // a frame of another connection, with a new id
+    tchannel::write_with_id(out(), frame, id);
+    wants_flush();
+  }
+
  protected:
   ~FrameSink() = default;
 };
@@ -36,7 +50,7 @@ class FrameSink {
 class IncomingCalls;
 class TchannelSession;
 
-class RelayCall final : public RingWaiter, public Deletable {
+class RelayCall final : public RingWaiter, public net::Deletable {
  public:
   // `hops`: how often the call has been forwarded; 0 at the entry.
   RelayCall(Context&, IncomingCalls& table, FrameSink& caller, std::uint32_t id, int hops);
@@ -47,18 +61,17 @@ class RelayCall final : public RingWaiter, public Deletable {
   [[nodiscard]] bool takes(std::size_t bytes);  // false: hold the frame back until resume()
   void request_frame(std::string_view frame, bool more);
   void cancelled(std::string_view frame, const std::string& why);
-  void abandon();           // the connection is gone
-  void callee_may_go_on();  // the caller's connection has space for the response
+  void abandon();        // the connection is gone
+  void resume_callee();  // the caller's connection has space for the response
 
   // --- from the connection of the current attempt
-  void opened();                                                      // frames may be written to it
-  [[nodiscard]] bool takes_response() { return caller_.has_room(); }  // false: hold it back until resume()
-  // Both take a response frame. They return false if the frame is out of sequence.
-  [[nodiscard]] bool response_begins(std::string_view frame, const tchannel::ResponseHead&);
-  [[nodiscard]] bool response_goes_on(std::string_view frame, bool more);
+  void opened();                                                      // the connection now takes frames
+  [[nodiscard]] bool takes_response() { return caller_.has_room(); }  // false: retry after resume()
+  // Takes a response frame; `head` is null except for the first. Returns false if it is out of sequence.
+  [[nodiscard]] bool response_frame(std::string_view frame, const tchannel::ResponseHead* head, bool more);
   void error_frame(std::string_view frame, const tchannel::Error&);
   void lost(bool maybe_executed, const std::string& why);
-  void caller_may_go_on() { caller_.resume(); }  // the callee's connection has space
+  void resume_caller() { caller_.resume(); }  // the callee's connection has space
 
   void ring_changed() override;
 
@@ -70,8 +83,6 @@ class RelayCall final : public RingWaiter, public Deletable {
   void try_at(TchannelSession&);
   void try_member(const std::string& address);
   void give_up(const forward::GiveUp&);
-  void out_of_time();
-  void pass_back(std::string_view frame, bool more);
   void refuse(api::Code, const std::string& detail);
   void answer_error(tchannel::ErrorCode, const std::string& message);
   void release();
@@ -93,7 +104,7 @@ class RelayCall final : public RingWaiter, public Deletable {
 
   TchannelSession* callee_ = nullptr;  // the connection of the current attempt
   std::uint32_t callee_id_ = 0;
-  bool sent_ = false;            // frames were written to it
+  bool sent_ = false;            // frames were written to `callee_`
   bool counted_at_app_ = false;  // counted in app_open, which a drain waits for
 
   std::string kept_;  // the frames of the request so far, while `keeping_`
@@ -102,6 +113,41 @@ class RelayCall final : public RingWaiter, public Deletable {
   bool answered_ = false;   // the response is complete
   bool app_error_ = false;  // the response reports an application error
   net::Timer timer_;
+};
+
+// The calls that the other side of one connection has begun and that have no complete response yet. Calls for
+// service `ringpop` are for this node itself: they are reassembled, and the control thread answers them. All
+// others are relayed frame by frame.
+class IncomingCalls final : private net::ServedCalls::Owner {
+ public:
+  // `hops`: how often the calls of this connection have been forwarded. 0: they come from the app or the
+  // operator, and may change this node's state.
+  IncomingCalls(Context&, FrameSink&, int hops);
+
+  void set_hops(int hops) { hops_ = hops; }
+  // Takes a call req, its continuation or a cancel. Returns false if there is no space for the frame; pass it
+  // again after resume().
+  [[nodiscard]] bool take(const tchannel::FrameView&);
+  [[nodiscard]] bool empty() const { return calls_.empty() && control_.size() == 0; }
+  void resume_callees();          // this connection has space for more response frames
+  void drop_all();                // the connection is gone, so no response is needed
+  void remove(std::uint32_t id);  // called by a call that has ended
+
+ private:
+  bool begin(const tchannel::FrameView&);
+  bool continue_call(const tchannel::FrameView&);
+  bool cancel(const tchannel::FrameView&);
+  bool broken(std::uint32_t id, const std::string& why);
+
+  void on_call(net::IncomingCall&&) override;
+  void write_answer(std::uint32_t id, const net::AnswerStyle&, net::CallOutcome) override;
+  void break_off(std::uint32_t id, const std::string& why) override { connection_.break_off(id, why); }
+
+  Context& context_;
+  FrameSink& connection_;
+  int hops_;
+  std::unordered_map<std::uint32_t, std::unique_ptr<RelayCall>> calls_;
+  net::ServedCalls control_;
 };
 
 }  // namespace ringside::worker

@@ -22,8 +22,6 @@ TchannelSession::TchannelSession(Context& context, Side side, OnClosed on_closed
       watch_(context.timers, *this),
       incoming_(context, *this, 0) {}
 
-TchannelSession::~TchannelSession() = default;
-
 // --- the connection
 
 void TchannelSession::dial(const std::vector<Address>& to, Duration timeout, int hop) {
@@ -49,17 +47,17 @@ net::TchannelSelf TchannelSession::introduction() const {
 
 void TchannelSession::on_open(net::TchannelIdentity&& peer) {
   incoming_.set_hops(incoming_hops(peer));
-  if (with_member() && !may_be_one(own_cluster(), peer.cluster)) return part_from(peer.cluster);
+  if (with_member() && !may_be_one(own_cluster(), peer.cluster)) return refuse_other_cluster(peer.cluster);
   begin_watch();
-  const auto waiting = outgoing_;  // a call that begins may end at once
+  const auto waiting = outgoing_;  // a copy: a call that begins may end at once
   for (const auto& [id, call] : waiting)
     if (outgoing_.contains(id)) call->opened();
   if (context_.draining && !dialled()) drain();
 }
 
-// No call has been made, and none will be: one side mistakes the other for the previous member at its
-// address.
-void TchannelSession::part_from(const ClusterId& theirs) {
+// Refuses a connection with a member of another cluster, before any call is made. One side has mistaken the
+// other for the previous member at its address.
+void TchannelSession::refuse_other_cluster(const ClusterId& theirs) {
   if (side_ == Side::owner)
     return connection_.close(
         {Errc::other_cluster, "another member, of " + to_text(theirs) + ", answers there"});
@@ -70,13 +68,8 @@ void TchannelSession::part_from(const ClusterId& theirs) {
 // A client's hop count is not trusted. A call that a member sends over a connection that this side dialled
 // has been forwarded once, by that member.
 int TchannelSession::incoming_hops(const net::TchannelIdentity& identity) const {
-  switch (side_) {
-    case Side::client:
-    case Side::app: return 0;
-    case Side::owner: return 1;
-    case Side::peer: return std::max(1, identity.hop);
-  }
-  return 1;
+  if (side_ == Side::peer) return std::max(1, identity.hop);
+  return side_ == Side::owner ? 1 : 0;
 }
 
 void TchannelSession::on_broken_off(const net::CallFailure& failure) {
@@ -160,9 +153,8 @@ bool TchannelSession::on_response(const FrameView& frame) {
     break_off(frame.id, "malformed answer: " + net::text_of(!head ? head.error() : more.error()));
     return true;
   }
-  const bool fits = first ? call.response_begins(tchannel::bytes_of(frame), *head)
-                          : call.response_goes_on(tchannel::bytes_of(frame), *more);
-  if (!fits) break_off(frame.id, first ? "an answer began twice" : "an answer goes on that has not begun");
+  if (!call.response_frame(tchannel::bytes_of(frame), first ? &*head : nullptr, *more))
+    break_off(frame.id, first ? "an answer began twice" : "an answer goes on that has not begun");
   return true;
 }
 
@@ -186,14 +178,14 @@ void TchannelSession::flush() {
 
 bool TchannelSession::has_room() {
   if (connection_.backlog() < limits::relay_queue_bytes) return true;
-  crowded_ = true;
+  was_full_ = true;
   return false;
 }
 
 void TchannelSession::on_written() {
-  if (!std::exchange(crowded_, false)) return;
+  if (!std::exchange(was_full_, false)) return;
   incoming_.resume_callees();
-  for (const auto& entry : outgoing_) entry.second->caller_may_go_on();
+  for (const auto& entry : outgoing_) entry.second->resume_caller();
   resume();
 }
 

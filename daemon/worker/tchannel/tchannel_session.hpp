@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "daemon/net/tchannel_connection.hpp"
-#include "daemon/worker/tchannel/incoming_calls.hpp"
+#include "daemon/worker/tchannel/relay_call.hpp"
 #include "daemon/worker/upstream/peer_watch.hpp"
 
 namespace ringside::worker {
@@ -24,8 +24,8 @@ namespace ringside::worker {
 class TchannelSession final : public net::TchannelEvents,
                               public FrameSink,
                               public PeerWatch::Link,
-                              public Flushable,
-                              public Deletable {
+                              public net::Flushable,
+                              public net::Deletable {
  public:
   enum class Side : std::uint8_t {
     client,  // accepted on listen.tchannel
@@ -36,7 +36,6 @@ class TchannelSession final : public net::TchannelEvents,
   using OnClosed = std::function<void(TchannelSession&)>;
 
   TchannelSession(Context&, Side, OnClosed);  // closes at most once; its owner then destroys it
-  ~TchannelSession() override;
 
   void accept(net::Stream::Released accepted) { connection_.adopt(std::move(accepted)); }
   void accept(net::Stream&& accepted) { connection_.adopt(std::move(accepted)); }  // after its TLS handshake
@@ -56,7 +55,7 @@ class TchannelSession final : public net::TchannelEvents,
   void retire() { connection_.retire(); }
   void drop_calls() { incoming_.drop_all(); }
   [[nodiscard]] Side side() const { return side_; }
-  [[nodiscard]] const std::string& target() const { return target_; }  // of a connection that was dialled
+  [[nodiscard]] const std::string& target() const { return target_; }  // the dialled address
   void set_liveness(Liveness);
   [[nodiscard]] bool plain() const { return !connection_.secured(); }
 
@@ -87,7 +86,7 @@ class TchannelSession final : public net::TchannelEvents,
     return {context_.view->cluster, context_.view->cluster_app,
             dialled() ? context_.name_of(target_) : context_.view->name};
   }
-  void part_from(const ClusterId& theirs);
+  void refuse_other_cluster(const ClusterId& theirs);
   void begin_watch();
   [[nodiscard]] bool awaits_answer() const override { return !outgoing_.empty(); }
   [[nodiscard]] bool in_use() const override { return !outgoing_.empty(); }
@@ -98,11 +97,11 @@ class TchannelSession final : public net::TchannelEvents,
   Context& context_;
   Side side_;
   OnClosed on_closed_;
-  int hop_ = 0;           // announced when this side dials
-  std::string target_;    // the address that was dialled
-  bool crowded_ = false;  // has_room() has returned false
+  int hop_ = 0;            // the hop count that this side announces when it dials
+  std::string target_;     // the address that was dialled
+  bool was_full_ = false;  // has_room() has returned false
   net::TchannelConnection connection_;
-  PeerWatch watch_;  // only for a dialled member
+  PeerWatch watch_;  // checks that a dialled member is alive
   std::map<std::uint32_t, RelayCall*> outgoing_;
   IncomingCalls incoming_;
 };

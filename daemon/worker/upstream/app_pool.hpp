@@ -4,17 +4,103 @@
 // a close by the app is seen before the next use.
 #pragma once
 
+#include <atomic>
+#include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <unordered_map>
 #include <vector>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/base/time.hpp"
 #include "daemon/forward/keep_alive.hpp"
-#include "daemon/worker/request/http_exchange.hpp"
-#include "daemon/worker/upstream/app_room.hpp"
+#include "daemon/net/connect.hpp"
+#include "daemon/net/stream.hpp"
+#include "daemon/worker/exchange/http_exchange.hpp"
+#include "proto/http1/parser.hpp"
+#include "proto/http1/writer.hpp"
 
 namespace ringside::worker {
+
+// Manages the app's capacity for connections ("room"). An app may use a process or thread for each
+// connection. Then a kept connection without a request blocks another one in the accept queue, perhaps of
+// another worker. So a request that waits on a new connection claims room from all workers: an idle
+// connection is closed at once, or else the next one whose response is complete.
+//
+// Shared by all workers, without a lock. With app.max_concurrency the app has room for that many connections.
+// Otherwise the room is unknown, and a request claims some after it has waited (forward/keep_alive).
+class AppRoom {
+ public:
+  // `connections_max`: how many the app accepts; 0: unknown.
+  AppRoom(int connections_max, std::size_t workers) : max_(connections_max), workers_(workers) {}
+
+  // `spare_one` tells that worker to close an idle connection if a claim is still open. It is called on any
+  // worker's thread, and only while the worker has idle connections. Call connect() before the threads start.
+  void connect(std::size_t worker, std::function<void()> spare_one) {
+    workers_[worker].spare_one = std::move(spare_one);
+  }
+
+  // Sets the number of connections that this worker has, and how many of them are idle.
+  void count(std::size_t worker, std::size_t open, std::size_t idle) noexcept {
+    workers_[worker].open.store(open, std::memory_order_relaxed);
+    workers_[worker].idle.store(idle, std::memory_order_relaxed);
+  }
+
+  // A connection was opened. If there are now more than the app accepts, an idle one is closed.
+  void opened() {
+    if (max_ == 0) return;
+    std::size_t open = 0;
+    for (const Worker& worker : workers_) open += worker.open.load(std::memory_order_relaxed);
+    if (open > static_cast<std::size_t>(max_) && any_idle()) claim();
+  }
+
+  [[nodiscard]] bool any_idle() const noexcept {
+    for (const Worker& worker : workers_)
+      if (worker.idle.load(std::memory_order_relaxed) > 0) return true;
+    return false;
+  }
+
+  // Asks the workers to close one connection: an idle one now, or else the next that becomes idle.
+  void claim() {
+    claims_.fetch_add(1);
+    for (const Worker& worker : workers_)
+      if (worker.idle.load(std::memory_order_relaxed) > 0) return worker.spare_one();
+  }
+
+  [[nodiscard]] bool claimed() const noexcept { return claims_.load(std::memory_order_relaxed) > 0; }
+
+  // Takes one claim and returns true if there is one. The caller then closes a connection, or withdraws its
+  // own claim.
+  [[nodiscard]] bool take_claim() noexcept {
+    int claims = claims_.load(std::memory_order_relaxed);
+    while (claims > 0)
+      if (claims_.compare_exchange_weak(claims, claims - 1)) return true;
+    return false;
+  }
+
+  // Until this time no worker keeps a connection.
+  void pause(Instant until) noexcept { paused_until_.store(until, std::memory_order_relaxed); }
+  [[nodiscard]] bool paused() noexcept {
+    const Instant until = paused_until_.load(std::memory_order_relaxed);
+    if (until == Instant{}) return false;
+    if (Clock::now() < until) return true;
+    paused_until_.store({}, std::memory_order_relaxed);
+    return false;
+  }
+
+ private:
+  struct alignas(64) Worker {  // each has its own cache line, because every request writes to it
+    std::atomic<std::size_t> open = 0, idle = 0;
+    std::function<void()> spare_one;
+  };
+
+  int max_;
+  std::vector<Worker> workers_;
+  std::atomic<int> claims_ = 0;
+  std::atomic<Instant> paused_until_{};
+};
 
 class AppConnection;
 
@@ -42,8 +128,8 @@ class AppPool {
   [[nodiscard]] bool measures() { return ++measured_ % limits::app_measured == 0; }
   [[nodiscard]] Duration patience() const { return keep_alive_.patience(); }
   [[nodiscard]] int trial() const { return keep_alive_.trial(); }
-  void served_again(std::optional<Instant> asked_at);  // over a kept connection; nullopt: not measured
-  // A request was served over a new connection. nullopt: it claimed no room.
+  void served_again(std::optional<Instant> asked_at);  // on a kept connection; nullopt: not timed
+  // A request was served over a new connection. nullopt: it made no claim (AppRoom::claim).
   void served_new(std::optional<Instant> claimed_at, int trial);
   void found_spoilt();  // a request found a kept connection unusable
   void claim_room(bool again) {
@@ -64,6 +150,119 @@ class AppPool {
   std::uint64_t requests_ = 0;  // number of started requests
   unsigned measured_ = 0;
   int moves_ = 0;  // how often the app has moved; a connection belongs to one address
+};
+
+// One HTTP/1.1 connection to the app; one request at a time.
+//
+// Many apps read only as much of a body as Content-Length says. So if the client has not sent a length, the
+// head waits a little for the end of the body, which gives the length (limits::app_body_time, or as many
+// bytes as can be repeated). Only a longer body is sent in chunks.
+class AppConnection final : public Upstream,
+                            public net::StreamEvents,
+                            public net::Flushable,
+                            public net::Deletable {
+ public:
+  // `moves`: how often the app had moved when this was created (AppPool).
+  AppConnection(Context&, AppPool&, int moves);
+  ~AppConnection() override;
+
+  void connect(const std::vector<Address>&);
+  // Sends exchange.head() once connected. `last`: the app is asked to close the connection after the
+  // response.
+  void start(HttpExchange&, bool end, bool last);
+  void close();
+  [[nodiscard]] int moves() const { return moves_; }
+  [[nodiscard]] std::uint64_t number() const { return number_; }  // its request's sequence number
+  [[nodiscard]] bool awaits_answer() const { return phase_ == Phase::asked && sent(); }
+
+  void send_body(std::string_view) override;
+  void send_end(const http::Trailers&) override;
+  [[nodiscard]] std::size_t body_backlog() const override;
+  [[nodiscard]] bool sent() const override { return request_ == Request::sent; }
+  void more_reply() override;
+  void cancel() override;
+  [[nodiscard]] bool break_off_body() override;
+
+  void on_bytes() override;
+  [[nodiscard]] std::size_t passes_on() const override;
+  void on_piped(net::Pipe&) override;
+  void on_eof() override;
+  void on_drained() override;
+  void on_broken(boost::system::error_code) override;
+  void flush() override;
+  net::Stream* stream_to_flush() override;
+
+ private:
+  enum class Phase : unsigned char {
+    idle,     // no request
+    asked,    // a request is in progress, and no byte of its response has arrived
+    heading,  // the response has begun, but its final head is incomplete
+    body,     // the head has been passed on
+    tunnel,   // upgraded: carries another protocol until both sides have ended it
+    parting,  // request and response are complete; waits for the app to close the connection
+    closed,
+  };
+  enum class Request : unsigned char {
+    gathered,  // the request's head is held back until the body's length is known
+    written,   // the head is in the output buffer
+    sent,      // the head has been given to the kernel
+  };
+
+  void on_connected(Result<net::Socket> socket);
+  void write_head();
+  void send_gathered();
+  void append_body(std::string_view);
+  [[nodiscard]] std::string& out() { return stream_ ? stream_->out() : waiting_output_; }
+  void head_leaves();
+  void wants_flush();
+  void read_reply();
+  bool read_head();
+  bool refuse_head(std::string why);
+  bool spoilt(std::string why);
+  bool read_body();
+  bool read_switch(http::ResponseHead&, std::size_t length);
+  void answer_begins();
+  void end_tunnel();
+  void finished();
+  void rest(Duration idle_time);
+  void part();
+  void lost(std::string_view why);
+  void out_of_time();
+
+  Context& context_;
+  AppPool& pool_;
+  int moves_;
+  std::optional<net::Connector> connector_;
+  std::optional<net::Stream> stream_;
+  std::string waiting_output_;  // output that is buffered until the connection is open
+  http1::ResponseParser parser_;
+  http1::BodyReader body_;
+  http::ResponseHead reply_;  // the reply that is being passed on
+  Phase phase_ = Phase::idle;
+
+  // --- state of the current request
+  std::uint64_t number_ = 0;
+  Request request_ = Request::written;
+  std::string gathered_;  // body bytes held back until the request's head is sent
+  bool kept_ = false;     // the connection has served a request before
+  bool last_ = false;
+  bool chunked_request_ = false;
+  bool request_ended_ = false;
+  bool breaks_off_ = false;  // the next flush() ends the output
+  bool reply_over_ = false;  // for a tunnel: the app has ended its side
+  int interim_ = 0;
+  forward::Answered answered_;
+
+  // One timer for four waits: the idle timeout; the wait for the body's length; the wait of a new connection
+  // before it has an idle one closed (AppRoom::claim); and the wait for the app to close (`parting`).
+  net::Timer timer_;
+  Duration idle_time_{};
+  int trial_ = 0;        // see KeepAlive::trial
+  bool rested_ = false;  // idle since the timer was last set
+  struct {
+    std::optional<Instant> asked;    // start of a measured request
+    std::optional<Instant> claimed;  // when AppRoom::claim was called for this connection
+  } since_;
 };
 
 }  // namespace ringside::worker

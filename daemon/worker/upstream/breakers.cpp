@@ -1,7 +1,6 @@
 #include "daemon/worker/upstream/breakers.hpp"
 
 #include <algorithm>
-#include <vector>
 
 #include "daemon/api/reads.hpp"
 #include "daemon/base/limits.hpp"
@@ -39,7 +38,7 @@ Breakers::Answer Breakers::ask_troubled(std::string_view address, bool may_go_ro
   return {entry->breaker.ask(Clock::now(), policy_, !other.empty()), other};
 }
 
-// Chooses at random, since the chosen member may not reach the owner either. A suspect owner gets no detour:
+// Picks a relaying member at random, since a fixed one may not reach the owner. A suspect owner gets none:
 // it may be dead, and then the ring changes soon.
 std::string_view Breakers::way_round(std::string_view address) {
   const api::MemberView* owner = api::member_at(*context_.view, address);

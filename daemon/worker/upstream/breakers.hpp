@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "daemon/forward/breaker.hpp"
-#include "daemon/worker/context.hpp"
+#include "daemon/worker/exchange/context.hpp"
 
 namespace ringside::worker {
 

@@ -1,14 +1,21 @@
 #include "daemon/worker/upstream/http2_link.hpp"
 
 #include <algorithm>
-#include <utility>
 
+#include "daemon/api/reads.hpp"
 #include "daemon/base/error.hpp"
 #include "daemon/base/limits.hpp"
-#include "daemon/worker/send_body.hpp"
 #include "daemon/worker/upstream/breakers.hpp"
 
 namespace ringside::worker {
+namespace {
+
+std::vector<Address> dialled(const std::string& address) {
+  auto parsed = parse_address(address);
+  return {parsed ? *parsed : Address{}};  // members' addresses were validated on arrival
+}
+
+}  // namespace
 
 // --- one stream
 
@@ -19,7 +26,7 @@ void LinkStream::begin(http2::StreamId id, HttpExchange& exchange, bool end) {
   replying_ = upgraded_ = reply_over_ = false;
   unanswered_ = true;
   ++link_.unanswered_;
-  held_ = exchange.held();
+  held_ = exchange.request().metadata.held;
   if (held_) ++link_.held_;
   ++link_.unheard_;
   interim_ = 0;
@@ -51,7 +58,7 @@ std::size_t LinkStream::body_backlog() const {
   return link_.session_.queued(id_);
 }
 
-// Gives the sender window for the bytes that the receiver of the reply has taken.
+// Extends the sender's flow-control window by the bytes that the receiver of the reply has taken.
 void LinkStream::more_reply() {
   const std::size_t more = window_.give_back(limits::stream_window_bytes - exchange()->reply_window());
   if (more == 0) return;
@@ -129,7 +136,7 @@ security::TlsSessionPtr Http2Link::new_tls() const {
 
 // --- checking whether the other end is alive
 
-// On a link that is not open no request has been sent, so a wrong report of the peer's death does no harm.
+// A link that is not yet open may be given up on gossip alone: no request has been sent on it.
 void Http2Link::set_liveness(Liveness liveness) {
   if (liveness == Liveness::dead && !greeted_) return not_opened(Errc::timed_out);
   watch_.set_liveness(liveness);
@@ -191,8 +198,8 @@ void Http2Link::start_waiting() {
     if (exchange == nullptr) continue;
     if (!*takes) {
       count_answer(*stream);
-      stream->detach().failed_for_good(api::Code::app_protocol,
-                                       "the owner's ringside is too old to pass on upgrades");
+      stream->detach().answer(
+          {api::Code::app_protocol, "the owner's ringside is too old to pass on upgrades"});
     } else if (const auto id = session_.submit_request(exchange->head(), false)) {
       stream->id_ = *id;
       streams_[*id] = std::move(stream);
@@ -230,7 +237,7 @@ void Http2Link::write() {
   }
 }
 
-// The app has these heads, and may execute the requests from here on.
+// Marks the requests whose heads were written as accepted: the app may execute them from here on.
 void Http2Link::accept_sent() {
   for (const auto id : std::exchange(unsent_, {}))
     if (LinkStream* stream = find(id)) stream->exchange()->accepted();
@@ -258,7 +265,7 @@ void Http2Link::on_bytes() {
   wants_flush();
 }
 
-// The last byte of a frame is always read, so that the session finds its end.
+// Returns how many bytes may be spliced. A frame's last byte is excluded, so that the session sees its end.
 std::size_t Http2Link::passes_on() const {
   const auto incoming = session_.incoming();
   const LinkStream* stream = incoming.bytes > 0 ? find(incoming.stream) : nullptr;
@@ -379,7 +386,7 @@ void Http2Link::interim(LinkStream& stream) {
   if (++stream.interim_ <= limits::interim_replies) return stream.exchange()->interim(reply_);
   session_.reset(stream.id_, http2::Code::cancel);
   wants_flush();
-  stream.detach().failed_for_good(api::Code::app_error, name() + " sent too many interim replies");
+  stream.detach().answer({api::Code::app_error, name() + " sent too many interim replies"});
 }
 
 // The reply is complete. If the request is not, nobody will complete it: without a reset the stream would
@@ -423,7 +430,7 @@ void Http2Link::on_close(http2::StreamId id, http2::Code code, bool unprocessed)
   if (replying) return exchange->reply_broken();
   // A ringside sends this if its app's reply broke off after the head: the app has received the request.
   if (to_ == To::peer && code == http2::Code::internal_error)
-    return exchange->failed_for_good(api::Code::app_error, "the app's reply broke off at the owner");
+    return exchange->answer({api::Code::app_error, "the app's reply broke off at the owner"});
   const std::string why = foreign_
                               ? make_error_code(Errc::other_cluster).message()
                               : name() + (unprocessed ? " refused the request" : " broke off the request");
@@ -445,6 +452,81 @@ void Http2Link::on_settings() {
 
 void Http2Link::on_goaway() {
   going_away_ = true;
+}
+
+void PeerLinks::start(HttpExchange& exchange, std::string_view address, bool end, bool& full) {
+  const auto found = open_.find(address);
+  Http2Link* link = found == open_.end() ? nullptr : found->second;
+  if (link == nullptr || !link->takes_streams()) {
+    if (link != nullptr) link->retire();
+    link = &open(std::string(address));
+  }
+  const bool much = link->unanswered() >= context_.config.forward.in_flight_per_owner;
+  full = much && !link->doubtful();
+  if (!much) link->start(exchange, end);
+}
+
+Http2Link& PeerLinks::open(const std::string& address) {
+  auto made = std::make_unique<Http2Link>(context_, Http2Link::To::peer, address, dialled(address),
+                                          [this](Http2Link& closed) { discard(closed); });
+  Http2Link& link = *made;
+  links_.emplace(&link, std::move(made));
+  open_[address] = &link;
+  context_.metrics.peer_links.add(1);
+  return link;
+}
+
+void PeerLinks::discard(Http2Link& link) {
+  const auto found = links_.find(&link);
+  if (found == links_.end()) return;
+  std::erase_if(open_, [&link](const auto& entry) { return entry.second == &link; });
+  context_.batch.delete_later(std::move(found->second), &link);
+  links_.erase(found);
+  context_.metrics.peer_links.add(-1);
+}
+
+void PeerLinks::on_view() {
+  using ringpop::Status;
+  std::vector<Http2Link*> links;  // a copy: when a link ends, its requests may open new ones
+  links.reserve(links_.size());
+  for (const auto& entry : links_) links.push_back(entry.first);
+  for (Http2Link* link : links) {
+    const api::MemberView* member = api::member_at(*context_.view, link->target());
+    const Liveness liveness = liveness_of(member);
+    const bool away = liveness == Liveness::dead || member->status == Status::leave;
+    if (away && link->unused()) {
+      link->close();
+    } else {
+      link->set_liveness(liveness);
+    }
+  }
+}
+
+void PeerLinks::retire_plain() {
+  for (const auto& entry : links_)
+    if (entry.first->plain()) entry.first->retire();
+}
+
+bool AppLinks::start(HttpExchange& exchange, const std::vector<Address>& server) {
+  const bool end = exchange.request_body().empty();
+  for (const auto& link : links_)
+    if (link->takes_streams() && link->start(exchange, end)) return true;
+  if (links_.size() >= limits::app_links) return false;
+  links_.push_back(std::make_unique<Http2Link>(context_, Http2Link::To::app, std::string(), server,
+                                               [this](Http2Link& closed) { discard(closed); }));
+  return links_.back()->start(exchange, end);
+}
+
+void AppLinks::leave() {
+  for (const auto& link : links_) link->retire();
+}
+
+void AppLinks::discard(Http2Link& link) {
+  const auto found = std::ranges::find(links_, &link, &std::unique_ptr<Http2Link>::get);
+  if (found == links_.end()) return;
+  context_.batch.delete_later(std::move(*found), &link);
+  links_.erase(found);
+  on_closed_();
 }
 
 }  // namespace ringside::worker

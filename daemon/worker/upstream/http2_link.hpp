@@ -15,12 +15,15 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
+#include "daemon/base/text_hash.hpp"
 #include "daemon/net/connect.hpp"
 #include "daemon/net/stream.hpp"
-#include "daemon/worker/request/http_exchange.hpp"
+#include "daemon/worker/exchange/http_exchange.hpp"
 #include "daemon/worker/upstream/peer_watch.hpp"
 #include "daemon/worker/upstream/stream_window.hpp"
 #include "proto/http2/session.hpp"
@@ -49,10 +52,10 @@ class LinkStream final : public Upstream {
   http2::StreamId id_ = 0;
   bool request_ended_ = false;  // END_STREAM has been submitted
   bool replying_ = false;       // the reply's head has been passed on
-  bool upgraded_ = false;       // a tunnel until both sides have ended it
+  bool upgraded_ = false;       // the stream is a tunnel, open until both sides have ended it
   bool reply_over_ = false;     // for a tunnel: only the other side has ended it
   bool unanswered_ = true;      // counted in Http2Link::unanswered_
-  bool held_ = false;           // and in Http2Link::held_, if it is a long poll or waits for its key
+  bool held_ = false;           // counted in Http2Link::held_: a long poll, or waits for its key
   int interim_ = 0;
   StreamWindow window_{StreamWindow::Grows::no};
 };
@@ -60,8 +63,8 @@ class LinkStream final : public Upstream {
 class Http2Link final : public net::StreamEvents,
                         public http2::Events,
                         public PeerWatch::Link,
-                        public Flushable,
-                        public Deletable {
+                        public net::Flushable,
+                        public net::Deletable {
  public:
   enum class To : unsigned char { peer, app };
   using OnClosed = std::function<void(Http2Link&)>;
@@ -77,7 +80,7 @@ class Http2Link final : public net::StreamEvents,
   [[nodiscard]] bool open() const {
     return greeted_ || (to_ == To::app && stream_ && !stream_->handshaking());
   }
-  [[nodiscard]] bool plain() const { return stream_ && stream_->tls() == nullptr; }  // once it is connected
+  [[nodiscard]] bool plain() const { return stream_ && stream_->tls() == nullptr; }  // connected, without TLS
   void retire();  // accepts no new streams, and closes when the open ones have ended
   [[nodiscard]] bool unused() const { return streams_.empty() && waiting_.empty(); }
   // The number of streams without a response head, excluding long polls and those that wait for their key.
@@ -142,11 +145,11 @@ class Http2Link final : public net::StreamEvents,
   std::optional<net::Stream> stream_;
   std::string greeting_;       // to a peer: preface and SETTINGS, sent before all requests
   bool greeted_ = false;       // the other end has sent something
-  net::Timer greeting_timer_;  // runs until greeted_
-  PeerWatch watch_;            // for a peer, once greeted_ is set
+  net::Timer greeting_timer_;  // limits the wait for the other end's first bytes
+  PeerWatch watch_;            // checks that a peer is alive, once greeted_ is set
   boost::unordered_flat_map<http2::StreamId, std::unique_ptr<LinkStream>> streams_;
   std::vector<std::unique_ptr<LinkStream>> waiting_;  // upgrades, until the peer's SETTINGS allow them
-  std::vector<std::unique_ptr<LinkStream>> spent_;    // for reuse
+  std::vector<std::unique_ptr<LinkStream>> spent_;    // ended streams, kept for reuse
   http::ResponseHead reply_;                          // the reply that is being passed on
   std::vector<http2::StreamId> unsent_;               // to the app: streams whose head is not yet written
   // Tunnels whose client has left. They are reset when the client's last bytes have been written.
@@ -157,6 +160,53 @@ class Http2Link final : public net::StreamEvents,
   bool retired_ = false;     // no new streams are started
   bool foreign_ = false;     // another member answers, or one of another cluster
   bool closed_ = false;
+};
+
+// HTTP/2 links of one worker to other ringsides, one for each peer. A link opens with the first request for
+// the peer, carries all requests to it, and closes when the peer has left the membership. All output for a
+// peer in one iteration of the event loop goes out in one write.
+class PeerLinks {
+ public:
+  explicit PeerLinks(Context& context) : context_(context) {}
+
+  // Starts the exchange's current attempt at the server with that address. No attempt begins if the server is
+  // not responding, or (`full`) if it already has forward.in_flight_per_owner requests.
+  void start(HttpExchange&, std::string_view address, bool end, bool& full);
+  // Call after a new view: closes links that are no longer needed, and ends the requests at silent members
+  // that have been declared dead.
+  void on_view();
+  void retire_plain();  // retires the links without TLS; new requests open new links
+
+ private:
+  Http2Link& open(const std::string& address);
+  void discard(Http2Link&);
+
+  Context& context_;
+  std::unordered_map<std::string, Http2Link*, TextHash, std::equal_to<>>
+      open_;  // the link that takes new streams, by the peer's address
+  std::unordered_map<Http2Link*, std::unique_ptr<Http2Link>> links_;
+};
+
+// HTTP/2 connections of one worker to one server, usually this node's app (app.protocol: h2c). All requests
+// share one connection. Another is opened only when the open ones have as many streams as the server accepts.
+class AppLinks {
+ public:
+  // `on_closed` is called after a connection has ended.
+  AppLinks(Context& context, std::function<void()> on_closed)
+      : context_(context), on_closed_(std::move(on_closed)) {}
+
+  // Starts the exchange's current attempt. Returns false if limits::app_links connections are full.
+  [[nodiscard]] bool start(HttpExchange&, const std::vector<Address>& server);
+  [[nodiscard]] std::size_t size() const { return links_.size(); }
+  // The app has a new address (api::View::app_at). Current requests finish at the old one.
+  void leave();
+
+ private:
+  void discard(Http2Link&);
+
+  Context& context_;
+  std::function<void()> on_closed_;
+  std::vector<std::unique_ptr<Http2Link>> links_;
 };
 
 }  // namespace ringside::worker

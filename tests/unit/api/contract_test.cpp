@@ -9,7 +9,6 @@
 
 #include "daemon/api/answers.hpp"
 #include "daemon/api/keyring.hpp"
-#include "daemon/api/report.hpp"
 #include "daemon/api/stats.hpp"
 #include "daemon/base/limits.hpp"
 #include "tests/support/api_call.hpp"
@@ -246,6 +245,7 @@ std::vector<Sample> samples() {
        {},
        api::joined_answer(std::vector<api::JoinedPeer>{{"127.0.0.1:1", ""}, {"b", "no such host"}})},
       {"/v1/join", "POST", "/v1/join", 400, R"({"peers":[]})"},
+      {"/v1/join", "POST", "/v1/join", 400, R"({"peers":[""]})"},
       {"/v1/join", "POST", "/v1/join", 409, peers, sick, {}, unfit},
       {"/v1/join", "POST", "/v1/join", 413, too_much},
       {"/v1/join",
@@ -387,7 +387,7 @@ TEST_CASE("every page of the API is in the document") {
   std::ifstream source(RINGSIDE_SOURCE_DIR "/daemon/api/api.cpp");  // the table of routes is private to it
   REQUIRE(source);
   const std::string text{std::istreambuf_iterator<char>(source), {}};
-  const std::regex row(R"re(Route\{\s*(?:\.path = )?"(/[^"]+)")re");
+  const std::regex row(R"re(\{\s*\.path = "(/[^"]+)")re");
   int rows = 0;
   for (std::sregex_iterator at(text.begin(), text.end(), row), end; at != end; ++at, ++rows) {
     const std::string path = (*at)[1];  // a page for all paths below it ends in '/'

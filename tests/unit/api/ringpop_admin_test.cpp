@@ -4,8 +4,6 @@
 #include <catch2/catch.hpp>
 #include <nlohmann/json.hpp>
 
-#include "daemon/api/ringpop/ringpop_command.hpp"
-#include "daemon/api/ringpop/ringpop_settings.hpp"
 #include "daemon/api/ringpop/ringpop_trace.hpp"
 #include "daemon/base/limits.hpp"
 #include "tests/support/view.hpp"

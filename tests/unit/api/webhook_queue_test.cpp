@@ -1,7 +1,6 @@
-#include "daemon/api/webhook_queue.hpp"
-
 #include <catch2/catch.hpp>
 
+#include "daemon/api/subscription.hpp"
 #include "daemon/base/limits.hpp"
 #include "tests/support/api_call.hpp"
 #include "tests/support/view.hpp"

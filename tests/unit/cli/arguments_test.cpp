@@ -2,7 +2,7 @@
 #include <array>
 #include <catch2/catch.hpp>
 
-#include "daemon/cli/api_client.hpp"
+#include "daemon/cli/http_client.hpp"
 
 namespace arguments_test {
 

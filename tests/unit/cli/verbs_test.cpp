@@ -1,7 +1,7 @@
 // The commands against the API of a sample node, over real sockets: what they print and their exit codes.
 #include <catch2/catch.hpp>
 
-#include "daemon/api/report.hpp"
+#include "daemon/api/stats.hpp"
 #include "tests/support/api_server.hpp"
 #include "tests/support/cli_run.hpp"
 #include "tests/support/temp_dir.hpp"

@@ -61,8 +61,8 @@ TEST_CASE("only the identity and location of a member are left out of the digest
     const bool behaviour = option.path.starts_with("gossip.") || option.path.starts_with("ring.") ||
                            option.path.starts_with("forward.") || option.path == "cluster";
     const bool place = option.path.starts_with("node.") || option.path.starts_with("listen.");
-    if (behaviour) CHECK_FALSE(option.per_member);
-    if (place) CHECK(option.per_member);
+    if (behaviour) CHECK(option.is_shared());
+    if (place) CHECK_FALSE(option.is_shared());
   }
 }
 

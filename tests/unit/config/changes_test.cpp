@@ -1,8 +1,8 @@
 // Which options a reload changes, at once or after a restart.
-#include "daemon/config/changes.hpp"
 
 #include <catch2/catch.hpp>
 
+#include "daemon/config/load.hpp"
 #include "daemon/config/show.hpp"
 
 namespace changes_test {

@@ -346,10 +346,12 @@ TEST_CASE("conflicts name both options, both sources and the remedy") {
        "--node-labels: node.labels: {zone, ...} does not go with ring.identity address (--ring-identity): "
        "ringpop-node, for which address is meant, drops labels and checksums would differ; leave the labels "
        "out or use ring.identity: name"},
+#if RINGSIDE_DAPR
       {{"--ring-identity", "address", "--listen-dapr", "127.0.0.1:3500", "--state-store", "file"},
        "--listen-dapr: listen.dapr: 127.0.0.1:3500 does not go with ring.identity address (--ring-identity): "
        "actor types are sent as a label, and ringpop-node, for which address is meant, drops labels; leave "
        "listen.dapr out or use ring.identity: name"},
+#endif
       {{"--ring-identity", "address", "--ring-points", "200"},
        "--ring-points: ring.points: 200 does not go with ring.identity address (--ring-identity): "
        "ringpop-node, for which address is meant, has 100 points a member, and owners would differ; leave "

@@ -237,10 +237,10 @@ TEST_CASE("no two options share a flag or a variable, and each has a help text")
     CAPTURE(option.path);
     CHECK(flags.insert(flag_of(option.path)).second);
     CHECK(variables.insert(variable_of(option.path)).second);
-    if (option.alias[0] != '\0') CHECK(flags.insert("--" + std::string(option.alias)).second);
+    if (!option.alias.name.empty()) CHECK(flags.insert("--" + std::string(option.alias.name)).second);
     CHECK(option.help.ends_with('.'));
     CHECK(option.reason.ends_with('.'));
-    if (has_type<List>(option) || has_type<Map>(option)) CHECK(option.check != nullptr);
+    if (has_type<List>(option) || has_type<Map>(option)) CHECK(option.syntax.check != nullptr);
   }
 }
 
@@ -258,6 +258,7 @@ TEST_CASE("every option can be set by flag, by variable and in the file, and rep
   REQUIRE(samples.size() == options().size());
   for (const auto& sample : samples) {
     CAPTURE(sample.path);
+    if (!RINGSIDE_DAPR && std::string_view(sample.path).find("dapr") != std::string_view::npos) continue;
     const auto& option = *find_option(sample.path);
     Config expected;
     REQUIRE(assign(option, expected, std::string(sample.text)) == std::nullopt);

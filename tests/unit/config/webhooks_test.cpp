@@ -14,35 +14,44 @@ using namespace ringside;
 
 namespace {
 
+const config::Option& option() {
+  return *config::find_option("events.webhooks");
+}
+
+config::Webhooks parsed(const std::string& text) {
+  config::Config settings;
+  REQUIRE(config::assign(option(), settings, text).value_or("") == "");
+  return settings.events.webhooks;
+}
+
+// The error of `text` in a flag, which names only the first one. The file shows that there is no other.
 std::string fault(const std::string& text) {
-  const auto found = config::read_webhooks(text);
-  REQUIRE(found.problems.size() == 1);
-  const auto& first = found.problems.front();
-  return first.message + (first.suggestion.empty() ? "" : "; " + first.suggestion);
+  config::Config settings;
+  REQUIRE(config::read_yaml("f", "events:\n  webhooks:\n    " + text).problems.size() == 1);
+  return config::assign(option(), settings, text).value();
 }
 
 }  // namespace
 
 TEST_CASE("all fields of webhooks are parsed, and the printed form parses to the same value") {
-  const auto found = config::read_webhooks(
+  const auto found = parsed(
       R"([{url: "http://127.0.0.1:5000/a?b=c"}, {url: "http://localhost", types: [ring-*, app-up], secret_file: '/a "b'},
           {url: "https://events.example.com/x", ca_file: /etc/ca.pem}, {url: /ring/events}])");
-  REQUIRE(found.problems.empty());
-  REQUIRE(found.value.size() == 4);
-  CHECK(found.value[0].url == "http://127.0.0.1:5000/a?b=c");
-  CHECK(found.value[0].types.empty());
-  CHECK(found.value[1].types == std::vector<std::string>{"ring-*", "app-up"});
-  CHECK(found.value[1].secret_file == "/a \"b");
-  CHECK(found.value[2].ca_file == "/etc/ca.pem");
-  CHECK(found.value[3].url == "/ring/events");
+  REQUIRE(found.size() == 4);
+  CHECK(found[0].url == "http://127.0.0.1:5000/a?b=c");
+  CHECK(found[0].types.empty());
+  CHECK(found[1].types == std::vector<std::string>{"ring-*", "app-up"});
+  CHECK(found[1].secret_file == "/a \"b");
+  CHECK(found[2].ca_file == "/etc/ca.pem");
+  CHECK(found[3].url == "/ring/events");
   config::Loaded loaded;
-  loaded.config.events.webhooks = found.value;
+  loaded.config.events.webhooks = found;
   const auto again = config::load(std::vector<std::string>{"-c", "shown.yaml"}, {}, [&](const std::string&) {
     return Result<std::string>(config::show(loaded, false));
   });
   REQUIRE(again.has_value());
-  CHECK(again->config.events.webhooks == found.value);
-  CHECK(config::read_webhooks("[]").value.empty());
+  CHECK(again->config.events.webhooks == found);
+  CHECK(parsed("[]").empty());
 }
 
 TEST_CASE("a URL is http for this host, https for any host, or a path of the app") {

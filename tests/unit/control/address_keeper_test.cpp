@@ -3,8 +3,6 @@
 
 #include <catch2/catch.hpp>
 
-#include "daemon/control/membership/advertise.hpp"
-
 namespace address_keeper_test {
 
 using namespace ringside;

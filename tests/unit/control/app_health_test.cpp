@@ -31,7 +31,7 @@ struct Watched {
     REQUIRE(take());
     return end(how);
   }
-  std::optional<Look> take() { return health.take_probe(now(), signs); }
+  std::optional<ProbeKind> take() { return health.take_probe(now(), signs); }
   bool end(const Probed& how) { return health.on_probe(now(), signs, how); }
   bool on_time() { return health.on_time(now(), signs); }
   [[nodiscard]] Millis next() const {
@@ -238,13 +238,13 @@ TEST_CASE("an app can be added to a node without one, and removed again") {
 
 TEST_CASE("an app that is up gets a probe request only if it has not responded for a while") {
   Watched w;
-  CHECK(w.take() == Look::answer_beside);
+  CHECK(w.take() == ProbeKind::answer_beside);
   CHECK(w.end(beside));
   w.to(3000ms);
-  CHECK(w.take() == Look::connection);
+  CHECK(w.take() == ProbeKind::connection);
   CHECK(!w.end(passed));
   w.to(5000ms);
-  CHECK(w.take() == Look::answer);
+  CHECK(w.take() == ProbeKind::answer);
   CHECK(!w.end(passed));
   for (w.to(7000ms); w.time < 60s; w.to(w.time + 2000ms)) {  // its responses to requests are enough
     ++w.signs.heard;
@@ -252,7 +252,7 @@ TEST_CASE("an app that is up gets a probe request only if it has not responded f
     CHECK(!w.take());
   }
   w.signs.open = 1;  // one request gets no response
-  CHECK(w.take() == Look::answer);
+  CHECK(w.take() == ProbeKind::answer);
 }
 
 TEST_CASE("a health page is probed even while the app responds to other requests") {
@@ -263,7 +263,7 @@ TEST_CASE("a health page is probed even while the app responds to other requests
   for (int i = 0; i < 5; ++i) {
     w.to(w.next());
     ++w.signs.heard;
-    CHECK(w.take() == Look::answer);
+    CHECK(w.take() == ProbeKind::answer);
     CHECK(!w.end(passed));
   }
 }
@@ -298,7 +298,7 @@ TEST_CASE("a single-connection app that handles a long request is up until that 
   w.probe(passed);
   w.signs.open = 3;  // two wait behind the first
   w.to(w.next());
-  REQUIRE(w.take() == Look::answer);
+  REQUIRE(w.take() == ProbeKind::answer);
   for (const Millis end = w.time + 60s; w.time < end;) {
     w.to(w.next());
     CHECK(!w.on_time());
@@ -382,7 +382,7 @@ TEST_CASE("with app.health.check: connection a probe only connects") {
   Watched w(config);
   w.signs.open = 5;
   for (int i = 0; i < 10; ++i) {
-    CHECK(w.take() == Look::connection);
+    CHECK(w.take() == ProbeKind::connection);
     (void)w.end(passed);
     w.to(w.next());
   }

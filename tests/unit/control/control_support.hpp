@@ -64,13 +64,13 @@ struct TestNode : Workers {
     boost::asio::post(io, [answer = std::move(answer)] { answer({}, true); });
   }
   void gather_held_keys(ring::SnapshotPtr, std::string,
-                        std::function<void(api::HeldAnswer)> answer) override {
+                        std::function<void(keys::HeldAnswer)> answer) override {
     boost::asio::post(io, [answer = std::move(answer)] { answer({}); });
   }
   void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)> answer) override {
     answer(std::make_shared<const api::Stats>());
   }
-  std::vector<api::HeldBy> set_holders(const std::vector<api::HeldBy>&) override { return {}; }
+  std::vector<keys::HeldBy> set_holders(const std::vector<keys::HeldBy>&) override { return {}; }
   void give_up_keys(const std::vector<std::string>&) override {}
   void set_in_use_elsewhere(std::vector<std::string>, bool) override {}
   void cut(bool) override {}

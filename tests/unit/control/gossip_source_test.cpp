@@ -1,8 +1,8 @@
 // With certificates, the identity in a member's messages must match its certificate.
-#include "daemon/control/membership/gossip_source.hpp"
-
 #include <catch2/catch.hpp>
 #include <type_traits>
+
+#include "daemon/control/membership/swim_transport.hpp"
 
 namespace ringside::control::test::gossip_source_test {
 namespace {

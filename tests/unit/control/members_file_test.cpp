@@ -1,9 +1,8 @@
 // The members file: a written file is read back, and an incomplete or damaged one is refused.
-#include "daemon/control/membership/members_file.hpp"
-
 #include <catch2/catch.hpp>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/control/membership/members_keeper.hpp"
 
 namespace members_file_test {
 

@@ -9,7 +9,6 @@
 #include <fstream>
 #include <iterator>
 
-#include "daemon/control/membership/members_file.hpp"
 #include "tests/unit/net/tchannel_support.hpp"
 
 namespace ringside::control::test::members_keeper_test {

@@ -18,25 +18,17 @@ const std::string preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 struct Port {
   explicit Port(std::size_t undecided_max = 100, Duration silence = 5s)
       : listening(*net::ListeningSocket::open(Address{"127.0.0.1", 0, {}}, "test")) {
+    const auto adopt = [this](PeerProtocol protocol, net::Stream::Released connection, std::string remote) {
+      fds.push_back(connection.fd);
+      if (protocol == PeerProtocol::tchannel) tchannel.push_back(connection.bytes);
+      if (protocol == PeerProtocol::tls) tls.push_back(connection.bytes);
+      if (protocol != PeerProtocol::http2) return;
+      http2.push_back(connection.bytes);
+      remotes.push_back(std::move(remote));
+    };
+    const auto note = [this](PeerPort::TurnedAway why, const std::string&) { turned_away.push_back(why); };
     port.emplace(io, listening, undecided_max, silence,
-                 PeerPort::Events{.tchannel =
-                                      [this](int fd, std::string bytes, std::string) {
-                                        fds.push_back(fd);
-                                        tchannel.push_back(std::move(bytes));
-                                      },
-                                  .http2 =
-                                      [this](int fd, std::string bytes, std::string remote) {
-                                        fds.push_back(fd);
-                                        http2.push_back(std::move(bytes));
-                                        remotes.push_back(std::move(remote));
-                                      },
-                                  .tls =
-                                      [this](int fd, std::string bytes, std::string) {
-                                        fds.push_back(fd);
-                                        tls.push_back(std::move(bytes));
-                                      },
-                                  .turned_away = [this](PeerPort::TurnedAway why,
-                                                        const std::string&) { turned_away.push_back(why); }});
+                 PeerPort::Events{.adopt = adopt, .turned_away = note});
   }
   ~Port() {
     for (const int fd : fds) ::close(fd);

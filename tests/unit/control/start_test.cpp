@@ -3,8 +3,8 @@
 #include <catch2/catch.hpp>
 
 #include "daemon/base/limits.hpp"
-#include "daemon/control/membership/advertise.hpp"
-#include "daemon/control/phase.hpp"
+#include "daemon/control/membership/address_keeper.hpp"
+#include "daemon/control/view_maker.hpp"
 #include "tests/support/reserved_port.hpp"
 #include "tests/unit/control/control_support.hpp"
 
@@ -186,7 +186,7 @@ TEST_CASE("a node that leaves tells the others before it is done") {
   TestNode b(io, quick_config("b", {a.address}));
   b.plane->start();
   REQUIRE(run_until(io, [&] { return a.count(Status::alive) == 2 && b.count(Status::alive) == 2; }, 5s));
-  b.plane->leave(30s);
+  b.plane->leave(30000ms);
   CHECK(b.exits == 0);
   REQUIRE(run_until(io, [&] { return b.exits > 0; }, 5s));
   CHECK(b.view->phase == Phase::draining);
@@ -203,7 +203,7 @@ TEST_CASE("a node alone leaves without waiting for others, and after stop nothin
   a.plane->start();
   REQUIRE(run_until(io, [&] { return a.view->phase == Phase::ready; }));
   const Instant start = Clock::now();
-  a.plane->leave(30s);
+  a.plane->leave(30000ms);
   REQUIRE(run_until(io, [&] { return a.exits > 0; }, 5s));
   CHECK(Clock::now() - start <
         limits::leave_periods * config.gossip.period);  // the time that notifying others would take

@@ -1,9 +1,8 @@
 // The active traces: renewal, expiry, removal and the limit on their number.
-#include "daemon/control/ringpop/trace_store.hpp"
-
 #include <catch2/catch.hpp>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/control/ringpop/ringpop_tools.hpp"
 
 namespace ringside::control::trace_store_test {
 namespace {

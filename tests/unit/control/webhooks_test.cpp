@@ -6,7 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "daemon/api/events.hpp"
-#include "daemon/api/webhook_queue.hpp"
+#include "daemon/api/subscription.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/security/secret.hpp"
 #include "tests/support/http_server.hpp"

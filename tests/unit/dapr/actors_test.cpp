@@ -12,9 +12,13 @@ using Entry = Actors::Entry;
 namespace {
 
 constexpr const char* a = "dapr/T/a";
+constexpr Actors::Limits small{.actors = 10, .timers_of_actor = 3, .timer_bytes = 10'000};
 
 struct Host {
-  Actors actors{{.at_once = 10, .actors = 10, .timers_of_actor = 3, .timer_bytes = 10'000}};
+  keys::StoreStatus store;
+  keys::Table table{{}, store, 1};
+  Actors::Totals totals;
+  Actors actors{table, totals, small};
   dapr::ActorType type{.name = "T", .keys = "dapr/T/", .idle_timeout = 10s, .stack_depth = 2};
   Now now{Instant(1h), WallTime(1'000'000ms)};
 
@@ -23,6 +27,24 @@ struct Host {
   void pass(Millis time) {
     now.steady += time;
     now.wall += time;
+  }
+  [[nodiscard]] Instant wake_at() const { return table.next_due(keys::Lane::memory); }
+  // Fires the timers that are due, until one needs a request.
+  std::optional<Actors::Due> next() {
+    while (wake_at() <= now.steady)
+      if (const auto due = table.fire(keys::Lane::memory, now)) {
+        const auto what = std::any_cast<Actors::Due>(due->what);
+        CHECK(what.key == due->key);
+        return what;
+      }
+    return std::nullopt;
+  }
+  void scan(const std::function<void(keys::Key&)>& visit) {
+    table.scan(keys::Table::List::resident, table.size(keys::Table::List::resident), visit);
+  }
+  void replace_process() {
+    actors.new_process();
+    scan([this](keys::Key& key) { actors.forget(key); });
   }
   void call(std::uint64_t stamp = 0, std::string_view key = a) {
     REQUIRE(actors.enter(key, 0, stamp, type, now.steady) == Entry::goes);
@@ -46,7 +68,7 @@ struct Host {
                              {.due = now.wall, .calls_left = 1}, now);
   }
   Actors::Due deactivation() {
-    const auto due = actors.next(now);
+    const auto due = next();
     REQUIRE((due && !due->timer));
     return *due;
   }
@@ -60,35 +82,35 @@ TEST_CASE("an idle actor is deactivated, and each call postpones the deactivatio
   host.pass(9s);
   host.call();
   host.pass(9s);
-  CHECK_FALSE(host.actors.next(host.now));
+  CHECK_FALSE(host.next());
   host.pass(1s);
-  const auto due = host.actors.next(host.now);
+  const auto due = host.next();
   REQUIRE((due && !due->timer));
   CHECK(host.actors.is_active(a));  // until the deactivation has reached the app
   CHECK(host.carry_out(*due) == Entry::goes);
   CHECK_FALSE(host.actors.is_active(a));
-  CHECK(host.actors.wake_at() == never);
+  CHECK(host.wake_at() == never);
 }
 
 TEST_CASE("a call that comes before the deactivation keeps the actor") {
   Host host;
   host.call();
   host.pass(10s);
-  const auto due = host.actors.next(host.now);
+  const auto due = host.next();
   REQUIRE(due);
   host.call();
-  CHECK(host.carry_out(*due) == Entry::is_void);
+  CHECK(host.carry_out(*due) == Entry::stale);
   CHECK(host.actors.is_active(a));
-  CHECK(host.actors.wake_at() <= host.now.steady + 10s);
+  CHECK(host.wake_at() <= host.now.steady + 10s);
 }
 
 TEST_CASE("an actor with a call in progress is not idle") {
   Host host;
   REQUIRE(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::goes);
   host.pass(60s);
-  CHECK_FALSE(host.actors.next(host.now));
+  CHECK_FALSE(host.next());
   host.actors.leave(a, 0, 200, host.now.steady);
-  CHECK(host.actors.wake_at() == host.now.steady + 10s);
+  CHECK(host.wake_at() == host.now.steady + 10s);
 }
 
 TEST_CASE("a timer fires at its period and keeps its actor active") {
@@ -96,12 +118,12 @@ TEST_CASE("a timer fires at its period and keeps its actor active") {
   host.set_timer({.due_time = "1s", .period = "R3/PT6S"});
   for (const auto pause : {1s, 6s, 6s}) {
     host.pass(pause);
-    const auto due = host.actors.next(host.now);
+    const auto due = host.next();
     REQUIRE((due && due->timer && due->timer->name == "t"));
     CHECK(host.carry_out(*due) == Entry::goes);
   }
   host.pass(10s);
-  const auto due = host.actors.next(host.now);
+  const auto due = host.next();
   REQUIRE((due && !due->timer));
 }
 
@@ -110,16 +132,16 @@ TEST_CASE("timers end with their actor") {
   host.call();
   host.set_timer({.due_time = "1h"});
   host.pass(10s);
-  const auto due = host.actors.next(host.now);
+  const auto due = host.next();
   REQUIRE((due && !due->timer));
   CHECK(host.carry_out(*due) == Entry::goes);
-  CHECK(host.actors.wake_at() == never);
+  CHECK(host.wake_at() == never);
 }
 
 TEST_CASE("a timer that was removed or replaced while its call waited does not fire") {
   Host host;
   host.set_timer({});
-  const auto due = host.actors.next(host.now);
+  const auto due = host.next();
   REQUIRE(due);
   SECTION("removed") {
     host.actors.remove_timer(a, "t");
@@ -127,19 +149,19 @@ TEST_CASE("a timer that was removed or replaced while its call waited does not f
   SECTION("replaced") {
     host.set_timer({.due_time = "5s"});
   }
-  CHECK(host.carry_out(*due) == Entry::is_void);
+  CHECK(host.carry_out(*due) == Entry::stale);
 }
 
 TEST_CASE("an actor whose state others have changed is deactivated before its next call") {
   Host host;
   host.call(1);
-  CHECK(host.actors.builds_on(a, 1));
+  CHECK(host.actors.is_based_on(a, 1));
   host.actors.saves(a, 1, 2);
   host.call(2);
   host.call(1);  // the change may not be stored yet
   CHECK(host.actors.enter(a, 0, 3, host.type, host.now.steady) == Entry::outdated);
-  CHECK_FALSE(host.actors.builds_on(a, 3));
-  const auto due = host.actors.next(host.now);
+  CHECK_FALSE(host.actors.is_based_on(a, 3));
+  const auto due = host.next();
   REQUIRE((due && !due->timer));
   CHECK(host.actors.enter(a, 0, 3, host.type, host.now.steady) == Entry::outdated);
   CHECK(host.carry_out(*due, 3) == Entry::goes);
@@ -150,23 +172,36 @@ TEST_CASE("a deactivation that fails is tried again while the actor is outdated"
   Host host;
   host.call(1);
   host.actors.lose(a, host.now.steady);
-  const auto due = host.actors.next(host.now);
+  const auto due = host.next();
   REQUIRE(due);
   host.actors.ended(*due, Actors::End::undelivered, host.now);  // it has not reached the app
-  CHECK(host.actors.wake_at() == host.now.steady + 1s);
+  CHECK(host.wake_at() == host.now.steady + 1s);
 }
 
 TEST_CASE("actors that have moved are deactivated, and all actors are forgotten when the app restarts") {
   Host host;
   host.call();
-  host.actors.release([](std::string_view) { return true; }, host.now.steady);
-  CHECK_FALSE(host.actors.next(host.now));
-  host.actors.release([](std::string_view) { return false; }, host.now.steady);
-  const auto due = host.actors.next(host.now);
+  host.call(0, "dapr/T/stays");
+  CHECK_FALSE(host.next());
+  host.actors.release(*host.table.find(a), host.now.steady);
+  const auto due = host.next();
   REQUIRE((due && !due->timer));
-  host.actors.forget_all();
-  CHECK(host.carry_out(*due) == Entry::is_void);
+  CHECK(due->key == a);
+  CHECK_FALSE(host.next());
+  host.replace_process();
+  CHECK(host.carry_out(*due) == Entry::stale);
   CHECK(host.actors.count().empty());
+  CHECK(host.table.find(a) == nullptr);
+}
+
+TEST_CASE("an actor that has only timers is dropped at once when it moves") {
+  Host host;
+  REQUIRE(host.add_timer(a, "t"));
+  host.scan([&](keys::Key& key) { host.actors.release(key, host.now.steady); });
+  CHECK(host.wake_at() == never);
+  CHECK(host.table.find(a) == nullptr);
+  CHECK(host.totals.actors == 0);
+  CHECK(host.totals.timer_bytes == 0);
 }
 
 TEST_CASE("the depth of a chain of actor calls is limited") {
@@ -188,13 +223,13 @@ TEST_CASE(
     CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::outdated);
     const auto due = host.deactivation();
     CHECK(due.activates == activates);
-    if (!activates) CHECK_FALSE(host.actors.builds_on(a, 0));
+    if (!activates) CHECK_FALSE(host.actors.is_based_on(a, 0));
     host.carry_out(due, 0, status);
     if (status == 503) host.pass(1s);
   }
   CHECK(host.actors.count().empty());
   host.pass(1s);
-  const auto timer = host.actors.next(host.now);
+  const auto timer = host.next();
   REQUIRE((timer && timer->timer));
   CHECK(host.carry_out(*timer) == Entry::goes);
   host.pass(10s);
@@ -202,7 +237,7 @@ TEST_CASE(
   host.call();
 
   CHECK(host.actors.enter("dapr/T/b", 0, 0, host.type, host.now.steady) == Entry::outdated);
-  host.actors.forget_all();
+  host.replace_process();
   host.call(0, "dapr/T/b");
 }
 
@@ -210,10 +245,10 @@ TEST_CASE("a timer call that has not reached the app is retried, unless its TTL 
   const bool expires = GENERATE(false, true);
   Host host;
   host.set_timer({.ttl = expires ? "500ms" : ""});
-  host.actors.ended(host.actors.next(host.now).value(), Actors::End::undelivered, host.now);
-  CHECK_FALSE(host.actors.next(host.now));
+  host.actors.ended(host.next().value(), Actors::End::undelivered, host.now);
+  CHECK_FALSE(host.next());
   host.pass(1s);
-  CHECK(host.actors.next(host.now).has_value() == !expires);
+  CHECK(host.next().has_value() == !expires);
 }
 
 TEST_CASE("after two deactivations without a response, the actor is activated before the next one") {
@@ -260,24 +295,40 @@ TEST_CASE("a deactivation takes effect if the app responds after its timeout") {
   REQUIRE(host.actors.enter(a, due.number, 0, host.type, host.now.steady) == Entry::goes);
   host.actors.ended(due, Actors::End::over, host.now);
   host.pass(10s);
-  CHECK_FALSE(host.actors.next(host.now));
+  CHECK_FALSE(host.next());
   const int status = GENERATE(200, 503);
   host.actors.leave(a, due.number, status, host.now.steady);
   CHECK(host.actors.is_active(a) == (status == 503));
-  CHECK((host.actors.wake_at() != never) == (status == 503));
+  CHECK((host.wake_at() != never) == (status == 503));
 }
 
 TEST_CASE("the number of timers and deactivations in flight is limited") {
   Host host;
-  Actors few({.at_once = 1});
-  for (const char* key : {"dapr/T/1", "dapr/T/2"})
-    REQUIRE_FALSE(few.set_timer(key, {.name = "t"}, {.due = host.now.wall, .calls_left = 1}, host.now));
-  const auto first = few.next(host.now);
+  keys::SendWindow window(1, 0);  // like the scheduler's for Lane::memory, it lets no request count as slow
+  for (const char* key : {"dapr/T/1", "dapr/T/2"}) REQUIRE(host.add_timer(key, "t"));
+  REQUIRE(window.opens_at() <= host.now.steady);
+  const auto first = host.next();
   REQUIRE(first);
-  CHECK_FALSE(few.next(host.now));
-  CHECK(few.wake_at() == never);
-  few.ended(*first, Actors::End::over, host.now);
-  CHECK(few.next(host.now));
+  const auto slot = window.begin(host.now.steady);
+  CHECK(window.opens_at() == never);
+  host.actors.ended(*first, Actors::End::over, host.now);
+  window.end(slot);
+  CHECK(window.opens_at() <= host.now.steady);
+  CHECK(host.next());
+}
+
+TEST_CASE("the limits of actors and of timer bytes apply to all tables together") {
+  Host host;
+  keys::Table table({}, host.store, 2);
+  Actors other(table, host.totals, small);
+  other.set_history(Actors::History::fresh);
+  REQUIRE(host.add_timer(a, "t", 6000));
+  CHECK(other.set_timer("dapr/T/b", {.name = "t", .registration = {.data = std::string(6000, '1')}},
+                        {.due = host.now.wall, .calls_left = 1}, host.now));
+  for (int i = 1; i < 10; ++i) host.call(0, "dapr/T/" + std::to_string(i));
+  CHECK(other.enter("dapr/T/b", 0, 0, host.type, host.now.steady) == Entry::full);
+  host.replace_process();
+  CHECK(other.enter("dapr/T/b", 0, 0, host.type, host.now.steady) == Entry::goes);
 }
 
 TEST_CASE("an actor keeps its stamp until its deactivation has reached the app") {
@@ -287,7 +338,7 @@ TEST_CASE("an actor keeps its stamp until its deactivation has reached the app")
   for (const auto status : {std::optional<int>(), {503}, {429}, {502}, {503}}) {
     CHECK(host.carry_out(host.deactivation(), 2, status) == Entry::goes);
     CHECK(host.actors.enter(a, 0, 2, host.type, host.now.steady) == Entry::outdated);
-    CHECK_FALSE(host.actors.builds_on(a, 2));
+    CHECK_FALSE(host.actors.is_based_on(a, 2));
     host.pass(1s);
   }
   CHECK(host.carry_out(host.deactivation(), 2) == Entry::goes);
@@ -312,9 +363,9 @@ TEST_CASE("an actor that becomes outdated during its deactivation is deactivated
   host.pass(10s);
   const auto due = host.deactivation();
   host.actors.lose(a, host.now.steady);
-  CHECK_FALSE(host.actors.next(host.now));
+  CHECK_FALSE(host.next());
   CHECK(host.carry_out(due) == Entry::goes);
-  CHECK(host.actors.wake_at() == never);
+  CHECK(host.wake_at() == never);
 }
 
 TEST_CASE("a save can be repeated on the former stamp until it is confirmed") {
@@ -322,10 +373,10 @@ TEST_CASE("a save can be repeated on the former stamp until it is confirmed") {
   host.call(0);
   host.actors.saves(a, 0, 5);
   host.actors.saves(a, 0, 7);
-  CHECK(host.actors.builds_on(a, 0));
+  CHECK(host.actors.is_based_on(a, 0));
   host.actors.saved(a, 7);
-  CHECK(host.actors.builds_on(a, 7));
-  CHECK_FALSE(host.actors.builds_on(a, 0));
+  CHECK(host.actors.is_based_on(a, 7));
+  CHECK_FALSE(host.actors.is_based_on(a, 0));
 }
 
 TEST_CASE(
@@ -333,7 +384,7 @@ TEST_CASE(
   Host host;
   const auto key = [](int number) { return "dapr/T/" + std::to_string(number); };
   for (const int number : {0, 1, 2, 3, 4, 5, 6, 7, 8, 0}) host.call(0, key(number));
-  CHECK_FALSE(host.actors.next(host.now));
+  CHECK_FALSE(host.next());
   host.call(0, key(9));
   const auto due = host.deactivation();
   CHECK(due.key == key(1));
@@ -354,20 +405,20 @@ TEST_CASE("timers are limited in number and bytes, and one that is refused chang
   CHECK_FALSE(host.add_timer(a, "2", 6000));
   CHECK_FALSE(host.add_timer("dapr/T/b", "1", 6000));
   int calls = 0;
-  for (; const auto due = host.actors.next(host.now); ++calls) {
-    CHECK_FALSE(host.actors.next(host.now));  // one timer of an actor at a time
+  for (; const auto due = host.next(); ++calls) {
+    CHECK_FALSE(host.next());  // one timer of an actor at a time
     host.carry_out(*due);
   }
   CHECK(calls == 3);
   CHECK(host.add_timer("dapr/T/b", "1", 9000));
-  host.actors.forget_all();
+  host.replace_process();
   CHECK(host.add_timer(a, "1", 9000));
 }
 
 TEST_CASE("a timer in the far future is not due") {
   Host host;
   host.set_timer({.due_time = "9999-12-31T23:59:59Z"});
-  CHECK(host.actors.wake_at() > host.now.steady + std::chrono::years(100));
+  CHECK(host.wake_at() > host.now.steady + std::chrono::years(100));
 }
 
 }  // namespace ringside::dapr_actors_test

@@ -8,16 +8,17 @@
 #include <vector>
 
 #include "daemon/base/limits.hpp"
+#include "tests/unit/forward/routing_support.hpp"
 
 namespace request_test {
 
 using namespace ringside;
 using namespace ringside::forward;
 using namespace std::chrono_literals;
+using namespace ringside::test;
 
 namespace {
 
-const Instant start_of_time{};
 constexpr Duration response_time = 60s, idle_time = 20s;
 
 const ring::SnapshotPtr& usual_ring() {
@@ -33,17 +34,11 @@ const ring::SnapshotPtr& without_a() {
   return ring;
 }
 
-std::string key_of(std::string_view name) {
-  for (int i = 0;; ++i) {
-    std::string key = "key-" + std::to_string(i);
-    const auto& ring = *usual_ring();
-    if (ring.server(*ring.owner(key)).name == name) return key;
-  }
-}
-const std::string our_key = key_of("a"), their_key = key_of("b");
+const std::string our_key = key_of(*usual_ring(), "a"), their_key = key_of(*usual_ring(), "b");
 
-Facts at(Duration time, const ring::SnapshotPtr& ring = usual_ring()) {
-  return {start_of_time + time, {*ring}, true};
+// For a request for our_key, unless another key is given.
+Facts at(Duration time, const ring::SnapshotPtr& ring = usual_ring(), std::string_view key = our_key) {
+  return {start_of_time + time, cluster_of(*ring, key), true};
 }
 
 // A request at node a, before start().
@@ -55,7 +50,7 @@ Request new_request(const std::string& key, bool awaits_continue = false, bool l
 }
 Request attempting(const std::string& key, bool awaits_continue = false) {
   Request request = new_request(key, awaits_continue);
-  (void)request.start(at(0s));
+  (void)request.start(at(0s, usual_ring(), key));
   return request;
 }
 Request replying(bool endless = false) {
@@ -126,7 +121,8 @@ std::vector<EventRow> events() {
   const Instant now = start_of_time + 1s;
   return {
       {Event::start, "start", [](Request& r) { return r.start(at(0s)); }},
-      {Event::ring_changed, "ring changed", [](Request& r) { return r.ring_changed(at(1s, without_b())); }},
+      {Event::ring_changed, "ring changed",
+       [](Request& r) { return r.ring_changed(at(1s, without_b(), their_key)); }},
       {Event::app_restarts, "app restarts", [](Request& r) { return r.app_restarts(at(1s)); }},
       {Event::app_is_back, "app is back", [=](Request& r) { return r.app_is_back(now); }},
       {Event::key_moved, "key moved", [](Request& r) { return r.key_moved(at(1s, without_a())); }},
@@ -134,7 +130,7 @@ std::vector<EventRow> events() {
       {Event::slot_free, "slot free", [](Request& r) { return r.slot_free(at(1s)); }},
       {Event::body_awaited, "body awaited", quiet([=](Request& r) { r.body_awaited(now); })},
       {Event::body_ready, "body ready", [](Request& r) { return r.body_ready(at(1s)); }},
-      {Event::key_taken, "key taken", quiet([=](Request& r) { r.key_taken(now); })},
+      {Event::key_awaited, "key awaited", quiet([=](Request& r) { r.key_awaited(now); })},
       {Event::key_free, "key free", [](Request& r) { return r.key_free(at(1s)); }},
       {Event::limit_reached, "limit reached", [](Request& r) { return r.limit_reached(at(1s)); }},
       {Event::fault_injected, "fault injected",
@@ -157,8 +153,9 @@ std::vector<EventRow> events() {
       {Event::ended, "ended", quiet([](Request& r) { r.ended(); })},
       {Event::timeout, "timeout",
        [](Request& r) {
-         const Instant due = r.wake_at();
-         return r.timeout({due, {*usual_ring()}, true}, {.sent = true});
+         const bool is_theirs = r.is<AwaitingOwner>() || r.is<Delayed>();  // as in one_of_each_state()
+         return r.timeout({r.wake_at(), cluster_of(*usual_ring(), is_theirs ? their_key : our_key), true},
+                          {.sent = true});
        }},
       {Event::cut, "cut", [](Request& r) { return r.cut(); }},
   };
@@ -167,11 +164,11 @@ std::vector<EventRow> events() {
 std::vector<Request> one_of_each_state() {
   Request owner = attempting(their_key), app = attempting(our_key), slot = app, body = app, key = app,
           delayed = attempting(their_key), store = app, tunnel = app;
-  (void)owner.failed(at(0s), Outcome::not_executed);
+  (void)owner.failed(at(0s, usual_ring(), their_key), Outcome::not_executed);
   (void)app.app_restarts(at(0s));
   slot.slots_taken(start_of_time + 5s);
   body.body_awaited(start_of_time);
-  key.key_taken(start_of_time);
+  key.key_awaited(start_of_time);
   delayed.fault_injected(start_of_time + 5s, false);
   store.response_waits();
   tunnel.upgraded(start_of_time);
@@ -215,7 +212,7 @@ TEST_CASE("a request for this node's app waits while the app restarts, and goes 
     CHECK(request.wake_at() == start_of_time + response_time);
   }
   SECTION("the app does not come back") {
-    CHECK(request.timeout({request.wake_at(), {*usual_ring()}, true}, {}) ==
+    CHECK(request.timeout({request.wake_at(), cluster_of(*usual_ring(), our_key), true}, {}) ==
           Action(GiveUp{Failure::app_not_back, false}));
   }
   SECTION("the key moves to another member") {
@@ -232,7 +229,7 @@ TEST_CASE("a member that served a key for its new owner does not wait for its ow
     request.renew({}, {.key = our_key, .hops = 1, .deadline = start_of_time + response_time}, "a:1",
                   {.response = response_time});
     const Facts up = at(0s, without_a());
-    const Facts away{start_of_time, {.ring = *without_a(), .app_away = true}, true};
+    const Facts away{start_of_time, cluster_of(*without_a(), our_key, {.app_unavailable = true}), true};
     CHECK(request.start(up) == Action(SendToPeer{{"b", "b:1"}, 1}));
     CHECK(request.failed(up, Outcome::ring_differs) == Action(SendToApp{2}));  // b does not know it yet
     CHECK((refused ? request.app_unreachable(away, false, true) : request.app_restarts(away)) ==
@@ -270,7 +267,7 @@ TEST_CASE("a request waits for its body within the caller's timeout, or else its
 
 TEST_CASE("a request that waits long for its key counts as queued, and gives up before its deadline") {
   Request request = attempting(our_key);
-  request.key_taken(start_of_time);
+  request.key_awaited(start_of_time);
   CHECK(request.wake_at() == start_of_time + limits::queued_grace);
   CHECK(request.timeout(at(limits::queued_grace), {}) == Action(CountAsQueued{}));
   CHECK(request.wake_at() == start_of_time + response_time - limits::wait_margin);
@@ -294,8 +291,7 @@ TEST_CASE("a request whose client has left gets a new deadline and no further at
 TEST_CASE("a request that times out during the handover of its key fails with a handover error") {
   for (const Duration late : {Duration(-limits::wait_margin), Duration()}) {
     Request request = new_request(our_key);
-    Facts facts = at(0s);
-    facts.cluster.holder_unknown = true;
+    Facts facts{start_of_time, cluster_of(*usual_ring(), our_key, {.lacks_reports = true}), true};
     CHECK(std::holds_alternative<Wait>(request.start(facts)));
     facts.now += response_time + late;
     CHECK(request.timeout(facts, {}) == Action(GiveUp{Failure::handover, false}));
@@ -304,11 +300,11 @@ TEST_CASE("a request that times out during the handover of its key fails with a 
 
 TEST_CASE("a full receiver refuses new requests, but requests that waited for an owner keep waiting") {
   Request fresh = attempting(their_key);
-  CHECK(fresh.limit_reached(at(0s)) == Action(GiveUp{Failure::limit, false}));
+  CHECK(fresh.limit_reached(at(0s, usual_ring(), their_key)) == Action(GiveUp{Failure::limit, false}));
   Request waited = new_request(our_key);
   const auto empty = ring::build({}, 100, 1);
-  CHECK(waited.start({start_of_time, {.ring = *empty, .owner_until = start_of_time + 2s}, true}) ==
-        Action(Wait{start_of_time + 2s}));
+  CHECK(waited.start({start_of_time, cluster_of(*empty, our_key, {.owner_until = start_of_time + 2s}),
+                      true}) == Action(Wait{start_of_time + 2s}));
   CHECK(waited.ring_changed(at(1s)) == Action(SendToApp{1}));
   CHECK(std::holds_alternative<Wait>(waited.limit_reached(at(1s))));
 }
@@ -317,7 +313,7 @@ TEST_CASE("an app that accepts no connection is treated as busy, restarting or d
   Request busy = attempting(our_key), restarts = busy, down = busy;
   CHECK(busy.app_unreachable(at(1s), true, false) == Action(Proceed{Proceed::From::connection}));
   CHECK(busy.wake_at() == start_of_time + response_time - limits::wait_margin);
-  CHECK(busy.timeout({busy.wake_at(), {*usual_ring()}, true}, {.sent = false}) ==
+  CHECK(busy.timeout({busy.wake_at(), cluster_of(*usual_ring(), our_key), true}, {.sent = false}) ==
         Action(GiveUp{Failure::no_connection, false}));
   CHECK(restarts.app_unreachable(at(1s), false, true) == Action(AwaitApp{}));
   CHECK(down.app_unreachable(at(1s), false, false) == Action(GiveUp{Failure::app_down, false}));
@@ -345,8 +341,8 @@ TEST_CASE("the client may send its body after the app's 100 Continue, or after a
   Request request = attempting(our_key, true), says_nothing = request, other = attempting(their_key, true);
   CHECK(says_nothing.accepted(start_of_time, false) == Action(Nothing{}));
   CHECK(says_nothing.wake_at() == start_of_time + limits::continue_time);
-  CHECK(says_nothing.timeout({says_nothing.wake_at(), {*usual_ring()}, true}, {.sent = true}) ==
-        Action(AllowBody{}));
+  CHECK(says_nothing.timeout({says_nothing.wake_at(), cluster_of(*usual_ring(), our_key), true},
+                             {.sent = true}) == Action(AllowBody{}));
   CHECK(other.accepted(start_of_time, false) == Action(AllowBody{}));  // from the member, not its app
   CHECK_FALSE(request.body_arrived(start_of_time));                    // a client that does not wait
   CHECK_FALSE(request.awaits_continue());
@@ -362,7 +358,7 @@ TEST_CASE("time counts from the last piece of the body, unless the caller has se
     CHECK(request.deadline() == start_of_time + response_time + (limited ? 0s : 30s));
     CHECK(request.wake_at() == request.deadline());
     const Instant due = request.wake_at();
-    const Facts late{due, {*usual_ring()}, true};
+    const Facts late{due, cluster_of(*usual_ring(), our_key), true};
     CHECK(request.timeout(late, {.client_is_slow = true, .sent = true}) ==
           (limited ? Action(GiveUp{Failure::no_answer, true}) : Action(Nothing{})));
   }
@@ -372,10 +368,11 @@ TEST_CASE("an injected fault delays an attempt or loses it, and never outlives t
   for (const bool lost : {false, true}) {
     Request request = attempting(their_key);
     request.fault_injected(start_of_time + 3s, lost);
-    CHECK(request.timeout(at(3s), {}) == Action(Deliver{lost}));
+    CHECK(request.timeout(at(3s, usual_ring(), their_key), {}) == Action(Deliver{lost}));
     request.fault_injected(start_of_time + 10 * response_time, lost);
     CHECK(request.wake_at() == start_of_time + response_time);
-    CHECK(request.timeout(at(response_time), {}) == Action(GiveUp{Failure::delayed, false}));
+    CHECK(request.timeout(at(response_time, usual_ring(), their_key), {}) ==
+          Action(GiveUp{Failure::delayed, false}));
   }
 }
 
@@ -438,7 +435,7 @@ TEST_CASE("a hung app keeps the writes that it may have run, and loses the other
   CHECK(request.leaves_hung_app(moved, true, true) == Outcome::app_hangs);
   CHECK(request.leaves_hung_app(moved, false, true) == std::nullopt);
   CHECK(request.leaves_hung_app(at(1s), true, false) == std::nullopt);  // the key is still this node's
-  CHECK(attempting(their_key).leaves_hung_app(moved, true, false) == std::nullopt);
+  CHECK(attempting(their_key).leaves_hung_app(at(1s, without_a(), their_key), true, false) == std::nullopt);
 }
 
 TEST_CASE("a leaving member ends each request according to whether it may have run") {

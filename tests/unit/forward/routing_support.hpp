@@ -1,11 +1,13 @@
 // Rings, keys and requests for the tests of forward::Routing. This node is "a" at "a:1".
 #pragma once
 
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "daemon/forward/routing.hpp"
+#include "daemon/keys/placement.hpp"
 
 namespace ringside::test {
 
@@ -26,6 +28,38 @@ inline std::string key_of(const ring::Snapshot& ring, std::string_view name) {
     std::string key = "key-" + std::to_string(i);
     if (ring.server(*ring.owner(key)).name == name) return key;
   }
+}
+
+// What this node knows besides the ring. The fields are those of Cluster and keys::Knowledge.
+struct Known {
+  bool joined = true;
+  bool app_unavailable = false;
+  bool may_stand_in = false;
+  Instant owner_until{};
+  keys::Member holder{};
+  bool lacks_reports = false;  // the other members have never reported their keys
+  bool host_is_alive = false;
+};
+
+// Places the key as the shell does (daemon/worker/state/placement.cpp). The result has views into the ring.
+inline Cluster cluster_of(const ring::Snapshot& ring, std::string_view key, const Known& known = {}) {
+  const ring::SnapshotPtr never_reported;
+  const keys::Place place =
+      keys::place(key, ring::fingerprint32(key),
+                  {.ring = ring,
+                   .self = "a:1",
+                   .holder = known.holder,
+                   .handover_rings = std::span(&never_reported, known.lacks_reports ? 1U : 0U),
+                   .may_stand_in = known.may_stand_in});
+  return {.ring_version = ring.version(),
+          .joined = known.joined,
+          .app_unavailable = known.app_unavailable,
+          .owner = {place.member.name, place.member.address},
+          .is_holder = place.rule == keys::Place::Rule::holder,
+          .awaits_handover = place.awaits_handover,
+          .stands_in = place.rule == keys::Place::Rule::stand_in,
+          .owner_until = known.owner_until,
+          .host_is_alive = known.host_is_alive};
 }
 
 inline Subject subject(std::string_view key, int hops = 0, bool repeatable = false) {

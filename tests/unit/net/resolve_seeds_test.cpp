@@ -5,7 +5,6 @@
 #include <fstream>
 
 #include "daemon/net/resolve.hpp"
-#include "daemon/net/resolve_names.hpp"
 #include "tests/unit/net/tchannel_support.hpp"
 
 namespace ringside::net::test::resolve_seeds_test {

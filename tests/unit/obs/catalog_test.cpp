@@ -197,13 +197,12 @@ TEST_CASE("the lists of this test name every field of the structs") {
 }
 
 TEST_CASE("every metric has one row, a name that fits its type, and a sentence as help") {
-  std::set<std::string_view> names;
-  for (const auto& row : metric_rows()) {
-    CAPTURE(row.name);
-    CHECK(names.insert(row.name).second);
-    CHECK(row.name.starts_with("ringside_"));
-    CHECK(row.name.ends_with("_total") == (row.type == "counter"));
-    CHECK(row.help.ends_with('.'));
+  const auto families = parse(render_prometheus(Metrics{}, "1"));  // refuses a name that appears twice
+  for (const auto& [name, family] : families) {
+    CAPTURE(name);
+    CHECK(name.starts_with("ringside_"));
+    CHECK(name.ends_with("_total") == (family.type == "counter"));
+    CHECK(family.help.ends_with('.'));
   }
 }
 
@@ -257,13 +256,6 @@ TEST_CASE("every field appears once in the scrape with the sum over all workers"
       for (const auto& [sample, value] : family.samples) found.insert(value);
   CHECK(found == std::multiset<std::string>(expected.begin(), expected.end()));
 
-  REQUIRE(families.size() == metric_rows().size());
-  for (const auto& row : metric_rows()) {
-    CAPTURE(row.name);
-    REQUIRE(families.contains(std::string(row.name)));
-    CHECK(families.at(std::string(row.name)).type == row.type);
-    CHECK(families.at(std::string(row.name)).help == row.help);
-  }
   CHECK(families.at("ringside_requests_total").samples.at(R"(ringside_requests_total{path="local"})") ==
         "1001");
   CHECK(families.at("ringside_build_info").samples.at(R"(ringside_build_info{version="1.2.3"})") == "1");

@@ -93,7 +93,7 @@ const std::map<std::string, std::string> ringpops{
 constexpr std::array statuses{Status::alive, Status::suspect, Status::faulty, Status::leave,
                               Status::tombstone};
 
-bool by_status(const RingpopStatRow& row) {
+bool by_status(const RingpopStat& row) {
   return row.name.ends_with('.') || row.name.ends_with('-');
 }
 
@@ -118,11 +118,11 @@ using Lines = std::vector<std::string>;
 
 TEST_CASE("all names and types in the table are Ringpop's, except one of our own") {
   std::map<std::string, std::string> sent;
-  for (const auto& row : ringpop_stat_rows()) {
-    if (!by_status(row)) sent.insert(name_and_type(statsd_datagram("p", {row.stat})));
+  for (const auto& row : ringpop_stat_table) {
+    if (!by_status(row)) sent.insert(name_and_type(statsd_datagram("p", {row})));
     for (const Status status : statuses)
       if (by_status(row))
-        sent.insert(name_and_type(statsd_datagram("p", {row.stat, 1, ringpop::to_string(status)})));
+        sent.insert(name_and_type(statsd_datagram("p", {row, 1, ringpop::to_string(status)})));
   }
   CHECK(sent.extract("changes.refused").mapped() == "c");  // Ringpop lacks these rules
   CHECK(sent == ringpops);
@@ -197,12 +197,12 @@ TEST_CASE("requests of peers are counted as received") {
 }
 
 TEST_CASE("times are milliseconds with three decimals, and no number has a sign") {
-  const auto ping = [](std::int64_t us) { return statsd_datagram("a.b", {RingpopStat::ping, us}); };
+  const auto ping = [](std::int64_t us) { return statsd_datagram("a.b", {"ping", us}); };
   CHECK(ping(0) == "a.b.ping:0.000|ms");
   CHECK(ping(999) == "a.b.ping:0.999|ms");
   CHECK(ping(1'500'040) == "a.b.ping:1500.040|ms");
   CHECK(ping(-3) == "a.b.ping:0.000|ms");  // with a sign some servers change a gauge by the value
-  CHECK(statsd_datagram("p", {RingpopStat::checksum, 4'294'967'295}) == "p.checksum:4294967295|g");
+  CHECK(statsd_datagram("p", {"checksum", 4'294'967'295}) == "p.checksum:4294967295|g");
 }
 
 TEST_CASE("the prefix is the address as both Ringpops write it") {

@@ -4,6 +4,10 @@
 #include <catch2/catch.hpp>
 #include <set>
 
+#if RINGSIDE_DAPR
+#include "daemon/dapr/commands/commands.hpp"
+#endif
+
 namespace plan_test {
 
 using namespace ringside;
@@ -23,11 +27,16 @@ struct Made {
     const auto loaded = config::load(arguments, environment, config::read_file);
     REQUIRE(loaded.has_value());
     int offers = 0;
-    return run::make_plan(
-        {arguments, *loaded, environment, "shop", "shop-1f2e", "my host", slot, "/run/shop/1.seeds",
-         data_dir},
-        {[this](std::uint16_t port) { return !taken.contains(port); },
-         [&] { return static_cast<std::uint16_t>(20'000 + offers++ / 2); }});  // each port twice
+    const run::PlanInput input{arguments, *loaded, environment,         "shop",  "shop-1f2e",
+                               "my host", slot,    "/run/shop/1.seeds", data_dir};
+    const run::Ports ports{
+        [this](std::uint16_t port) { return !taken.contains(port); },
+        [&] { return static_cast<std::uint16_t>(20'000 + offers++ / 2); }};  // each port twice
+    auto plan = run::make_plan(input, ports);
+#if RINGSIDE_DAPR
+    if (plan) dapr_commands::amend_plan(input, ports, *plan);
+#endif
+    return plan;
   }
 };
 
@@ -56,13 +65,14 @@ TEST_CASE("name and ports follow from the slot") {
   CHECK(second->peer == "127.0.0.1:7603");
 }
 
+#if RINGSIDE_DAPR
 TEST_CASE("an app for Dapr is told where its sidecar is, by the names that Dapr has for it") {
   const auto plan = Made{.arguments = {"--dapr", "--state"},
                          .environment = {{"DAPR_HTTP_ENDPOINT", "http://other:1"}, {"APP_PORT", "1"}},
                          .slot = 2}
                         .plan();
   REQUIRE(plan.has_value());
-  CHECK(plan->dapr == "127.0.0.1:3501");
+  CHECK(plan->note == ", for Dapr's SDKs 127.0.0.1:3501");
   CHECK(std::ranges::count(plan->daemon_arguments, "--dapr") == 0);
   CHECK(std::ranges::count(plan->daemon_arguments, "--listen-dapr=127.0.0.1:3501") == 1);
   for (const char* name : {"DAPR_HTTP_PORT", "DAPR_GRPC_PORT"})
@@ -74,13 +84,14 @@ TEST_CASE("an app for Dapr is told where its sidecar is, by the names that Dapr 
   CHECK(value_of(own->app_environment, "DAPR_HTTP_PORT") == "4000");
   CHECK(value_of(Made{{}}.plan()->app_environment, "DAPR_HTTP_PORT") == "(unset)");
 }
+#endif
 
 TEST_CASE("what outlives the instance is kept in the slot's folder, unless the user named another") {
   const auto plan = Made{.arguments = {}, .data_dir = "/state/shop/1"}.plan();
   CHECK(std::ranges::count(plan->daemon_arguments, "--node-data-dir=/state/shop/1") == 1);
   for (const Words& words : {Words{}, Words{"--node-data-dir", "/mine"}}) {
     const auto loaded = config::load(words, {}, config::read_file);
-    CHECK(run::uses_slot_folder(*loaded) == words.empty());
+    CHECK(run::is_set(*loaded, "node.data_dir") != words.empty());
   }
 }
 

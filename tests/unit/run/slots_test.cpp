@@ -61,11 +61,14 @@ TEST_CASE("instances see each other while they live and have announced themselve
   auto b = machine.take();
   const auto hidden = machine.take();
   CHECK(names(a->instances()).empty());
-  a->announce({0, "a", "127.0.0.1:1", "http://127.0.0.1:2", 7});
-  b->announce({0, "b", "127.0.0.1:3", "", 8});
+  a->announce("a", "127.0.0.1:1", "http://127.0.0.1:2");
+  b->announce("b", "127.0.0.1:3", "");
   const auto seen = b->instances();
   CHECK(names(seen) == "a b");
-  CHECK(seen[0] == run::Instance{1, "a", "127.0.0.1:1", "http://127.0.0.1:2", 7});
+  CHECK(seen[0] == run::Instance{1, "a", "127.0.0.1:1"});
+  CHECK(content(machine.folder.path("ringside/shop/1.json")) ==
+        R"({"name":"a","peer":"127.0.0.1:1","api":"http://127.0.0.1:2","pid":)" + std::to_string(::getpid()) +
+            "}\n");
   a.reset();
   CHECK(names(b->instances()) == "b");  // its file is still there
 }
@@ -73,16 +76,16 @@ TEST_CASE("instances see each other while they live and have announced themselve
 TEST_CASE("the seeds are the addresses of all instances, and a change in the folder can be waited for") {
   const Machine machine;
   auto a = machine.take();
-  a->announce({0, "a", "127.0.0.1:1", "", 0});
-  a->write_seeds(a->instances());
+  a->announce("a", "127.0.0.1:1", "");
+  a->write_seeds();
   CHECK(content(a->seeds_file()) == "127.0.0.1:1\n");
   a->drain_watch();
   auto b = machine.take();
-  b->announce({0, "b", "127.0.0.1:3", "", 0});
+  b->announce("b", "127.0.0.1:3", "");
   char event = 0;
   CHECK(::read(a->watch(), &event, 0) != 0);  // too small for the event that is there
   CHECK(errno == EINVAL);
-  a->write_seeds(a->instances());
+  a->write_seeds();
   CHECK(content(a->seeds_file()) == "127.0.0.1:1\n127.0.0.1:3\n");
 }
 
@@ -90,7 +93,7 @@ TEST_CASE("a file that is no instance's is none") {
   const Machine machine;
   const auto a = machine.take();
   auto b = machine.take();
-  b->announce({0, "b", "127.0.0.1:3", "", 0});
+  b->announce("b", "127.0.0.1:3", "");
   const std::string path = machine.folder.path("ringside/shop/2.json");
   const std::string too_long = "{\"peer\":\"127.0.0.1:3\",\"name\":\"" + std::string(4096, 'b') + "\"}";
   for (const std::string& text :

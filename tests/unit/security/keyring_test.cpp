@@ -1,9 +1,8 @@
 // The keyring of one member, changed step by step, and its stored form.
-#include "daemon/security/keyring.hpp"
-
 #include <catch2/catch.hpp>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/security/cluster_key.hpp"
 #include "daemon/security/secret.hpp"
 
 namespace ringside::security::test::keyring_test {

@@ -135,7 +135,7 @@ TEST_CASE("one changed bit ends the connection, and the following bytes are not 
 }
 
 TEST_CASE("the key of a connection is renewed before it has carried too much") {
-  const auto tls = Tls::with_keys(keys_of({'1'}), {.records_per_key = 3});
+  const auto tls = Tls::with_keys(keys_of({'1'}), 3);
   Pair pair(tls, Tls::with_keys(keys_of({'1'})));
   std::size_t longest = 0, usual = 0;
   for (int i = 0; i < 10; ++i) {

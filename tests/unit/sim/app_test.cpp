@@ -2,9 +2,9 @@
 #include <catch2/catch.hpp>
 #include <set>
 
-#include "daemon/sim/cluster.hpp"
-#include "daemon/sim/invariants.hpp"
 #include "daemon/sim/world.hpp"
+#include "tests/sim/cluster.hpp"
+#include "tests/sim/invariants.hpp"
 
 namespace app_test {
 
@@ -30,7 +30,7 @@ struct Watched {
     for (const HostId id : in_ring) wanted.insert(world.address(id));
     return std::ranges::all_of(ids, [&](HostId id) {
       std::set<std::string> servers;
-      const auto ring = world.ring(id);  // must outlive the loop
+      const auto ring = ring_of(world, id);  // must outlive the loop
       for (const auto& server : ring->servers()) servers.insert(server.address);
       return servers == wanted && world.node(id).checksum() == world.node(ids.front()).checksum();
     });
@@ -214,7 +214,7 @@ TEST_CASE("a member that restarts at another address enters the ring when its ap
   REQUIRE(w.come_to({hosts.begin(), hosts.end()}, 10s));
   w.world.run_for(5s);
   w.world.kill(hosts[4]);
-  w.world.move(hosts[4], "10.7.7.7:9999");
+  w.world.renumber(hosts[4], "10.7.7.7:9999");
   w.world.start(hosts[4], sim::first_addresses(3));
   w.world.set_app(hosts[4], App::down);
   w.world.run_for(2500ms);

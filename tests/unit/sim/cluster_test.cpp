@@ -1,13 +1,13 @@
 // Whole clusters in virtual time: cold starts, deaths, returns, loss, cuts. Every run checks the invariants.
-#include "daemon/sim/cluster.hpp"
+#include "tests/sim/cluster.hpp"
 
 #include <algorithm>
 #include <catch2/catch.hpp>
 #include <map>
 #include <set>
 
-#include "daemon/sim/invariants.hpp"
 #include "daemon/sim/world.hpp"
+#include "tests/sim/invariants.hpp"
 
 namespace cluster_test {
 
@@ -49,7 +49,7 @@ struct Watched {
 using Statuses = std::set<std::optional<Status>>;
 
 std::map<std::string, std::string> owners_by_name(const World& world, HostId at) {
-  const auto ring = world.ring(at);
+  const auto ring = ring_of(world, at);
   std::map<std::string, std::string> owners;
   for (int i = 0; i < 200; ++i) {
     const std::string key = "key-" + std::to_string(i);
@@ -90,11 +90,11 @@ TEST_CASE("clusters of 3, 5 and 30 agree after a cold start, and nobody was susp
       Watched w(seed);
       const auto hosts = sim::start_cluster(w.world, nodes);
       CHECK(w.settle(3s));
-      const auto ring = w.world.ring(hosts.front());
+      const auto ring = ring_of(w.world, hosts.front());
       CHECK(ring->servers().size() == nodes);
       for (const HostId id : hosts) {
         CHECK(w.world.node(id).ready());
-        CHECK(w.world.ring(id)->checksum() == ring->checksum());
+        CHECK(ring_of(w.world, id)->checksum() == ring->checksum());
         CHECK(w.world.node(id).checksum() == w.world.node(hosts.front()).checksum());
       }
       CHECK(w.invariants.wrongly_suspect() == 0);
@@ -139,7 +139,7 @@ TEST_CASE("two of five members that are cut off together are faulty within 9 s",
     CHECK(w.world.run_until(
         [&] {
           return std::ranges::all_of(rest,
-                                     [&](HostId id) { return w.world.ring(id)->servers().size() == 3; });
+                                     [&](HostId id) { return ring_of(w.world, id)->servers().size() == 3; });
         },
         9s));
   }
@@ -200,13 +200,13 @@ TEST_CASE("a node that restarts under its name at another address takes its plac
       const std::string old_address = w.world.address(hosts[4]);
       w.world.kill(hosts[4]);
       w.world.run_for(down);
-      w.world.move(hosts[4], "10.7.7.7:9999");
+      w.world.renumber(hosts[4], "10.7.7.7:9999");
       w.world.start(hosts[4], sim::first_addresses(3));
       // From here on, every node that has the new entry maps each key as before.
       const auto placed = [&] {
         bool all = true;
         for (const HostId id : w.world.running()) {
-          const auto ring = w.world.ring(id);
+          const auto ring = ring_of(w.world, id);
           const auto server = ring->find_name("node-4");
           const bool has_new = server && ring->server(*server).address == "10.7.7.7:9999";
           // The node itself knows nobody until it has joined, and serves nobody either.
@@ -230,12 +230,12 @@ TEST_CASE("two halves that were cut for minutes and hold each other for faulty f
     INFO("seed " << seed);
     Watched w(seed);
     const auto hosts = split(w.world, 5, 120s);
-    CHECK(w.world.ring(hosts.front())->servers().size() == 5);
-    CHECK(w.world.ring(hosts.back())->servers().size() == 5);
+    CHECK(ring_of(w.world, hosts.front())->servers().size() == 5);
+    CHECK(ring_of(w.world, hosts.back())->servers().size() == 5);
     w.world.network().mend_all();
     // About three members check every 30 s; the first check causes refutations, a later one merges.
     CHECK(w.settle(180s));
-    CHECK(w.world.ring(hosts[0])->servers().size() == 10);
+    CHECK(ring_of(w.world, hosts[0])->servers().size() == 10);
   }
 }
 
@@ -377,9 +377,9 @@ TEST_CASE("during a long cut each side is a cluster of its own, and a one-way cu
   w.world.cut(all.first(4), all.last(4));
   w.world.run_for(60s);
   for (std::size_t i = 0; i < hosts.size(); ++i) {
-    const auto ring = w.world.ring(hosts[i]);
+    const auto ring = ring_of(w.world, hosts[i]);
     CHECK(ring->servers().size() == 4);
-    CHECK(ring->checksum() == w.world.ring(hosts[i < 4 ? 0 : 4])->checksum());
+    CHECK(ring->checksum() == ring_of(w.world, hosts[i < 4 ? 0 : 4])->checksum());
   }
   w.check();
 }

@@ -4,8 +4,8 @@
 #include <catch2/catch.hpp>
 #include <iostream>
 
-#include "daemon/sim/cluster.hpp"
 #include "daemon/sim/world.hpp"
+#include "tests/sim/cluster.hpp"
 
 namespace false_alarm_test {
 

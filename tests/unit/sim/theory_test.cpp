@@ -4,8 +4,8 @@
 #include <cmath>
 #include <iostream>
 
-#include "daemon/sim/cluster.hpp"
 #include "daemon/sim/world.hpp"
+#include "tests/sim/cluster.hpp"
 
 namespace theory_test {
 

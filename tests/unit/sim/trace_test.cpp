@@ -6,8 +6,8 @@
 // build.
 #include <catch2/catch.hpp>
 
-#include "daemon/sim/cluster.hpp"
 #include "daemon/sim/world.hpp"
+#include "tests/sim/cluster.hpp"
 
 namespace trace_test {
 
@@ -24,7 +24,7 @@ std::uint64_t eventful_run(std::uint64_t seed) {
   world.kill(hosts[3]);
   world.freeze(hosts[4], 7s);
   world.run_for(20s);
-  world.move(hosts[3], "10.5.5.5:7601");
+  world.renumber(hosts[3], "10.5.5.5:7601");
   world.start(hosts[3], sim::first_addresses(3));
   world.run_for(10s);
   return world.trace_hash();
@@ -46,8 +46,8 @@ TEST_CASE("500 nodes agree after a cold start, with the same trace on every comp
   sim::World world(1);
   const auto hosts = sim::start_cluster(world, 500);
   CHECK(world.run_until([&] { return world.converged(); }, 20s));
-  CHECK(world.ring(hosts.front())->servers().size() == 500);
-  CHECK(world.ring(hosts.front())->checksum() == world.ring(hosts.back())->checksum());
+  CHECK(ring_of(world, hosts.front())->servers().size() == 500);
+  CHECK(ring_of(world, hosts.front())->checksum() == ring_of(world, hosts.back())->checksum());
   CHECK(world.trace_hash() == 0x00acc0640d86d7d1U);
 }
 

@@ -104,7 +104,7 @@ inline std::unique_ptr<store::Store> open_store(const std::string& where, const 
 }
 
 // A letter for each row: stored, refused because of its version (v), locked, rejected.
-inline std::string outcomes(const store::Answer<std::vector<state::Written>>& written) {
+inline std::string outcomes(const store::Answer<std::vector<keys::Written>>& written) {
   if (!written) return written.error().text;
   std::string text;
   for (const auto& each : *written)
@@ -112,14 +112,14 @@ inline std::string outcomes(const store::Answer<std::vector<state::Written>>& wr
   return text;
 }
 
-inline state::KeptAnswerPtr store_answer(std::uint64_t id, std::string response) {
-  return std::make_shared<const state::KeptAnswer>(
-      state::KeptAnswer{{id, id}, std::move(response), store_now + std::chrono::hours(1)});
+inline keys::StoredResponsePtr store_answer(std::uint64_t id, std::string response) {
+  return std::make_shared<const keys::StoredResponse>(
+      keys::StoredResponse{{id, id}, std::move(response), store_now + std::chrono::hours(1)});
 }
 
-inline state::Row store_row(std::int64_t count, std::string bytes) {
-  return {state::Version{count << state::Version::random_bits | 5},
-          std::make_shared<const state::Value>(state::Value{std::move(bytes), "text/plain"}),
+inline keys::Row store_row(std::int64_t count, std::string bytes) {
+  return {keys::Version{count << keys::Version::random_bits | 5},
+          std::make_shared<const keys::Value>(keys::Value{std::move(bytes), "text/plain"}),
           {}};
 }
 

@@ -7,7 +7,7 @@
 namespace ringside::postgres_test {
 namespace {
 
-using state::Write;
+using keys::Write;
 using test::PostgresSchema;
 using test::with_setting;
 
@@ -114,7 +114,7 @@ TEST_CASE("a write that fails with a serialization error is repeated") {
   REQUIRE((*store->write(std::vector<Write>{{"k", first, {}}}, now))[0].stored);
   schema.ask("BEGIN");
   schema.ask("UPDATE ringside_state SET version = version + 1");
-  std::vector<state::Written> written;
+  std::vector<keys::Written> written;
   std::thread writer([&] {
     if (auto done = store->write(std::vector<Write>{{"k", row(2, "b"), first.version}}, now))
       written = std::move(*done);
@@ -185,7 +185,7 @@ TEST_CASE("rows that the server cannot index or decode are rejected, also in a b
   while (keys.back().size() < 4000) keys.back() += store::new_id();  // random, so that it is not compressed
   std::vector<Write> writes;
   for (const auto& key : keys) writes.push_back({key, row(1, "a"), {}});
-  writes.front().row.value = std::make_shared<const state::Value>(state::Value{"a", "text/\xff"});
+  writes.front().row.value = std::make_shared<const keys::Value>(keys::Value{"a", "text/\xff"});
   const auto written = store->write(writes, now);
   REQUIRE(test::outcomes(written) == "r" + std::string(1198, 's') + "r");
   CHECK_THAT(written->front().cause, Catch::Contains("encoding"));

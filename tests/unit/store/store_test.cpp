@@ -11,9 +11,9 @@ namespace ringside::store_test {
 namespace {
 
 using namespace std::chrono_literals;
-using state::Row;
-using state::Version;
-using state::Write;
+using keys::Row;
+using keys::Version;
+using keys::Write;
 using test::engines;
 using test::StorePlace;
 
@@ -107,7 +107,7 @@ TEST_CASE("alarms are listed by time, and their rows stay until they are over") 
           ->write(std::vector<Write>{{"a", second, {}}, {"b", first, {}}, {"c", second, {}}, {"d", none, {}}},
                   now)
           .has_value());
-  using Alarms = std::vector<state::Alarm>;
+  using Alarms = std::vector<keys::Alarm>;
   CHECK(*store->alarms({}, now + 1h, 10) == Alarms{{"b", now + 1s}, {"a", now + 2s}, {"c", now + 2s}});
   CHECK(*store->alarms({}, now + 2s, 10) == Alarms{{"b", now + 1s}});
   CHECK(*store->alarms({"a", now + 2s}, now + 1h, 10) == Alarms{{"c", now + 2s}});
@@ -126,8 +126,8 @@ TEST_CASE("a response is stored together with its row, or not at all") {
   const StorePlace place(GENERATE(from_range(engines())));
   const auto store = open(place.where(), "");
   const auto answer = [](std::uint64_t id, std::string response) {
-    return std::make_shared<const state::KeptAnswer>(
-        state::KeptAnswer{{id, 7}, std::move(response), now + 1h});
+    return std::make_shared<const keys::StoredResponse>(
+        keys::StoredResponse{{id, 7}, std::move(response), now + 1h});
   };
   const auto first = answer(1, std::string("\0\xff binary", 9)), second = answer(2, ""),
              late = answer(3, "late");
@@ -138,7 +138,7 @@ TEST_CASE("a response is stored together with its row, or not at all") {
       std::vector<Write>{{"a", two, {}, {late}}, {"b", two, one.version, {answer(4, "b")}}}, now);
   REQUIRE((written && !written->at(0).stored && written->at(1).stored));
 
-  const std::vector<state::RepeatId> ids{{2, 7}, {9, 9}, {1, 7}, {3, 7}, {1, 7}};
+  const std::vector<keys::RepeatId> ids{{2, 7}, {9, 9}, {1, 7}, {3, 7}, {1, 7}};
   const auto found = store->answers(ids, now);
   REQUIRE((found && found->size() == ids.size()));
   CHECK((*found->at(0) == *second && !found->at(1) && *found->at(2) == *first && !found->at(3) &&
@@ -149,7 +149,8 @@ TEST_CASE("a response is stored together with its row, or not at all") {
   REQUIRE(listed.size() == 2);
   CHECK((listed[0].key == "a" && *listed[0].answer == *first && *listed[1].answer == *second));
   CHECK(store->list_answers({2, 7}, 10, now)->size() == 1);
-  REQUIRE(store->add_answers(std::vector<store::KeptFor>{{"a", answer(1, "new")}, {"c", late}}).has_value());
+  REQUIRE(store->add_answers(std::vector<store::KeyedResponse>{{"a", answer(1, "new")}, {"c", late}})
+              .has_value());
   CHECK(store->answers(ids, now)->at(2)->response == "new");
   CHECK(store->answers(ids, now)->at(3)->response == "late");
 
@@ -161,7 +162,7 @@ TEST_CASE("erasure removes the stored responses of its key, except those written
   const StorePlace place(GENERATE(from_range(engines())));
   const auto store = open(place.where(), "");
   const auto answer = [](std::uint64_t id) {
-    return std::make_shared<const state::KeptAnswer>(state::KeptAnswer{{id, 7}, "Alice", now + 1h});
+    return std::make_shared<const keys::StoredResponse>(keys::StoredResponse{{id, 7}, "Alice", now + 1h});
   };
   const auto responses = [&] {
     std::string all;
@@ -185,7 +186,7 @@ TEST_CASE("erasure removes the stored responses of its key, except those written
   written = store->write(std::vector<Write>{{"b", gone, one.version, {}, true}}, now);
   REQUIRE((written && written->at(0).stored));
   CHECK(responses() == "erased erased Alice Alice ");
-  CHECK(*store->answers(std::vector<state::RepeatId>{{1, 7}}, now)->front() == *state::erased(*answer(1)));
+  CHECK(*store->answers(std::vector<keys::RepeatId>{{1, 7}}, now)->front() == *keys::erased(*answer(1)));
 }
 
 TEST_CASE("a table of answers in PostgreSQL from an earlier version gets the index for erasure") {
@@ -293,7 +294,7 @@ TEST_CASE("a missing table is a failure of the store, not of a row") {
   place.run("ALTER TABLE ringside_state RENAME TO away");
   const auto written = store->write(std::vector<Write>{{"b", row(1, "a"), {}}}, now);
   REQUIRE_FALSE(written.has_value());
-  CHECK(written.error().obstacle == state::Obstacle::none);
+  CHECK(written.error().obstacle == keys::Obstacle::none);
 }
 
 TEST_CASE("a row that cannot be deleted is not a store failure, and expired responses are still deleted") {
@@ -308,7 +309,7 @@ TEST_CASE("a row that cannot be deleted is not a store failure, and expired resp
   if (engine == "postgres") place.run("INSERT INTO holder VALUES ('a')");
   const auto swept = store->maintain(now + 25h);
   REQUIRE_FALSE(swept.has_value());
-  CHECK(swept.error().obstacle == state::Obstacle::rejected);
+  CHECK(swept.error().obstacle == keys::Obstacle::rejected);
   CHECK(store->list_answers({}, 10, now)->empty());
 }
 

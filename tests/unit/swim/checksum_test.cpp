@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "daemon/ring/hash.hpp"
+#include "daemon/swim/node_types.hpp"
 
 namespace checksum_test {
 

@@ -65,7 +65,7 @@ TEST_CASE("a response omits the changes from the requester's current incarnation
   d.record(about("a:1", "r:1", 7));
   d.record(about("b:1", "r:1", 6));  // from an earlier incarnation of the requester
   d.record(about("c:1", "q:1", 7));
-  const auto [told, filtered] = d.answer_to("r:1", 7);
+  const auto [told, filtered, full_sync] = d.answer_to("r:1", 7);
   REQUIRE(told.size() == 2);
   CHECK(told[0].address == "b:1");
   CHECK(told[1].address == "c:1");

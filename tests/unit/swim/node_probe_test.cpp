@@ -248,7 +248,7 @@ TEST_CASE("responses to unknown or finished calls are ignored") {
         bench.now, call,
         ringpop::Response(ringpop::PingResponse{{say("10.0.0.9:1", Status::alive, 1)}, 0, "", 0}),
         bench.fresh());
-    CHECK(bench.out.empty());
+    CHECK(is_empty(bench.out));
   }
   CHECK(bench.node.members() == before);
 }

@@ -33,6 +33,11 @@ inline Config quiet() {
   return config;
 }
 
+inline bool is_empty(const Outbox& out) {
+  return out.sends.empty() && out.replies.empty() && out.notices.empty() && out.measures.empty() &&
+         out.done.empty();
+}
+
 class Bench {
  public:
   explicit Bench(Config config = quiet(), WallTime wall = today)

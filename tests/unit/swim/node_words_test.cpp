@@ -36,7 +36,7 @@ TEST_CASE("changed labels are announced with a higher incarnation, and unchanged
   const auto now = bench.node.incarnation();
   bench.node.set_words(bench.now, {{"zone", "eu"}}, 1, bench.fresh());
   CHECK(bench.node.incarnation() == now);
-  CHECK(bench.out.empty());
+  CHECK(is_empty(bench.out));
 }
 
 TEST_CASE("a changed weight changes the ring on this node and on the nodes that receive it") {

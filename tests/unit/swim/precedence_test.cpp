@@ -3,6 +3,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "daemon/swim/checksum.hpp"
+
 namespace precedence_test {
 
 using namespace ringside;

@@ -34,10 +34,10 @@ struct Story {
         add("start " + name(start->node, start->child));
       if (const auto* sent = std::get_if<tools::SignalChild>(&action))
         add(name(sent->node, sent->child) + " " + std::to_string(sent->number));
-      if (const auto* load = std::get_if<tools::SwitchLoad>(&action)) add(load->on ? "load" : "no load");
-      if (const auto* cut = std::get_if<tools::Partition>(&action)) {
+      if (std::holds_alternative<tools::SwitchLoad>(action)) add(core.loading() ? "load" : "no load");
+      if (std::holds_alternative<tools::Partition>(action)) {
         std::string side;
-        for (const int node : cut->nodes) side += " " + std::to_string(node);
+        for (const int node : core.partition()) side += " " + std::to_string(node);
         add(side.empty() ? "whole" : "cut" + side);
       }
       if (const auto* exit = std::get_if<run::Exit>(&action)) add("exit " + std::to_string(exit->code));

@@ -1,5 +1,5 @@
 // The lines of the access log, byte for byte.
-#include "daemon/worker/downstream/access_record.hpp"
+#include "daemon/worker/request/access_record.hpp"
 
 #include <catch2/catch.hpp>
 

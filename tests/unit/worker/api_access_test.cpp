@@ -1,9 +1,8 @@
 // Authorization on an API listener: the table of roles for each kind of caller.
-#include "daemon/worker/downstream/api_access.hpp"
-
 #include <catch2/catch.hpp>
 
 #include "daemon/api/api.hpp"
+#include "daemon/worker/request/client.hpp"
 #include "daemon/worker/request/route.hpp"
 
 namespace api_access_test {

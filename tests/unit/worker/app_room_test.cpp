@@ -1,8 +1,8 @@
 // How workers make room for each other's connections at the app.
-#include "daemon/worker/upstream/app_room.hpp"
-
 #include <catch2/catch.hpp>
 #include <vector>
+
+#include "daemon/worker/upstream/app_pool.hpp"
 
 namespace app_room_test {
 

@@ -1,11 +1,11 @@
 // The slots at the app that workers share, stressed by threads that act as the workers.
-#include "daemon/worker/upstream/app_slots.hpp"
-
 #include <atomic>
 #include <catch2/catch.hpp>
 #include <semaphore>
 #include <thread>
 #include <vector>
+
+#include "daemon/worker/upstream/app_queue.hpp"
 
 namespace app_slots_test {
 

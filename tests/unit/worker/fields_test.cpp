@@ -28,10 +28,10 @@ std::vector<std::string> names(const http::RequestHead& head) {
   return result;
 }
 
-Passport take_passport(http::RequestHead& head, bool from_peer) {
-  Passport passport;
-  worker::take_passport(head, from_peer, passport);
-  return passport;
+Metadata take_metadata(http::RequestHead& head, bool from_peer) {
+  Metadata metadata;
+  worker::take_metadata(head, from_peer, metadata);
+  return metadata;
 }
 
 }  // namespace
@@ -44,10 +44,10 @@ TEST_CASE("a client's Ringside-* fields are dropped and not trusted, except for 
                        {"Ringside-Owner", "evil"},
                        {"Accept", "*/*"},
                        {"Ringsidey", "kept"}});
-  const Passport passport = take_passport(head, false);
-  CHECK(passport.hops == 0);
-  CHECK(passport.from.empty());
-  CHECK(passport.timeout == Millis(800));
+  const Metadata metadata = take_metadata(head, false);
+  CHECK(metadata.hops == 0);
+  CHECK(metadata.from.empty());
+  CHECK(metadata.timeout == Millis(800));
   CHECK(names(head) == std::vector<std::string>{"Accept", "Ringsidey"});
 }
 
@@ -57,31 +57,31 @@ TEST_CASE("a peer's forwarding metadata is read and removed from the head") {
                        {"ringside-timeout", "1.5s"},
                        {"x-forwarded-for", "10.0.0.1"},
                        {"accept", "*/*"}});
-  const Passport passport = take_passport(head, true);
-  CHECK(passport.hops == 1);
-  CHECK(passport.from == "a");
-  CHECK(passport.timeout == Millis(1500));
-  CHECK(passport.client == "10.0.0.1");
-  CHECK(passport.request_id == "id of two words");
-  CHECK(passport.via == "1.1 a");  // implied by the forwarding metadata
+  const Metadata metadata = take_metadata(head, true);
+  CHECK(metadata.hops == 1);
+  CHECK(metadata.from == "a");
+  CHECK(metadata.timeout == Millis(1500));
+  CHECK(metadata.client == "10.0.0.1");
+  CHECK(metadata.request_id == "id of two words");
+  CHECK(metadata.via == "1.1 a");  // implied by the forwarding metadata
   CHECK(names(head) == std::vector<std::string>{"x-forwarded-for", "accept"});
 }
 
 TEST_CASE("forwarding metadata is read as it was written") {
   for (const bool http2 : {false, true}) {
     for (const int hops : {1, 2, 8}) {
-      Passport passport;
-      passport.from = "127.0.0.1:7601";
-      passport.client = http2 ? "" : "::1";
-      passport.request_id = "0123456789abcdef";
+      Metadata metadata;
+      metadata.from = "127.0.0.1:7601";
+      metadata.client = http2 ? "" : "::1";
+      metadata.request_id = "0123456789abcdef";
       std::string text;
-      write_passport(passport, hops, http2 ? "2" : "1.1", text);
+      write_passport(metadata, hops, http2 ? "2" : "1.1", text);
       auto head = request({{"via", hops > 1 ? "1.1 x, 2 y" : ""}, {"ringside-passport", text}});
-      const Passport read = take_passport(head, true);
+      const Metadata read = take_metadata(head, true);
       CHECK(read.hops == hops);
-      CHECK(read.from == passport.from);
-      CHECK(read.client == passport.client);
-      CHECK(read.request_id == passport.request_id);
+      CHECK(read.from == metadata.from);
+      CHECK(read.client == metadata.client);
+      CHECK(read.request_id == metadata.request_id);
       CHECK(read.via == (hops > 1 ? "1.1 x, 2 y" : http2 ? "2 127.0.0.1:7601" : "1.1 127.0.0.1:7601"));
       CHECK(head.fields.empty());
     }
@@ -92,26 +92,26 @@ TEST_CASE("a peer's request without valid forwarding metadata counts as one hop"
   for (const std::string_view text : {"", "0 1.1 a - id", "x", "-3 1.1 a - id", " 1"}) {
     INFO(text);
     auto head = request({{"ringside-passport", text}});
-    CHECK(take_passport(head, true).hops == 1);
+    CHECK(take_metadata(head, true).hops == 1);
   }
   auto head = request({{"accept", "*/*"}});
-  CHECK(take_passport(head, true).hops == 1);
+  CHECK(take_metadata(head, true).hops == 1);
 }
 
 TEST_CASE("forwarding metadata from a client is ignored") {
   auto head = request({{"Ringside-Passport", "2 1.1 evil 6.6.6.6 id"}});
-  const Passport passport = take_passport(head, false);
-  CHECK(passport.hops == 0);
-  CHECK(passport.from.empty());
-  CHECK(passport.client.empty());
-  CHECK(passport.request_id.empty());
+  const Metadata metadata = take_metadata(head, false);
+  CHECK(metadata.hops == 0);
+  CHECK(metadata.from.empty());
+  CHECK(metadata.client.empty());
+  CHECK(metadata.request_id.empty());
   CHECK(head.fields.empty());
 }
 
 TEST_CASE("a client's forwarding headers are dropped, so that the app can trust them") {
   auto head =
       request({{"X-Forwarded-For", "1.2.3.4"}, {"x-forwarded-host", "evil"}, {"Forwarded", "for=1.2.3.4"}});
-  (void)take_passport(head, false);
+  (void)take_metadata(head, false);
   CHECK(head.fields.empty());
 }
 
@@ -123,7 +123,7 @@ TEST_CASE("hop-by-hop fields are not forwarded") {
                        {"Proxy-Authorization", "z"},
                        {"Upgrade", "h2c"},
                        {"X-Keep", "1"}});
-  (void)take_passport(head, false);
+  (void)take_metadata(head, false);
   CHECK(names(head) == std::vector<std::string>{"X-Keep"});
 }
 
@@ -138,22 +138,22 @@ TEST_CASE("a request is repeatable if its method is idempotent or it has an Idem
                                                                                     {"get", false}}) {
     INFO(method);
     auto head = request({}, method);
-    CHECK(take_passport(head, false).repeatable == repeatable);
+    CHECK(take_metadata(head, false).repeatable == repeatable);
   }
   auto head = request({{"Idempotency-Key", "1"}}, "POST");
-  CHECK(take_passport(head, false).repeatable);
+  CHECK(take_metadata(head, false).repeatable);
   CHECK(names(head) == std::vector<std::string>{"Idempotency-Key"});
   head = request({{"Idempotency-Key", ""}}, "POST");
-  CHECK_FALSE(take_passport(head, false).repeatable);
+  CHECK_FALSE(take_metadata(head, false).repeatable);
   head = request({{"Idempotency-Key", ""}}, "PUT");
-  CHECK(take_passport(head, false).repeatable);
+  CHECK(take_metadata(head, false).repeatable);
 }
 
 TEST_CASE("an invalid Ringside-Timeout leaves the timeout of the forwarding metadata unset") {
   auto head = request({{"Ringside-Timeout", "soon"}, {"X-Request-Id", std::string_view("x").data()}});
-  const Passport passport = take_passport(head, false);
-  CHECK(passport.timeout == Millis::zero());
-  CHECK(passport.request_id == "x");
+  const Metadata metadata = take_metadata(head, false);
+  CHECK(metadata.timeout == Millis::zero());
+  CHECK(metadata.request_id == "x");
 }
 
 TEST_CASE("a caller limits the repeats by a number; anything else allows none") {
@@ -164,22 +164,22 @@ TEST_CASE("a caller limits the repeats by a number; anything else allows none") 
     CAPTURE(text);
     for (const bool from_peer : {false, true}) {
       auto head = request({{"Ringside-Retry", text}});
-      CHECK(take_passport(head, from_peer).retries == retries);
+      CHECK(take_metadata(head, from_peer).retries == retries);
       CHECK(head.fields.empty());
     }
   }
   auto head = request({});
-  CHECK(take_passport(head, false).retries == -1);
+  CHECK(take_metadata(head, false).retries == -1);
 }
 
 TEST_CASE("grpc-timeout applies when there is no Ringside-Timeout") {
   auto head = request({{"grpc-timeout", "2S"}});
-  CHECK(take_passport(head, false).timeout == Millis(2000));
+  CHECK(take_metadata(head, false).timeout == Millis(2000));
   CHECK(names(head) == std::vector<std::string>{"grpc-timeout"});
   head = request({{"Ringside-Timeout", "1s"}, {"grpc-timeout", "2S"}});
-  CHECK(take_passport(head, false).timeout == Millis(1000));
+  CHECK(take_metadata(head, false).timeout == Millis(1000));
   head = request({{"grpc-timeout", "99999999H"}});
-  CHECK(take_passport(head, false).timeout == Millis(limits::timeout_max));
+  CHECK(take_metadata(head, false).timeout == Millis(limits::timeout_max));
 }
 
 TEST_CASE("the app's own Ringside-* and connection fields do not reach the caller") {
@@ -217,34 +217,34 @@ TEST_CASE("Max-Forwards of a client's OPTIONS is decremented, and at zero the re
   auto head = request({{"Max-Forwards", "3"}});
   head.method = "OPTIONS";
   CHECK_FALSE(ends_here(head));
-  CHECK(take_passport(head, false).max_forwards == "2");
+  CHECK(take_metadata(head, false).max_forwards == "2");
   CHECK(head.fields.empty());
 
   auto last = request({{"max-forwards", "0"}});
   CHECK_FALSE(ends_here(last));  // a GET
-  CHECK(take_passport(last, false).max_forwards.empty());
+  CHECK(take_metadata(last, false).max_forwards.empty());
   last.method = "OPTIONS";
   CHECK(ends_here(last));
 
   auto odd = request({{"Max-Forwards", "-1"}});
   odd.method = "OPTIONS";
   CHECK_FALSE(ends_here(odd));
-  CHECK(take_passport(odd, false).max_forwards.empty());
+  CHECK(take_metadata(odd, false).max_forwards.empty());
   CHECK(names(odd) == std::vector<std::string>{"Max-Forwards"});
 }
 
 TEST_CASE("a request id that is not a token is not used") {
   auto head = request({{"X-Request-Id", "a b"}});
-  CHECK(take_passport(head, false).request_id.empty());
+  CHECK(take_metadata(head, false).request_id.empty());
 }
 
 namespace {
 
 worker::Overrides wishes_of(std::vector<http::Field> fields) {
   auto head = request(std::move(fields));
-  Passport passport;
+  Metadata metadata;
   worker::Overrides overrides;
-  worker::take_passport(head, false, passport, false, &overrides);
+  worker::take_metadata(head, false, metadata, false, &overrides);
   CHECK(names(head).empty());
   return overrides;
 }
@@ -288,17 +288,17 @@ TEST_CASE("the check that an entry requests is read back, and an unknown value m
     worker::write_check(check, 0x1a2b3c4d, text);
     CHECK(text == (check == config::ForwardCheck::none ? "none" : "view 1a2b3c4d"));
     auto head = request({{"ringside-check", text}, {"ringside-node", "b"}});
-    const Passport passport = take_passport(head, true);
-    CHECK(passport.check == check);
-    CHECK(passport.ring == (check == config::ForwardCheck::none ? 0 : 0x1a2b3c4d));
-    CHECK(passport.node == "b");
+    const Metadata metadata = take_metadata(head, true);
+    CHECK(metadata.check == check);
+    CHECK(metadata.ring == (check == config::ForwardCheck::none ? 0 : 0x1a2b3c4d));
+    CHECK(metadata.node == "b");
   }
   for (const auto* odd : {"", "view", "view x", "view 1a2b3c4d5", "quorum"}) {
     auto head = request({{"ringside-check", odd}});
-    CHECK(take_passport(head, true).check == config::ForwardCheck::key);
+    CHECK(take_metadata(head, true).check == config::ForwardCheck::key);
   }
   auto forged = request({{"ringside-check", "none"}, {"ringside-node", "b"}});
-  const Passport of_client = take_passport(forged, false);
+  const Metadata of_client = take_metadata(forged, false);
   CHECK(of_client.check == config::ForwardCheck::key);
   CHECK(of_client.node.empty());
 }
@@ -323,9 +323,9 @@ TEST_CASE("a time that has passed means now: for an alarm, a TTL and a timeout")
   CHECK(*parse_ttl("-1h") == 1ms);
   CHECK_FALSE(parse_ttl("soon"));
   auto head = request({{"Ringside-Timeout", "-0.25s"}});
-  Passport passport;
-  take_passport(head, false, passport);
-  CHECK(passport.timeout == 1ms);
+  Metadata metadata;
+  take_metadata(head, false, metadata);
+  CHECK(metadata.timeout == 1ms);
 }
 
 }  // namespace fields_test

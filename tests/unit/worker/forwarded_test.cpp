@@ -1,6 +1,4 @@
 // The forwarding headers that an app gets, by sender and configuration.
-#include "daemon/worker/request/forwarded.hpp"
-
 #include <catch2/catch.hpp>
 
 #include "daemon/worker/request/fields.hpp"
@@ -20,8 +18,8 @@ std::string told(ForwardedFields what, std::string address, std::vector<http::Fi
   head.target = "/";
   head.authority = authority;
   head.fields = std::move(fields);
-  worker::Passport passport;
-  worker::take_passport(head, false, passport, what != ForwardedFields::replace);
+  worker::Metadata metadata;
+  worker::take_metadata(head, false, metadata, what != ForwardedFields::replace);
   worker::ForwardedStore store;
   const worker::Client client{
       .listener = worker::Listener::ingress, .forwarded = what, .address = address, .secured = secured};

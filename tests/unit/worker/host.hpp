@@ -17,6 +17,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -246,15 +247,18 @@ class Host {
   [[nodiscard]] std::uint16_t peer_port() const { return peer_->address().port; }
   void relay(net::TunnelNews news) { worker_->relay(std::move(news)); }
   void start(std::vector<ring::Server> ring) {
+    shared_.emplace(config, metrics_, 1);
     worker_ = std::make_unique<worker::Worker>(0, config, metrics_, 1, view(std::move(ring)), control_,
-                                               worker::SharedApp{}, client_limits);
-    peer_port_ = std::make_unique<control::PeerPort>(
-        peer_thread_.context(), *peer_, limits::peer_connections, limits::tchannel_init_time,
-        control::PeerPort::Events{
-            .tchannel = [](int fd, const std::string&, const std::string&) { ::close(fd); },
-            .http2 = [this](int fd, std::string bytes,
-                            const std::string&) { worker_->adopt_http2(fd, std::move(bytes)); },
-            .calls = [this](int fd, std::string bytes) { worker_->adopt_tchannel(fd, std::move(bytes)); }});
+                                               *shared_, client_limits);
+    const auto adopt = [this](control::PeerProtocol protocol, net::Stream::Released it, const std::string&) {
+      if (protocol == control::PeerProtocol::http2) return worker_->adopt_http2(it.fd, std::move(it.bytes));
+      if (protocol == control::PeerProtocol::calls)
+        return worker_->adopt_tchannel(it.fd, std::move(it.bytes));
+      ::close(it.fd);
+    };
+    peer_port_ = std::make_unique<control::PeerPort>(peer_thread_.context(), *peer_, limits::peer_connections,
+                                                     limits::tchannel_init_time,
+                                                     control::PeerPort::Events{.adopt = adopt});
     peer_thread_.start();
     worker_->start({api_, ingress_, tchannel_}, chosen_uring());
   }
@@ -330,6 +334,7 @@ class Host {
   std::unique_ptr<net::ListeningSocket> peer_;
   net::IoThread peer_thread_{"peers"};
   std::unique_ptr<control::PeerPort> peer_port_;
+  std::optional<worker::Shared> shared_;
   std::unique_ptr<worker::Worker> worker_;
   std::uint64_t version_ = 0;
   ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();

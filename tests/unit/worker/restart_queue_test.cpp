@@ -1,6 +1,6 @@
 // Requests to an app that restarts: they wait, in order and within limits, and resume when the app is back or
 // declared down.
-#include "daemon/worker/request/restart_queue.hpp"
+#include "daemon/worker/exchange/restart_queue.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -212,7 +212,7 @@ TEST_CASE("the restart queue is limited in number and bytes, and resumes request
   struct Request final : worker::AppWaiter {
     void app_is_back() override { out->push_back(this); }
     void app_is_gone() override { gone = true; }
-    void ring_moved_on() override { moved = true; }
+    void on_ring_change() override { moved = true; }
     std::vector<Request*>* out = nullptr;
     bool gone = false, moved = false;
   };

@@ -1,5 +1,5 @@
 // Requests that wait for another ring.
-#include "daemon/worker/request/ring_waiters.hpp"
+#include "daemon/worker/exchange/ring_waiters.hpp"
 
 #include <catch2/catch.hpp>
 #include <functional>

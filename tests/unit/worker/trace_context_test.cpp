@@ -1,7 +1,7 @@
 // Which traceparent is valid (W3C Trace Context 3.2), and what a request without one gets.
-#include "daemon/worker/request/trace_context.hpp"
-
 #include <catch2/catch.hpp>
+
+#include "daemon/worker/request/fields.hpp"
 
 namespace trace_context_test {
 

@@ -1,13 +1,12 @@
 // Long polls and streams of events over real connections, HTTP/1 and HTTP/2: answered when something changes,
 // bounded, and ended in order.
-#include "daemon/worker/downstream/watch.hpp"
-
 #include <catch2/catch.hpp>
 #include <future>
 #include <set>
 
 #include "daemon/api/events.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/worker/downstream/api_request.hpp"
 #include "tests/unit/worker/http2_end.hpp"
 
 namespace watch_test {

@@ -1,7 +1,5 @@
 // Which requests an API listener accepts: the tables of Hosts and Origins, and that they apply to both
 // protocols and every path.
-#include "daemon/worker/downstream/web_guard.hpp"
-
 #include <catch2/catch.hpp>
 
 #include "daemon/worker/request/route.hpp"

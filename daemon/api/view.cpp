@@ -1,0 +1,111 @@
+// Searches in a view and its ring, and the names of its states.
+#include "daemon/api/view.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "daemon/api/reads.hpp"
+#include "daemon/base/hex.hpp"
+
+namespace ringside::api {
+
+std::string hex32(std::uint32_t value) {
+  return "0x" + hex(value, 8);
+}
+
+std::string_view phase_name(Phase phase) noexcept {
+  constexpr std::array names{"joining", "ready", "draining"};
+  return names.at(static_cast<std::size_t>(phase));
+}
+
+std::string_view to_string(DrainState state) noexcept {
+  constexpr std::array names{"none", "preparing", "announcing", "finishing", "drained", "departing"};
+  return names.at(static_cast<std::size_t>(state));
+}
+
+std::string_view to_string(AppState state) noexcept {
+  constexpr std::array names{"none", "starting", "up", "restarting", "down"};
+  return names.at(static_cast<std::size_t>(state));
+}
+
+std::string_view to_string(MemberApp app) noexcept {
+  constexpr std::array names{"unknown", "up", "down", "none"};
+  return names.at(static_cast<std::size_t>(app));
+}
+
+bool has_drained(const DrainView& drain) noexcept {
+  return drain.overdue || drain.state == DrainState::drained || drain.state == DrainState::departing;
+}
+
+ringpop::Status shown_status(const MemberView& member) noexcept {
+  const bool lives = member.app != MemberApp::unknown && !member.silent;
+  return member.status == ringpop::Status::leave && lives ? ringpop::Status::alive : member.status;
+}
+
+const MemberView* ringpop_member(const View& view) noexcept {
+  const auto found = std::ranges::find_if(view.members, [](const MemberView& member) {
+    return reachable(member.status) && is_ringpop(member.kind);
+  });
+  return found == view.members.end() ? nullptr : &*found;
+}
+
+PeerKind kind_of(const View& view, std::string_view address) noexcept {
+  const MemberView* member = member_at(view, address);
+  return member == nullptr ? PeerKind::unknown : member->kind;
+}
+
+// A binary search works because the ring's servers are sorted by address.
+std::optional<MemberId> server_at(const ring::Snapshot& ring, std::string_view address) noexcept {
+  const auto servers = ring.servers();
+  const auto it = std::ranges::lower_bound(servers, address, std::less<>(), &ring::Server::address);
+  if (it == servers.end() || it->address != address) return std::nullopt;
+  return MemberId{static_cast<std::uint32_t>(it - servers.begin())};
+}
+
+double share_at(const ring::Snapshot& ring, std::string_view address) noexcept {
+  const auto id = server_at(ring, address);
+  return id ? ring.share_ppm(*id) / 1e6 : 0.0;
+}
+
+std::string_view app_id_of(const View& view) noexcept {
+  return view.app_id.empty() ? view.app_settings.id : view.app_id;
+}
+
+std::string_view session_mark_of(const View& view, std::string_view name) noexcept {
+  const auto found = std::ranges::find_if(
+      view.session_marks, [name](const SessionMark& mark) { return mark.current && mark.name == name; });
+  return found == view.session_marks.end() ? std::string_view() : found->mark;
+}
+
+const MemberView* find_member(const View& view, std::string_view name) noexcept {
+  const MemberView* found = nullptr;
+  for (const MemberView& member : view.members) {
+    if (member.name != name && member.address != name) continue;
+    if (found == nullptr || (!server_at(*view.ring, found->address) && server_at(*view.ring, member.address)))
+      found = &member;
+  }
+  return found;
+}
+
+const MemberView* member_at(const View& view, std::string_view address) noexcept {
+  const auto it = std::ranges::lower_bound(view.members, address, std::less<>(), &MemberView::address);
+  return it != view.members.end() && it->address == address ? &*it : nullptr;
+}
+
+int damp_score(const View& view, std::string_view address) noexcept {
+  const auto measured = view.measured.find(address);
+  return measured == view.measured.end() ? 0 : measured->second.damp_score;
+}
+
+// An app that has not been probed yet may still have its sessions, because ringside may have restarted alone.
+bool still_serves(const View& view, const MemberView& member) noexcept {
+  const AppView& app = view.app;
+  const bool is_missing =
+      app.state == AppState::down || (app.state == AppState::starting && !app.reason.empty());
+  if (member.self) return !has_drained(view.drain) && !(app.required && is_missing);
+  const bool leaves = member.status == ringpop::Status::leave && !member.silent &&
+                      (member.app == MemberApp::up || member.app == MemberApp::unknown);
+  return reachable(member.status) || leaves;
+}
+
+}  // namespace ringside::api

@@ -1,0 +1,29 @@
+// What `state copy` and `state import` share: direct access to a store.
+#pragma once
+
+#include <memory>
+#include <span>
+#include <string>
+
+#include "daemon/cli/cli.hpp"
+#include "daemon/store/store.hpp"
+
+namespace ringside::cli {
+
+// Returns the value of `answer`, or throws Stop with the store's error.
+template <class T>
+T must(store::Answer<T> answer) {
+  if (!answer) throw Stop(failed, answer.error().text);
+  if constexpr (!std::is_void_v<T>) return std::move(*answer);
+}
+
+// `where` has the syntax of state.store. Both functions throw Stop on error.
+void check_store_name(const std::string& where);
+[[nodiscard]] std::unique_ptr<store::Store> open_store(const std::string& where);
+[[nodiscard]] bool has_state(const keys::Row&, WallTime now);  // whether it has a value or an alarm
+// Throws Stop with the cause unless every row is stored.
+void write_all(store::Store& to, std::span<const keys::Write>, WallTime now);
+
+Run import_state;  // defined in cli.cpp, which knows whether this binary has the adapter
+
+}  // namespace ringside::cli

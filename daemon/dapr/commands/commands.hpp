@@ -1,0 +1,16 @@
+// What Dapr adds to the command line. daemon/cli/cli.cpp calls these.
+#pragma once
+
+#include "daemon/cli/cli.hpp"
+
+namespace ringside::dapr_commands {
+
+// state import: migrates the actors of a Dapr installation.
+// Arguments::words holds `import`, the sources and the target store. Lists everything that cannot be imported
+// or will not work afterwards, and then throws Stop if there was any such problem.
+void import_actors(const cli::Context&);
+
+// With listen.dapr: chooses its port, and gives the app the variables that `dapr run` sets.
+void amend_plan(const run::PlanInput&, const run::Ports&, run::Plan&);
+
+}  // namespace ringside::dapr_commands

@@ -1,0 +1,247 @@
+#include "daemon/dapr/service/actor_storage.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/net/clock.hpp"
+
+namespace ringside::dapr {
+namespace {
+
+std::string foreign_value(const std::string& key) {
+  return "the value of the key " + key + " is not actor state; remove it with `ringside state rm`";
+}
+
+}  // namespace
+
+using api::Code;
+
+void ActorStorage::start(const IncomingRequest& request, bool end) {
+  const http::RequestHead& head = request.http();
+  method_ = head.method;
+  key_ = request.key;
+  body_.clear();
+  answer_.clear();
+  fault_.reset();
+  target_ = read_target(head.target);
+  const auto type = http::find(head.fields, http::Name::content_type);
+  encoding_ = type == message_type ? Encoding::message : Encoding::json;
+  if (end) run();
+}
+
+void ActorStorage::send_body(std::string_view data) {
+  if (!is_active()) return;
+  const auto most = static_cast<std::size_t>(context_.config.state.value_max);
+  if (body_.size() + data.size() > 2 * most) {  // twice the limit, as JSON escapes enlarge a value
+    if (target_.what == What::state) lose_actor();
+    return refuse({.code = Code::state_too_large,
+                   .detail = "the request has more than " + std::to_string(2 * most) +
+                             " bytes, which is twice state.value_max"});
+  }
+  body_.append(data);
+}
+
+void ActorStorage::send_end(const http::Trailers&) {
+  if (is_active() && !is_replying()) run();
+}
+
+void ActorStorage::cancel() {
+  row_.cancel();
+  if (std::exchange(saving_, false)) lose_actor();
+}
+
+// A save has failed or may fail. The app's instance contains the change, so it must be deactivated.
+void ActorStorage::lose_actor() {
+  sidecar_.service.use(key_, [this](Actors& actors) { actors.lose(key_, Clock::now()); });
+}
+
+void ActorStorage::run() {
+  const bool reads = method_ == "GET" || method_ == "HEAD", removes = method_ == "DELETE";
+  const bool writes = method_ == "POST" || method_ == "PUT";
+  switch (target_.what) {
+    case What::state:
+      if (reads && !target_.name.empty()) return access(RowEdit::Kind::read, &ActorStorage::read_value);
+      if (writes && target_.name.empty()) return save();
+      break;
+    case What::reminder:
+      if (reads) return access(RowEdit::Kind::read, &ActorStorage::read_reminder);
+      if (writes) return register_one();
+      if (removes) return access(RowEdit::Kind::change, &ActorStorage::remove_reminder);
+      break;
+    case What::timer:
+      if (writes) return register_one();
+      if (!removes) break;
+      sidecar_.service.use(key_, [this](Actors& actors) { actors.remove_timer(key_, target_.name); });
+      return reply_with(204, {});
+    case What::call:
+    case What::invoke:
+    case What::health:
+    case What::metadata:
+    case What::elsewhere:
+    case What::unknown: break;
+  }
+  reply_error({.status = 405, .code = malformed, .message = "this path does not take " + method_});
+}
+
+void ActorStorage::access(RowEdit::Kind kind, Edit edit) {
+  row_.start(
+      key_, kind,
+      [this, edit](const keys::Seen& seen) {
+        fault_.reset();
+        return (this->*edit)(seen);
+      },
+      [this](const RowEdit::End& end) { settled(end); });
+}
+
+std::optional<keys::Change> ActorStorage::fail(std::string why) {
+  fault_ = {.code = error_code(target_.what, method_), .message = std::move(why)};
+  return std::nullopt;
+}
+
+// A document may already exceed the limit, after an import or a lowered state.value_max. It may still shrink.
+std::optional<keys::Change> ActorStorage::change_within_limit(const Document& document,
+                                                              const keys::Seen& seen) {
+  auto change = change_to(document, seen, net::wall_now());
+  const auto size = [](const keys::ValuePtr& value) { return value == nullptr ? 0 : value->bytes.size(); };
+  const auto most = static_cast<std::size_t>(context_.config.state.value_max);
+  if (size(*change.value) <= std::max(most, size(seen.value))) return change;
+  return fail("the actor's state and reminders would have more than " + std::to_string(most) +
+              " bytes (state.value_max)");
+}
+
+void ActorStorage::settled(const RowEdit::End& end) {
+  if (std::exchange(saving_, false)) {
+    if (end && !fault_)
+      sidecar_.service.use(key_, [this](Actors& actors) { actors.saved(key_, stamp_); });
+    else
+      lose_actor();
+  }
+  if (!end) return refuse(end.error());
+  if (fault_) return reply_error(*fault_);
+  const int status = answer_.empty() ? 204 : 200;
+  reply_with(status, std::move(answer_));
+}
+
+// --- the state
+
+std::optional<keys::Change> ActorStorage::read_value(const keys::Seen& seen) {
+  answer_.clear();
+  if (seen.value == nullptr) return std::nullopt;
+  const auto found = find_value(seen.value->bytes, target_.name, net::wall_now());
+  if (seen.value->type != document_type || !found.readable) return fail(foreign_value(key_));
+  if (found.value) answer_ = *found.value;
+  return std::nullopt;
+}
+
+void ActorStorage::save() {
+  auto operations = read_operations(body_, encoding_);
+  if (!operations) return reply_error(operations.error());
+  if (!sidecar_.service.use(key_, [this](Actors& actors) { return actors.is_active(key_); }))
+    return reply_error({.status = 400,
+                        .code = not_active,
+                        .message = "the actor " + key_ + " is not active at " + context_.view->name +
+                                   "; its state changes only there, while it is"});
+  if (operations->empty()) return reply_with(204, {});
+  operations_ = std::move(*operations);
+  saving_ = true;
+  access(RowEdit::Kind::change, &ActorStorage::save_state);
+}
+
+std::optional<keys::Change> ActorStorage::save_state(const keys::Seen& seen) {
+  auto document = document_in(seen);
+  if (!document) return fail(foreign_value(key_));
+  const std::uint64_t before = document->stamp;
+  document->apply(operations_, net::wall_now(), context_.rng.next() | 1);
+  stamp_ = document->stamp;
+  auto change = change_within_limit(*document, seen);
+  if (!change) return std::nullopt;
+  const bool is_based_on = sidecar_.service.use(key_, [&](Actors& actors) {
+    const bool known = actors.is_based_on(key_, before);
+    if (known) actors.saves(key_, before, stamp_);
+    return known;
+  });
+  if (!is_based_on)
+    return fail(
+        "another member or an erasure has changed the actor's state, an earlier save has failed, or a call "
+        "has timed out; the actor is activated anew");
+  return change;
+}
+
+// --- reminders and timers
+
+void ActorStorage::register_one() {
+  const bool timer = target_.what == What::timer;
+  auto registration = read_registration(body_, encoding_, timer ? Registered::timer : Registered::reminder);
+  if (!registration) return reply_error(registration.error());
+  if (timer) return set_timer(std::move(*registration));
+  const auto schedule = make_schedule(registration->times, Begins::after_a_period, net::wall_now());
+  if (!schedule)
+    return reply_error({.code = error_code(What::reminder, method_), .message = schedule.error()});
+  reminder_ = {target_.name, std::move(registration->data), std::move(registration->times), *schedule,
+               registration->policy};
+  overwrites_ = registration->overwrites;
+  access(RowEdit::Kind::change, &ActorStorage::set_reminder);
+}
+
+void ActorStorage::set_timer(Registration registration) {
+  const Now now = net::now();
+  const auto schedule = make_schedule(registration.times, Begins::now, now.wall);
+  if (!schedule) return reply_error({.code = error_code(What::timer, method_), .message = schedule.error()});
+  const auto refusal = sidecar_.service.use(key_, [&](Actors& actors) {
+    return actors.set_timer(key_, {target_.name, std::move(registration)}, *schedule, now);
+  });
+  if (refusal) return reply_error({.code = error_code(What::timer, method_), .message = *refusal});
+  reply_with(204, {});
+}
+
+std::optional<keys::Change> ActorStorage::read_reminder(const keys::Seen& seen) {
+  const auto document = document_in(seen);
+  if (!document) return fail(foreign_value(key_));
+  const Reminder* const found = document->find_reminder(target_.name);
+  answer_ = found == nullptr ? "{}" : reminder_page(target_.actor, *found);
+  return std::nullopt;
+}
+
+std::optional<keys::Change> ActorStorage::set_reminder(const keys::Seen& seen) {
+  auto document = document_in(seen);
+  if (!document) return fail(foreign_value(key_));
+  // Refused while an instance with erased state exists: its call could store erased data in the reminder.
+  if (sidecar_.service.use(key_, [this](Actors& actors) { return actors.has_erased_instance(key_); }))
+    return fail("the actor's state was erased during a call; the actor is activated anew after that call");
+  if (!overwrites_ && document->find_reminder(target_.name) != nullptr) {
+    fault_ = {.status = 409,
+              .code = reminder_exists,
+              .message = "the actor has a reminder " + target_.name + " already, and overwrite is false"};
+    return std::nullopt;
+  }
+  // Any client can register reminders, so they get only half of state.value_max. The rest is for the state.
+  const auto most = static_cast<std::size_t>(context_.config.state.value_max) / 2;
+  const std::size_t before = bytes_of_reminders(*document);
+  document->set(reminder_);
+  if (bytes_of_reminders(*document) > std::max(most, before))
+    return fail("the actor's reminders would have more than " + std::to_string(most) +
+                " bytes, which is half of state.value_max; remove some, or give them less data");
+  return change_within_limit(*document, seen);
+}
+
+std::optional<keys::Change> ActorStorage::remove_reminder(const keys::Seen& seen) {
+  auto document = document_in(seen);
+  if (!document) return fail(foreign_value(key_));
+  if (!document->remove_reminder(target_.name)) return std::nullopt;
+  return change_to(*document, seen, net::wall_now());
+}
+
+// --- the response
+
+void ActorStorage::reply_with(int status, std::string json) {
+  http::ResponseHead head;
+  head.status = status;
+  if (!json.empty()) head.fields.push_back({"Content-Type", "application/json", http::Name::content_type});
+  reply(std::move(head), std::move(json));
+}
+
+void ActorStorage::reply_error(const Error& error) {
+  reply_with(error.status, to_json(error));
+}
+
+}  // namespace ringside::dapr

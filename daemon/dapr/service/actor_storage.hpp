@@ -1,0 +1,62 @@
+// Serves a request of Dapr's HTTP API for an actor's state, reminder or timer. The receiving node serves
+// state requests: daprd accepts state changes only at the actor's host. The host serves reminders and timers.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "daemon/dapr/bodies.hpp"
+#include "daemon/dapr/request.hpp"
+#include "daemon/dapr/service/sidecar.hpp"
+#include "daemon/worker/state/key_call.hpp"
+
+namespace ringside::dapr {
+
+class ActorStorage final : public KeyCall {
+ public:
+  ActorStorage(Sidecar& sidecar, HttpExchange& owner) : KeyCall(owner), sidecar_(sidecar), row_(context_) {}
+
+  void start(const IncomingRequest&, bool end) override;
+  void send_body(std::string_view) override;
+  void send_end(const http::Trailers&) override;
+  void cancel() override;
+
+ private:
+  using Edit = std::optional<keys::Change> (ActorStorage::*)(const keys::Seen&);
+
+  void run();
+  void access(RowEdit::Kind, Edit);
+  void settled(const RowEdit::End&);
+  [[nodiscard]] std::optional<keys::Change> fail(std::string why);
+  [[nodiscard]] std::optional<keys::Change> change_within_limit(const Document&, const keys::Seen&);
+  void lose_actor();
+
+  [[nodiscard]] std::optional<keys::Change> read_value(const keys::Seen&);
+  void save();
+  [[nodiscard]] std::optional<keys::Change> save_state(const keys::Seen&);
+
+  void register_one();
+  void set_timer(Registration);
+  [[nodiscard]] std::optional<keys::Change> read_reminder(const keys::Seen&);
+  [[nodiscard]] std::optional<keys::Change> set_reminder(const keys::Seen&);
+  [[nodiscard]] std::optional<keys::Change> remove_reminder(const keys::Seen&);
+
+  void reply_with(int status, std::string json);
+  void reply_error(const Error&);
+
+  Sidecar& sidecar_;
+  std::string method_, key_, body_;
+  Target target_;
+  Encoding encoding_ = Encoding::json;
+  std::vector<Operation> operations_;
+  bool saving_ = false;      // a transaction is in flight
+  std::uint64_t stamp_ = 0;  // the stamp of the state after that transaction
+  Reminder reminder_;
+  bool overwrites_ = true;
+  std::string answer_;          // the JSON body of the response; empty: status 204
+  std::optional<Error> fault_;  // the error to report if the request failed
+  RowEdit row_;
+};
+
+}  // namespace ringside::dapr

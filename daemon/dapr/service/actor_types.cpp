@@ -1,0 +1,75 @@
+#include "daemon/dapr/service/actor_types.hpp"
+
+#include <utility>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/obs/log.hpp"
+
+namespace ringside::dapr {
+
+using control::AskOnce;
+
+ActorTypes::ActorTypes(boost::asio::io_context& io, const control::AppWatch& app,
+                       std::function<void(std::string types)> changed)
+    : io_(io), app_(app), changed_(std::move(changed)), timers_(io), again_(timers_, [this] { ask(); }) {}
+
+// The view that releases requests to a new app process must already identify that process. The previous actor
+// types remain valid until the app responds.
+void ActorTypes::on_app() {
+  const bool up = app_.app().state == api::AppState::up;
+  if (up == std::exchange(up_, up) || !up) return;
+  AppConfig next = config_ ? AppConfig(*config_) : AppConfig();
+  next.process = app_.process();
+  config_ = std::make_shared<const AppActors>(std::move(next));
+  warned_ = false;
+  ask();
+}
+
+void ActorTypes::ask() {
+  if (!up_) return;
+  spent_.reset();
+  question_ = std::make_unique<AskOnce>(
+      io_, timers_,
+      AskOnce::Question{.at = app_.addresses(),
+                        .bytes = "GET /dapr/config HTTP/1.1\r\nHost: " + app_.settings().health.host +
+                                 "\r\nUser-Agent: ringside/" RINGSIDE_VERSION
+                                 "\r\nAccept: application/json\r\nConnection: close\r\n" +
+                                 (app_.token() ? "Ringside-App-Token: " + *app_.token() + "\r\n" : "") +
+                                 "\r\n",
+                        .read = control::http_answer(limits::actor_config_bytes, true),
+                        .connect_timeout = app_.settings().connect_timeout,
+                        .timeout = limits::app_answer_time},
+      [this](const AskOnce::Answer& answer) { take(answer); });
+}
+
+void ActorTypes::take(const AskOnce::Answer& answer) {
+  spent_ = std::move(question_);
+  auto parsed = answer.status == 200 ? parse_app_config(answer.start) : std::nullopt;
+  const bool has_none = answer.status == 404;
+  if (!parsed && !has_none) {
+    if (answer.status != 0 && !std::exchange(warned_, true))
+      obs::log(obs::Level::warn, "actor_types_unknown",
+               {{"app", app_.settings().address},
+                {"cause",
+                 "GET /dapr/config has returned " +
+                     (answer.status == 200 ? "no JSON object" : "status " + std::to_string(answer.status))},
+                {"remedy", "let the app return its actor types there, or 404 if it has none"}});
+    again_.after(limits::actor_config_pause);
+    return;
+  }
+  auto [config, ignored] = std::move(parsed).value_or(ParsedConfig());
+  for (const std::string& cause : ignored)
+    obs::log(obs::Level::warn, "actor_setting_ignored",
+             {{"app", app_.settings().address},
+              {"cause", cause},
+              {"remedy", "correct the app's response to GET /dapr/config; the default applies until then"}});
+  config.process = config_->process;
+  if (config == *config_) return;
+  std::string names;
+  for (const auto& type : config.types) names += (names.empty() ? "" : ",") + type.name;
+  obs::log(obs::Level::info, "actor_types", {{"app", app_.settings().address}, {"types", names}});
+  config_ = std::make_shared<const AppActors>(std::move(config));
+  changed_(label_of(*config_));
+}
+
+}  // namespace ringside::dapr

@@ -1,0 +1,46 @@
+// Fetches the app's actor types (GET /dapr/config) whenever it comes up. Needs listen.dapr. Control thread.
+#pragma once
+
+#include <boost/asio/io_context.hpp>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "daemon/control/app/app_watch.hpp"
+#include "daemon/control/ask_once.hpp"
+#include "daemon/dapr/app_config.hpp"
+#include "daemon/net/timers.hpp"
+
+namespace ringside::dapr {
+
+// The app's actor configuration, which the workers read from api::View::adapter.
+struct AppActors final : api::AdapterView, AppConfig {
+  explicit AppActors(AppConfig config) : AppConfig(std::move(config)) {}
+};
+
+class ActorTypes final : public control::AppObserver {
+ public:
+  // `changed` is called when view() changes. It receives the types in label format.
+  ActorTypes(boost::asio::io_context&, const control::AppWatch&,
+             std::function<void(std::string types)> changed);
+
+  void on_app() override;
+  [[nodiscard]] std::shared_ptr<const api::AdapterView> view() const override { return config_; }
+
+ private:
+  void ask();
+  void take(const control::AskOnce::Answer&);
+
+  boost::asio::io_context& io_;
+  const control::AppWatch& app_;
+  std::function<void(std::string)> changed_;
+  net::Timers timers_;
+  net::Timer again_;
+  bool up_ = false;
+  bool warned_ = false;  // an unusable response has been logged since the app came up
+  std::shared_ptr<const AppActors> config_;
+  std::unique_ptr<control::AskOnce> question_,
+      spent_;  // spent_ keeps a request alive during its own callback
+};
+
+}  // namespace ringside::dapr

@@ -1,0 +1,50 @@
+#include "daemon/dapr/service/app_history.hpp"
+
+#include <memory>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/dapr/actor_name.hpp"
+
+namespace ringside::dapr {
+namespace {
+
+// Members may have new names with each rollout, so the row expires unless it is written again.
+constexpr Millis lifetime = std::chrono::days(30), refresh_time = std::chrono::days(1);
+constexpr Millis dropped_pause = std::chrono::seconds(10);
+
+using History = Actors::History;
+
+}  // namespace
+
+void AppHistory::on_view() {
+  const AppConfig* const app = app_of(*context_.view);
+  if (app == nullptr || app->process == process_) return;
+  process_ = app->process;
+  write();
+}
+
+void AppHistory::write() {
+  again_.cancel();
+  row_.cancel();
+  row_.start(
+      std::string(key_prefix) + "/" + context_.view->name, RowEdit::Kind::change,
+      [this](const keys::Seen& seen) {
+        // If either process is unknown, assume the same process, which may still have actor instances.
+        const bool is_same = seen.value != nullptr && (seen.value->bytes == *process_ ||
+                                                       seen.value->bytes.empty() || process_->empty());
+        if (history_ == History::unknown) history_ = is_same ? History::inherited : History::fresh;
+        return keys::Change{
+            .value = std::make_shared<const keys::Value>(keys::Value{*process_, std::string(keys::own_type)}),
+            .lifetime = lifetime};
+      },
+      [this](const RowEdit::End& end) { written(end); });
+}
+
+// Actor calls wait until this row is stored. If it is locked or rejected, they proceed without it.
+void AppHistory::written(const RowEdit::End& end) {
+  if (!end && end.error().code != api::Code::state_not_stored) return again_.after(limits::store_pause);
+  service_.use_all([this](Actors& actors) { actors.set_history(history_); });
+  again_.after(end ? refresh_time : dropped_pause);
+}
+
+}  // namespace ringside::dapr

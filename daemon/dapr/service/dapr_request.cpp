@@ -1,0 +1,400 @@
+#include "daemon/dapr/service/dapr_request.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/base/hex.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/dapr/json_parts.hpp"
+#include "daemon/routes/callbacks.hpp"
+#include "daemon/routes/header_key.hpp"
+#include "daemon/worker/exchange/own_response.hpp"
+#include "daemon/worker/request/grpc.hpp"
+#include "daemon/worker/request/route.hpp"
+
+namespace ringside::dapr {
+namespace {
+
+constexpr std::string_view api_version = "1.16.0+ringside." RINGSIDE_VERSION;  // of Dapr's API
+constexpr std::size_t error_bytes = 8 * 1024;  // most bytes of an app's response quoted in an error
+
+// gRPC clients refuse a head above 8 KiB, and the encoding of grpc-message may triple the size.
+constexpr std::size_t rpc_error_bytes = 2 * 1024;
+
+http::ResponseHead rpc_head() {
+  http::ResponseHead head;
+  head.status = 200;
+  head.fields.push_back({"content-type", "application/grpc", http::Name::content_type});
+  return head;
+}
+
+GrpcStatus rpc_status(const Error& error) {
+  if (error.code == too_deep) return GrpcStatus::resource_exhausted;
+  switch (error.status) {
+    case 400: return GrpcStatus::invalid_argument;
+    case 403: return GrpcStatus::permission_denied;
+    case 409: return GrpcStatus::already_exists;
+    case 413: return GrpcStatus::resource_exhausted;
+    case 501: return GrpcStatus::unimplemented;
+    default: return GrpcStatus::internal;
+  }
+}
+
+Error too_large(std::string_view what) {
+  return {.status = 413,
+          .code = malformed,
+          .message = std::string(what) + " has more than " + std::to_string(limits::rpc_message_bytes) +
+                     " bytes, the limit of a gRPC message; use less data, or Dapr's HTTP API"};
+}
+
+Error missing_part(std::string_view instead) {
+  return {.status = 501,
+          .code = not_implemented,
+          .message = "ringside does not have this part of Dapr: " + std::string(instead)};
+}
+
+// Whether a field is not forwarded: Dapr's API token, and the fields that describe a gRPC message.
+bool is_of_this_hop(const http::Field& field, bool is_rpc) {
+  if (http::equals_ignore_case(field.name, "dapr-api-token")) return true;
+  return is_rpc && (field.known == http::Name::content_type || field.known == http::Name::content_length ||
+                    field.known == http::Name::te || field.name.starts_with("grpc-"));
+}
+
+// Detects a path (/actors/TYPE/ID/method/NAME) at which the app gets reminders or timers; null: another path.
+const routes::Callback* callback_among_methods(std::string_view target) {
+  static const routes::Callbacks callbacks{routes::Callback::below("listen.dapr", "/method/remind/"),
+                                           routes::Callback::below("listen.dapr", "/method/timer/")};
+  for (int segment = 0; segment < 3; ++segment)
+    target.remove_prefix(std::min(target.find('/', 1), target.size()));
+  return routes::find_callback(callbacks, "PUT", target);
+}
+
+}  // namespace
+
+DaprRequest::DaprRequest(Sidecar& sidecar, Downstream& client)
+    : sidecar_(sidecar),
+      context_(sidecar.context),
+      client_(client),
+      exchange_(context_, *this),
+      timer_(context_.timers, [this] { check_for_host(); }) {}
+
+void DaprRequest::begin(const http::RequestHead& head, const Client& client, bool end) {
+  from_ = &client;
+  method_ = head.method;
+  to_head_ = head.method == "HEAD";
+  body_ended_ = end;
+  is_rpc_ = head.http2 && is_grpc(head.fields);
+  gathers_ = is_cut_ = false;
+  status_ = 0;
+  reply_.clear();
+  rpc_.reset();
+  phase_ = Phase::none;
+  if (client.guard != nullptr)
+    if (const auto problem = client.guard->refusal(head))
+      return fail({.status = problem->status.value_or(api::row(problem->code).status),
+                   .code = malformed,
+                   .message = problem->detail});
+  if (is_rpc_) return await_message(head);
+  target_ = read_target(head.target);
+  serve(head, end);
+}
+
+void DaprRequest::await_message(const http::RequestHead& head) {
+  if (!head.target.starts_with(service_path))
+    return fail({.status = 501, .code = not_implemented, .message = "there is no service of this name"});
+  rpc_name_ = head.target.substr(service_path.size());
+  if (const auto refusal = refusal_of_rpc(rpc_name_)) return fail(*refusal);
+  message_.clear();
+  head_.assign(head);
+  phase_ = Phase::gathering;
+  if (body_ended_) begin_rpc();
+}
+
+void DaprRequest::serve(const http::RequestHead& head, bool end) {
+  switch (target_.what) {
+    case What::health: return answer(204, {});
+    case What::metadata: return answer_page();
+    case What::elsewhere: return fail(missing_part(target_.instead));
+    case What::unknown:
+      // Invocation by the dapr-app-id header is unsupported. A 404 would look like the app's response.
+      if (http::find(head.fields, "dapr-app-id"))
+        return fail(missing_part("instead of the header dapr-app-id, use /v1.0/invoke/APP/method/PATH"));
+      return fail({.status = 404, .code = "ERR_NOT_FOUND", .message = "there is nothing at this path"});
+    case What::invoke:
+      if (find_app(head)) start(head, end);
+      return;
+    case What::call:
+      if (const routes::Callback* callback = callback_among_methods(target_.rest))
+        return fail({.status = 403, .code = call_failed, .message = callback->refusal()});
+      break;
+    case What::state:
+    case What::reminder:
+    case What::timer: break;
+  }
+  if (find_route(head)) return start(head, end);
+  if (&head != &head_.get()) head_.assign(head);
+  wait_for_host();
+}
+
+// Waits for a member to announce the actor's type, because its app may have just been started.
+void DaprRequest::wait_for_host() {
+  phase_ = Phase::waiting;
+  give_up_at_ = Clock::now() + limits::actor_type_time;
+  timer_.after(limits::actor_type_pause);
+}
+
+void DaprRequest::check_for_host() {
+  if (find_route(head_.get())) return start(head_.get(), body_ended_ && (!rpc_ || rpc_->body.empty()));
+  if (Clock::now() < give_up_at_) return timer_.after(limits::actor_type_pause);
+  const bool of_reminder = target_.what == What::reminder;
+  fail({.status = of_reminder ? 403 : 500,
+        .code = of_reminder ? not_hosted : error_code(target_.what, method_),
+        .message = "no app of the cluster has actors of the type " + target_.actor.type});
+}
+
+// Sets route_ for the actor. Returns false if no member has actors of this type.
+bool DaprRequest::find_route(const http::RequestHead& head) {
+  route_.key = key_of(target_.actor);
+  route_.node.clear();
+  route_.other_app.clear();
+  route_.kind = Route::Kind::key;
+  route_.upgrades = Upgrades::none;
+  route_.calls_actor = target_.what == What::call;
+  route_.of_state = !route_.calls_actor;
+  route_.target = route_.of_state ? (rpc_ ? std::string_view(rpc_->path) : head.target) : target_.rest;
+  if (target_.what == What::state) {
+    route_.kind = Route::Kind::local;
+    return true;
+  }
+  const keys::Place place = place_of_actor(*context_.view, route_.key);
+  if (place.rule == keys::Place::Rule::host) {
+    route_.kind = Route::Kind::node;
+    route_.node = place.member.name;
+  }
+  return place.rule != keys::Place::Rule::no_host;
+}
+
+// Sets route_ for a call to an app. Returns false if it has refused the request.
+bool DaprRequest::find_app(const http::RequestHead& head) {
+  const std::string_view own = api::app_id_of(*context_.view);
+  const bool is_own = target_.name == own;
+  if (!is_own && sidecar_.other_apps.address_of(target_.name) == nullptr) {
+    fail({.status = 404,
+          .code = invocation_failed,
+          .message = "there is no app '" + target_.name + "' here: the app of this ringside is '" +
+                     std::string(own) + "' (app.id), and dapr.apps does not name another one of that name"});
+    return false;
+  }
+  route_ = {};
+  const auto found = routes::header_key(head, route_.key);
+  if (found == routes::Found::bad) {
+    fail({.status = 400, .code = malformed, .message = route_.key});
+    return false;
+  }
+  route_.target = is_own ? target_.rest : std::string(head.target);
+  if (!is_own) {
+    route_.kind = Route::Kind::local;
+    route_.other_app = target_.name;
+  } else {
+    route_.kind = found == routes::Found::yes ? Route::Kind::key : Route::Kind::any;
+  }
+  return true;
+}
+
+void DaprRequest::start(const http::RequestHead& head, bool end) {
+  phase_ = Phase::asked;
+  const bool calls = target_.what == What::call;
+  http::RequestHead& sent = sent_;
+  auto fields = std::move(sent.fields);
+  sent = head;
+  fields.assign(head.fields.begin(), head.fields.end());
+  sent.fields = std::move(fields);
+  std::erase_if(sent.fields, [this](const http::Field& field) { return is_of_this_hop(field, is_rpc_); });
+  if (calls) sent.method = "PUT";
+  if (!route_.other_app.empty()) sent.authority = *sidecar_.other_apps.address_of(route_.other_app);
+  if (rpc_) {
+    sent.method = rpc_->method;
+    unsent_ = rpc_->body;
+    sent.framing = {http::BodyKind::length, rpc_->body.size()};
+    for (const auto& [name, value] : rpc_->headers)
+      if (!is_of_this_hop({name, value}, false)) sent.fields.push_back({name, value});
+    if (calls && !http::find(sent.fields, http::Name::content_type))
+      sent.fields.push_back({"Content-Type", "application/octet-stream", http::Name::content_type});
+  }
+  if (calls) {
+    if (sent.framing.kind == http::BodyKind::none) sent.framing = {http::BodyKind::length, 0};
+    sent.fields.push_back(
+        {"Ringside-Retry", "0", http::Name::ringside_retry});  // an actor call is not idempotent
+    if (!http::find(sent.fields, http::Name::actor_chain)) {
+      chain_ = hex(context_.rng.next(), 16) + hex(context_.rng.next(), 16);
+      sent.fields.push_back({"Dapr-Reentrancy-Id", chain_});
+    }
+  }
+  exchange_->start_from_client(sent, route_, *from_, end);
+  if (rpc_) return more_body();
+  if (!end) client_.more_body();
+}
+
+// --- the request's body
+
+std::size_t DaprRequest::body_room() const {
+  switch (phase_) {
+    case Phase::gathering: return limits::stream_window_bytes;
+    case Phase::asked: return is_rpc_ ? 0 : exchange_->body_room();
+    case Phase::none:
+    case Phase::waiting: return 0;
+  }
+  return 0;
+}
+
+void DaprRequest::body(std::string_view data) {
+  if (phase_ == Phase::asked) return exchange_->body(data);
+  if (phase_ != Phase::gathering) return;
+  message_ += data;
+  if (message_.size() > prefix_bytes + limits::rpc_message_bytes) fail(too_large("the request"));
+}
+
+void DaprRequest::body_end(const http::Trailers& trailers) {
+  body_ended_ = true;
+  if (phase_ == Phase::gathering) return begin_rpc();
+  if (phase_ == Phase::asked && !is_rpc_) exchange_->body_end(trailers);
+}
+
+void DaprRequest::begin_rpc() {
+  phase_ = Phase::none;
+  const auto message = unframe(message_);
+  if (!message) return fail(message.error());
+  auto rpc = read_rpc(rpc_name_, *message);
+  if (!rpc) return fail(rpc.error());
+  rpc_ = std::move(*rpc);
+  target_ = rpc_->target;
+  method_ = rpc_->method;
+  serve(head_.get(), rpc_->body.empty());
+}
+
+void DaprRequest::more_body() {
+  if (!rpc_) return client_.more_body();
+  exchange_.send_body(unsent_);
+}
+
+void DaprRequest::drained() {
+  if (phase_ == Phase::asked) exchange_->reply_drained();
+}
+
+void DaprRequest::cancel() {
+  timer_.cancel();
+  phase_ = Phase::none;
+  exchange_.leave();
+}
+
+// --- the response
+
+void DaprRequest::send_continue() {
+  if (!rpc_) client_.send_continue();
+}
+
+void DaprRequest::send_interim(const http::ResponseHead& head) {
+  if (!rpc_) client_.send_interim(head);
+}
+
+// An actor's error status reaches the caller as 500, with the app's status and text in the message.
+void DaprRequest::send_reply(const http::ResponseHead& head, bool end) {
+  const auto error = http::find(head.fields, http::Name::ringside_error);
+  of_ringside_ = error.has_value();
+  too_deep_ = target_.what == What::call && error == api::row(api::Code::loop).name;
+  gathers_ = is_rpc_ || of_ringside_ || (target_.what == What::call && head.status / 100 != 2);
+  if (!gathers_) return client_.send_reply(head, end);
+  status_ = head.status;
+  if (end) finish();
+}
+
+void DaprRequest::send_reply_body(std::string_view data) {
+  if (!gathers_) return client_.send_reply_body(data);
+  const std::size_t most = status_ / 100 == 2 ? limits::rpc_message_bytes : error_bytes;
+  is_cut_ = is_cut_ || data.size() > most - reply_.size();
+  reply_ += data.substr(0, most - reply_.size());
+}
+
+void DaprRequest::send_reply_end(const http::Trailers& trailers) {
+  if (!gathers_) return client_.send_reply_end(trailers);
+  finish();
+}
+
+void DaprRequest::abort_reply() {
+  if (!gathers_) return client_.abort_reply();
+  status_ = 500;
+  reply_ = "the answer broke off";
+  finish();
+}
+
+std::size_t DaprRequest::reply_backlog() const {
+  return gathers_ ? 0 : client_.reply_backlog();
+}
+
+void DaprRequest::finish() {
+  if (status_ / 100 == 2 && !of_ringside_)
+    return is_cut_ ? fail(too_large("the response")) : reply_rpc(reply_);
+  // ActorStorage has chosen the status of its errors.
+  const bool is_storage_error = !of_ringside_ && target_.what != What::call;
+  fail({.status = is_storage_error ? status_ : 500,
+        .code = too_deep_ ? too_deep : error_code(target_.what, method_),
+        .message = trouble()});
+}
+
+std::string DaprRequest::trouble() const {
+  const auto members = members_of(reply_);
+  if (of_ringside_ || target_.what != What::call) {
+    const auto text =
+        members ? string_of(member(*members, of_ringside_ ? "detail" : "message")) : std::nullopt;
+    return text.value_or(reply_);
+  }
+  return "error from actor service: (status: " + std::to_string(status_) + ") " + reply_ +
+         (is_cut_ ? " ..." : "");
+}
+
+void DaprRequest::answer_page() {
+  if (is_rpc_) return reply_rpc(metadata_message(api::app_id_of(*context_.view), api_version));
+  std::string active;
+  Actors::Counts counts;
+  sidecar_.service.use_all([&counts](const Actors& actors) {
+    for (const auto& [type, count] : actors.count()) counts[type] += count;
+  });
+  const AppConfig* const app = app_of(*context_.view);
+  if (app != nullptr)
+    for (const auto& type : app->types) {
+      const auto count = counts.find(type.keys);
+      active += (active.empty() ? R"({"type":)" : R"(,{"type":)") + to_json(type.name) + R"(,"count":)" +
+                std::to_string(count == counts.end() ? 0 : count->second) + "}";
+    }
+  answer(200, R"({"id":)" + to_json(api::app_id_of(*context_.view)) + R"(,"runtimeVersion":")" +
+                  std::string(api_version) + R"(","enabledFeatures":[],"components":[],"actors":[)" + active +
+                  R"(],"actorRuntime":{"runtimeStatus":"RUNNING","hostReady":)" +
+                  (app != nullptr ? "true" : "false") + R"(,"activeActors":[)" + active + "]}}");
+}
+
+void DaprRequest::answer(int status, std::string json) {
+  phase_ = Phase::none;
+  send_whole(client_, {.status = status, .body = std::move(json)}, to_head_);
+}
+
+void DaprRequest::fail(const Error& error) {
+  if (!is_rpc_) return answer(error.status, to_json(error));
+  phase_ = Phase::none;
+  http::ResponseHead head = rpc_head();
+  const std::string status = std::to_string(static_cast<int>(rpc_status(error)));
+  const std::string text = encode_grpc_message(std::string_view(error.message).substr(0, rpc_error_bytes));
+  head.fields.push_back({"grpc-status", status});
+  head.fields.push_back({"grpc-message", text});
+  client_.send_reply(head, true);
+}
+
+// Ends a gRPC call successfully. `data` is the response body or, with Reply::metadata, the whole message.
+void DaprRequest::reply_rpc(std::string_view data) {
+  phase_ = Phase::none;
+  client_.send_reply(rpc_head(), false);
+  const std::string message = rpc_->reply == Reply::data ? data_message(data) : std::string();
+  client_.send_reply_body(frame(rpc_->reply == Reply::metadata ? data : std::string_view(message)));
+  client_.send_reply_end({{"grpc-status", "0"}});
+}
+
+}  // namespace ringside::dapr

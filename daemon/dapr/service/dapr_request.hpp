@@ -1,0 +1,97 @@
+// A request to listen.dapr, over HTTP or gRPC. It becomes an HttpExchange, whose response is translated into
+// the response that daprd would send.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "daemon/dapr/errors.hpp"
+#include "daemon/dapr/request.hpp"
+#include "daemon/dapr/rpc.hpp"
+#include "daemon/dapr/service/sidecar.hpp"
+#include "daemon/worker/exchange/exchange_handle.hpp"
+
+namespace ringside::dapr {
+
+class DaprRequest final : public AdapterRequest, Downstream {
+ public:
+  // `client` is the connection that the responses are for.
+  DaprRequest(Sidecar&, Downstream& client);
+
+  void begin(const http::RequestHead&, const Client&, bool end) override;
+  [[nodiscard]] std::size_t body_room() const override;
+  void body(std::string_view) override;
+  void body_end(const http::Trailers&) override;
+  void drained() override;
+  [[nodiscard]] bool client_ended() override { return !exchange_->active() || exchange_->client_ended(); }
+  void cancel() override;
+  void cut(Cut what) override { exchange_->cut(what); }
+
+  void send_continue() override;
+  void send_interim(const http::ResponseHead&) override;
+  void send_reply(const http::ResponseHead&, bool end) override;
+  void send_reply_body(std::string_view) override;
+  void send_reply_end(const http::Trailers&) override;
+  void abort_reply() override;
+  [[nodiscard]] std::size_t reply_backlog() const override;
+  void more_body() override;
+  [[nodiscard]] bool reads_answers() const override { return client_.reads_answers(); }
+
+ private:
+  enum class Phase : unsigned char {
+    none,
+    gathering,  // the message of a gRPC call is being received
+    waiting,    // no member has actors of this type yet
+    asked,      // the request has been passed to the exchange
+  };
+
+  void serve(const http::RequestHead&, bool end);
+  void wait_for_host();
+  void check_for_host();
+  void start(const http::RequestHead&, bool end);
+  [[nodiscard]] bool find_route(const http::RequestHead&);
+  [[nodiscard]] bool find_app(const http::RequestHead&);
+  void await_message(const http::RequestHead&);
+  void begin_rpc();
+  void finish();
+
+  void answer_page();
+  void answer(int status, std::string json);
+  void fail(const Error&);
+  void reply_rpc(std::string_view data);
+  [[nodiscard]] std::string trouble() const;  // the error message of the buffered response
+
+  Sidecar& sidecar_;
+  Context& context_;
+  Downstream& client_;
+  const Client* from_ = nullptr;
+  ExchangeHandle exchange_;
+  Phase phase_ = Phase::none;
+  bool to_head_ = false, body_ended_ = false;
+  std::string method_;
+  Target target_;
+  OwnedHead head_;  // a copy for use while the request waits
+  Route route_;
+  std::string chain_;
+  http::RequestHead sent_;  // memory for the head that the exchange gets
+
+  bool is_rpc_ = false;
+  std::string rpc_name_, message_;  // message_: as received, with its prefix
+  std::optional<Rpc> rpc_;
+  std::string_view unsent_;  // the part of rpc_'s body that has not been passed to the exchange
+
+  // The state of a response that is buffered to be translated into Dapr's format.
+  bool gathers_ = false;
+  bool of_ringside_ = false, too_deep_ = false;  // set from the response's Ringside-Error field
+  bool is_cut_ = false;                          // reply_ is truncated
+  int status_ = 0;
+  std::string reply_;
+
+  Instant give_up_at_{};
+  net::Timer timer_;
+};
+
+}  // namespace ringside::dapr

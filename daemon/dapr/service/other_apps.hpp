@@ -1,0 +1,38 @@
+// Connections of one worker to the ringsides of other apps (dapr.apps): HTTP/2 to their listen.dapr, which
+// knows where the app runs. All requests for an app share one connection while it accepts more streams.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "daemon/net/host_watch.hpp"
+#include "daemon/worker/upstream/http2_link.hpp"
+
+namespace ringside::dapr {
+
+class OtherApps {
+ public:
+  explicit OtherApps(worker::Context&);
+
+  // The app's address in dapr.apps; null if the app is not listed.
+  [[nodiscard]] const std::string* address_of(std::string_view app) const;
+  // Starts the exchange's current attempt. Returns false if limits::app_links connections are full.
+  [[nodiscard]] bool start(worker::HttpExchange&, std::string_view app);
+
+ private:
+  struct App {
+    App(worker::Context& context, const std::string& at)
+        : address(at), host(context.io, context.timers, [] {}), links(context, [this] { host.doubt(); }) {}
+
+    std::string address;
+    net::HostWatch host;
+    worker::AppLinks links;
+  };
+
+  std::map<std::string, App, std::less<>> apps_;
+};
+
+}  // namespace ringside::dapr

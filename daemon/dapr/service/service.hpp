@@ -1,0 +1,65 @@
+// Dapr's actors on this node, for all its threads (decisions/0076). Each shard of the keys has one Actors, which
+// that shard's lock guards.
+#pragma once
+
+#include <deque>
+
+#include "daemon/dapr/actors.hpp"
+#include "daemon/dapr/document.hpp"
+#include "daemon/dapr/service/actor_types.hpp"
+#include "daemon/worker/state/adapter.hpp"
+#include "daemon/worker/state/row_edit.hpp"
+
+namespace ringside::dapr {
+
+using namespace worker;  // the code in this folder runs in the workers and uses their types
+
+class Service {
+ public:
+  // `is_on`: listen.dapr is set. Otherwise this node only knows where the actors of other members are.
+  Service(keys::KeyService&, bool is_on);
+
+  [[nodiscard]] bool is_on() const { return is_on_; }
+  [[nodiscard]] std::unique_ptr<Adapter> make_adapter(Context&,
+                                                      bool is_first);  // for worker::Shared::make_adapter
+
+  // Called on the control thread with the view that the workers get next.
+  void on_view(const api::View&);
+
+  // Calls `use` with the Actors that has this key, and returns the result.
+  template <class Use>
+  auto use(std::string_view key, const Use& use) {
+    const std::size_t shard = keys_.shard_of(ring::fingerprint32(key));
+    return keys_.in_shard(shard, [&](keys::Table&) { return use(shards_[shard]); });
+  }
+  void use_all(const std::function<void(Actors&)>& use) {
+    keys_.in_shards(keys::all_shards, [&](keys::Table&, std::size_t shard) { use(shards_[shard]); });
+  }
+
+ private:
+  void scan(const std::function<void(Actors&, keys::Key&)>& visit);
+
+  keys::KeyService& keys_;
+  const bool is_on_;
+  Actors::Totals totals_;
+  std::deque<Actors> shards_;
+  // From the last view. The ring and the members' actor types determine the hosts of actors.
+  std::string process_, types_;
+  ring::SnapshotPtr ring_;
+};
+
+// Returns the actor configuration of this node's app; null: the app has not been up yet.
+[[nodiscard]] inline const AppConfig* app_of(const api::View& view) {
+  return static_cast<const AppActors*>(view.adapter.get());
+}
+
+// The host of an actor is the key's owner or, if its app lacks the actor's type, the next member in the ring whose app
+// has it. Members announce their apps' types in a label.
+[[nodiscard]] keys::Place place_of_actor(const api::View&, std::string_view key);
+
+// Decodes the value of an actor's key. nullopt: the value is not an actor's document.
+[[nodiscard]] std::optional<Document> document_in(const keys::Seen&);
+// Returns the change that stores the document in place of the state that was read (`seen`).
+[[nodiscard]] keys::Change change_to(const Document&, const keys::Seen& seen, WallTime now);
+
+}  // namespace ringside::dapr

@@ -1,0 +1,143 @@
+#include "daemon/dapr/service/sidecar.hpp"
+
+#include "daemon/dapr/service/dapr_request.hpp"
+#include "daemon/dapr/service/stages.hpp"
+#include "daemon/net/clock.hpp"
+
+namespace ringside::dapr {
+namespace {
+
+std::string path_of_key(std::string_view key) {
+  return path_of(actor_of(key).value_or(ActorName()));
+}
+
+bool was_cancelled(const OwnResult& result) {
+  return result.field == "true";
+}
+
+}  // namespace
+
+// Without listen.dapr a key is an actor only if another member has its type.
+std::optional<keys::Place> Sidecar::place(std::string_view key) const {
+  if (!is_actor(key)) return std::nullopt;
+  const keys::Place place = place_of_actor(*context.view, key);
+  return service.is_on() || place.rule == keys::Place::Rule::host ? std::optional(place) : std::nullopt;
+}
+
+std::unique_ptr<AdapterRequest> Sidecar::make_request(Downstream& client) {
+  return std::make_unique<DaprRequest>(*this, client);
+}
+
+AdapterStages Sidecar::make_stages(HttpExchange& exchange, GateStage& gate) {
+  return {std::make_unique<DestinationStage>(exchange, *this, gate),
+          std::make_unique<InstanceStage>(exchange, service, gate)};
+}
+
+// Deactivates the actor before its state is erased. Otherwise the app could save its cached copy again.
+void Sidecar::on_erase(std::string_view key) {
+  if (owns(key)) service.use(key, [key](Actors& actors) { actors.erase_state(key, Clock::now()); });
+}
+
+// --- this node's own requests
+
+void Sidecar::deliver(Delivery& delivery) {
+  if (const auto* due = std::any_cast<Actors::Due>(&delivery.due.what)) return send_timer(delivery, *due);
+  find_reminder(delivery);
+}
+
+// Sends one of this node's own requests to an actor. Each starts a new call chain (Dapr-Reentrancy-Id).
+void Sidecar::call_actor(Delivery& delivery, OwnRequest request, const std::string& path,
+                         std::function<void(const OwnResult&)> then) {
+  const std::string chain = hex(context.rng.next(), 16);
+  request.target = path;
+  request.body = delivery.body;
+  request.field = {"Dapr-Reentrancy-Id", chain};
+  delivery.send(request, std::move(then), "x-daprremindercancel");
+}
+
+void Sidecar::warn_of(const std::string& path, const OwnResult& result) {
+  if (result.end == OwnResult::End::failed && failures_.due(Clock::now()))
+    obs::log(obs::Level::warn, "actor_callback_failed", {{"path", path}, {"cause", result.cause}});
+}
+
+void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
+  std::string path = path_of_key(due.key);
+  delivery.body.clear();
+  if (due.timer) {
+    path += "/method/timer/" + http::percent_encode(due.timer->name);
+    delivery.body = timer_call(due.timer->registration);
+  } else if (due.activates) {
+    path += "/method/RingsideActivate";  // an SDK creates the instance before it looks up the method
+    delivery.body = "{}";
+  }
+  const OwnRequest request{
+      .method = due.timer || due.activates ? "PUT" : "DELETE", .timer = due.number, .pinned = true};
+  call_actor(delivery, request, path, [this, &delivery, &due, path](const OwnResult& result) {
+    // No warning for an activation (its method never exists) or an undelivered request (it is retried).
+    if (!due.activates && !result.was_not_run) warn_of(path, result);
+    using End = Actors::End;
+    const End end = result.was_not_run      ? End::undelivered
+                    : was_cancelled(result) ? End::cancelled
+                                            : End::over;
+    service.use(due.key, [&](Actors& actors) { actors.ended(due, end, net::now()); });
+    delivery.finish();
+  });
+}
+
+// Reads the actor's document to find which reminder is due. The key's alarm has only the time.
+void Sidecar::find_reminder(Delivery& delivery) {
+  const auto reminder = std::make_shared<std::optional<Reminder>>();
+  const auto find = [&delivery, reminder](const keys::Seen& seen) {
+    const auto document = document_in(seen);
+    const Reminder* const next = document ? document->next_reminder() : nullptr;
+    *reminder = next != nullptr && next->due() == delivery.due.alarm ? std::optional(*next) : std::nullopt;
+    return std::optional<keys::Change>();
+  };
+  delivery.row.start(
+      delivery.due.key, RowEdit::Kind::read, find, [this, &delivery, reminder](const RowEdit::End& end) {
+        if (*reminder &&
+            place_of_actor(*context.view, delivery.due.key).member.address == context.self_address)
+          return send_reminder(delivery, **reminder);
+        delivery.finish(end ? keys::AlarmEnd::over : keys::AlarmEnd::failed);
+      });
+}
+
+void Sidecar::send_reminder(Delivery& delivery, const Reminder& reminder) {
+  const std::string path =
+      path_of_key(delivery.due.key) + "/method/remind/" + http::percent_encode(reminder.name);
+  delivery.body = reminder_call(reminder);
+  const OwnRequest request{
+      .method = "PUT",
+      .alarm = delivery.due.alarm,
+      // As long as the actor's turn: a shorter timeout would repeat a slow reminder that succeeds.
+      .timeout = turn_factor * context.config.forward.timeout};
+  call_actor(delivery, request, path, [this, &delivery, reminder, path](const OwnResult& result) {
+    warn_of(path, result);
+    // The failure policy counts only attempts that the app may have got.
+    if (result.was_not_run) return delivery.finish(keys::AlarmEnd::failed);
+    if (result.end == OwnResult::End::stale) return delivery.finish();
+    store_next_time(delivery, reminder, result);
+  });
+}
+
+void Sidecar::store_next_time(Delivery& delivery, const Reminder& reminder, const OwnResult& result) {
+  // Another reminder may be due at the same time. The row's alarm is then unchanged, so it has to fire again.
+  const auto is_due_again = std::make_shared<bool>(false);
+  const auto edit = [=](const keys::Seen& seen) -> std::optional<keys::Change> {
+    auto document = document_in(seen);
+    const WallTime now = net::wall_now();
+    const bool succeeded = result.end == OwnResult::End::done;
+    if (!document || !document->called(reminder, succeeded, now)) return std::nullopt;
+    if (succeeded && was_cancelled(result)) document->remove_reminder(reminder.name);
+    auto change = change_to(*document, seen, now);
+    *is_due_again = change.alarm == reminder.due();
+    return change;
+  };
+  delivery.row.start(
+      delivery.due.key, RowEdit::Kind::change, edit, [&delivery, is_due_again](const RowEdit::End& end) {
+        using keys::AlarmEnd;
+        delivery.finish(!end ? AlarmEnd::failed : *is_due_again ? AlarmEnd::again : AlarmEnd::over);
+      });
+}
+
+}  // namespace ringside::dapr

@@ -1,0 +1,45 @@
+// One worker's part of the adapter for Dapr. Requests to listen.dapr begin in dapr_request.hpp, and pass the stages of
+// stages.hpp. sidecar.cpp sends this node's own requests to actors: due reminders and timers (PUT), and deactivations
+// of idle or moved actors (DELETE). Each of them waits for the actor's turn.
+#pragma once
+
+#include "daemon/dapr/service/app_history.hpp"
+#include "daemon/dapr/service/other_apps.hpp"
+#include "daemon/worker/state/scheduler.hpp"
+
+namespace ringside::dapr {
+
+class Sidecar final : public Adapter {
+ public:
+  Sidecar(Service& shared, Context& of_worker, bool is_first)
+      : service(shared), context(of_worker), other_apps(of_worker) {
+    if (is_first && service.is_on()) history_.emplace(service, context);
+  }
+
+  [[nodiscard]] bool owns(std::string_view key) const override { return service.is_on() && is_actor(key); }
+  [[nodiscard]] std::optional<keys::Place> place(std::string_view key) const override;
+  [[nodiscard]] std::unique_ptr<AdapterRequest> make_request(Downstream& client) override;
+  [[nodiscard]] AdapterStages make_stages(HttpExchange&, GateStage&) override;
+  void deliver(Delivery&) override;
+  void on_erase(std::string_view key) override;
+  void on_view() override {
+    if (history_) history_->on_view();
+  }
+
+  Service& service;
+  Context& context;
+  OtherApps other_apps;
+
+ private:
+  void call_actor(Delivery&, OwnRequest, const std::string& path, std::function<void(const OwnResult&)> then);
+  void send_timer(Delivery&, const Actors::Due&);
+  void find_reminder(Delivery&);
+  void send_reminder(Delivery&, const Reminder&);
+  void store_next_time(Delivery&, const Reminder&, const OwnResult&);
+  void warn_of(const std::string& path, const OwnResult&);
+
+  std::optional<AppHistory> history_;  // on the first worker only
+  obs::LogPace failures_;
+};
+
+}  // namespace ringside::dapr

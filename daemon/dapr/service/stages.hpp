@@ -1,0 +1,148 @@
+// The two stages of a request for an actor, at the member that serves it (worker/exchange/stage.hpp).
+#pragma once
+
+#include "daemon/dapr/service/actor_storage.hpp"
+#include "daemon/worker/stages/gate.hpp"
+#include "daemon/worker/stages/report.hpp"
+
+namespace ringside::dapr {
+
+[[nodiscard]] inline const ActorType& type_of_actor(const api::View& view, std::string_view key) {
+  static const ActorType unknown;
+  const AppConfig* const app = app_of(view);
+  const ActorType* const type = app != nullptr ? app->type_of(key) : nullptr;
+  return type == nullptr ? unknown : *type;
+}
+
+// Runs before the actor's turn. It handles requests that are not for this node's app: those for an actor's
+// state, reminders and timers, and those for another app. For the others it configures the actor's turn.
+class DestinationStage final : public Stage {
+ public:
+  DestinationStage(HttpExchange& exchange, Sidecar& sidecar, GateStage& gate)
+      : Stage(exchange), sidecar_(sidecar), gate_(gate), call_(sidecar, exchange) {}
+
+  Next on_app() override {
+    if (!request_.other_app.empty()) return send_to_other_app();
+    if (!request_.metadata.of_state) return join_chain();
+    if (!request_.http().target.starts_with(actors_path)) return Next::go;
+    call_.serve();
+    return Next::stop;
+  }
+
+  Next on_unreachable(const std::string& why, bool) override {
+    if (request_.other_app.empty()) return Next::go;
+    return answer({api::Code::peer_unreachable, "the ringside of " + request_.other_app + ": " + why});
+  }
+
+ private:
+  Next send_to_other_app() {
+    exchange_.compose(UpstreamHead::Towards::app);
+    if (!sidecar_.other_apps.start(exchange_, request_.other_app))
+      return answer(
+          {api::Code::overloaded, "the ringside of " + request_.other_app + " takes no more streams"});
+    exchange_.send_buffered_body();
+    return Next::stop;
+  }
+
+  // Calls of one chain have the same Dapr-Reentrancy-Id, which replaces the tickets of Ringside-Call-Chain. Only
+  // listen.dapr and this node add the field. A request without it comes from an ordinary client that has
+  // chosen an actor's key, and is refused.
+  Next join_chain() {
+    if (!request_.has_key()) return Next::go;
+    request_.metadata.callers.clear();
+    const auto id = http::find(request_.http().fields, http::Name::actor_chain);
+    if (!id)
+      return answer(
+          {.code = api::Code::bad_key,
+           .detail = "the key belongs to an actor of Dapr",
+           .remedy = "Call the actor through listen.dapr, or use a key that does not begin with dapr/."});
+    gate_.turn.has_state_fields = false;
+    gate_.turn.length_factor = turn_factor;
+    if (!type_of_actor(*context_.view, request_.key).reentrant) return Next::go;
+    gate_.turn.chain_ticket = std::hash<std::string_view>()(*id) | 1;
+    request_.metadata.callers = hex(gate_.turn.chain_ticket, 16);
+    return Next::go;
+  }
+
+  Sidecar& sidecar_;
+  GateStage& gate_;
+  ActorStorage call_;
+};
+
+// Runs in the actor's turn. It reports each call to Actors, and keeps calls away from an outdated instance.
+class InstanceStage final : public Stage {
+ public:
+  InstanceStage(HttpExchange& exchange, Service& service, GateStage& gate)
+      : Stage(exchange), service_(service), gate_(gate) {}
+
+  Next on_app() override {
+    using api::Code;
+    if (has_entered_) return Next::go;
+    const keys::ValuePtr& value = gate_.turn.seen->value;
+    const std::uint64_t stamp = value == nullptr ? 0 : stamp_of(value->bytes);
+    const ActorType& type = type_of_actor(*context_.view, request_.key);
+    const auto entry = service_.use(request_.key, [&](Actors& actors) {
+      return actors.enter(request_.key, request_.timer, stamp, type, Clock::now());
+    });
+    switch (entry) {
+      case Actors::Entry::goes: has_entered_ = true; return Next::go;
+      case Actors::Entry::stale:
+        return answer({Code::state_differs, "the timer or deactivation is not due any more"});
+      case Actors::Entry::too_deep:
+        return answer({Code::loop, "the chain of calls has come to the actor " +
+                                       std::to_string(type.stack_depth) +
+                                       " times (reentrancy.maxStackDepth)"});
+      case Actors::Entry::full:
+        return answer(
+            {Code::overloaded, context_.view->name + " hosts " + std::to_string(Actors::Limits().actors) +
+                                   " actors, and its app does not deactivate them as fast as new ones come"});
+      case Actors::Entry::outdated:
+      case Actors::Entry::too_early: break;
+    }
+    if (context_.draining)  // no deactivation starts during a drain
+      return answer({Code::draining, "this member leaves, and cannot activate the actor anew"});
+    gate_.release();
+    exchange_.failed(forward::Outcome::not_executed,
+                     entry == Actors::Entry::outdated
+                         ? "the actor has an outdated state and is being deactivated"
+                         : "the member is still recording its app's process in the store");
+    return Next::stop;
+  }
+
+  // Apps written for Dapr expect reused connections, because daprd keeps its connections open.
+  void on_send(UpstreamHead& head) override { head.wants_kept_connection = true; }
+
+  Next on_action(const forward::Action& action) override {
+    // After a timeout the handler may still run, so its instance must not save any more.
+    const auto* const end = std::get_if<forward::GiveUp>(&action);
+    if (has_entered_ && end != nullptr && end->why == forward::Failure::no_answer)
+      service_.use(request_.key, [this](Actors& actors) { actors.lose(request_.key, Clock::now()); });
+    if (leaves_app(action)) on_end();
+    return Next::go;
+  }
+
+  Next on_response(Response& response) override {
+    if (has_entered_)
+      remove_state_fields(exchange_, response.head.fields, "an actor's state is changed by Dapr's API");
+    leave(response.head.status);
+    return Next::go;
+  }
+
+  // Ends a call without a response. If the app certainly did not get it, Actors is told 503 (not delivered).
+  void on_end() override {
+    leave(forwarding_.routing().executed_maybe() ? std::nullopt : std::optional(503));
+  }
+
+ private:
+  void leave(std::optional<int> status) {
+    if (!std::exchange(has_entered_, false)) return;
+    service_.use(request_.key,
+                 [&](Actors& actors) { actors.leave(request_.key, request_.timer, status, Clock::now()); });
+  }
+
+  Service& service_;
+  GateStage& gate_;
+  bool has_entered_ = false;
+};
+
+}  // namespace ringside::dapr

@@ -1,0 +1,1 @@
+ringside_library(ringside_key_service LINK ringside_keys ringside_store ringside_net ringside_obs)

@@ -1,0 +1,257 @@
+#include "daemon/key_service/key_service.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/net/clock.hpp"
+
+namespace ringside::keys {
+
+static_assert(limits::key_shards <= 8 * sizeof(ShardSet));
+
+void PendingShards::add(std::size_t shard) {
+  const ShardSet bit = ShardSet{1} << shard;
+  if ((shards_.load() & bit) != 0 || shards_.fetch_or(bit) != 0) return;
+  // Taking the lock prevents a lost wakeup: the store thread is then waiting, or has yet to check `shards_`.
+  std::unique_lock(mutex_).unlock();
+  changed_.notify_one();
+}
+
+ShardSet PendingShards::take(Instant until) {
+  std::unique_lock lock(mutex_);
+  const auto has_work = [this] { return closed_ || shards_ != 0; };
+  if (until == never)
+    changed_.wait(lock, has_work);
+  else
+    changed_.wait_until(lock, until, has_work);
+  return shards_.exchange(0);
+}
+
+void PendingShards::close() {
+  const std::lock_guard lock(mutex_);
+  closed_ = true;
+  changed_.notify_one();
+}
+
+KeyService::KeyService(const Options& options, obs::StateMetrics& metrics, std::size_t workers,
+                       std::uint64_t seed)
+    : gives_turns_(options.gives_turns),
+      has_store_(options.settings.stored),
+      metrics_(metrics),
+      workers_(workers) {
+  Settings each = options.settings;
+  const auto count = std::clamp<std::size_t>(each.memory / (4 * options.value_max), 1, limits::key_shards);
+  each.memory /= count;
+  each.failing_alarms /= count;
+  Rng seeds(seed);
+  while (shards_.size() < count) shards_.emplace_back(each, store, seeds.next());
+}
+
+// --- locks
+
+// Other threads are woken after the lock is released; otherwise they would block on it.
+void KeyService::unlock(std::size_t index, std::vector<Event>& events) {
+  Shard& shard = shards_[index];
+  Table& table = shard.table;
+  std::ranges::move(table.take_events(), std::back_inserter(events));
+  publish(shard.counts, table.counts());
+  const bool reads = table.has_reads() || table.has_lookups(), writes = table.has_writes();
+  bool is_sooner = false;
+  for (const Lane lane : lanes) {
+    const Instant due = table.next_due(lane);
+    if (due == shard.due.of(lane).load()) continue;
+    shard.due.of(lane) = due;
+    if (due >= armed_.of(lane).load()) continue;
+    armed_.of(lane) = Instant::min();  // suppresses further calls of sooner_
+    is_sooner = true;
+  }
+  shard.mutex.unlock();
+
+  if (reads) to_read.add(index);
+  if (writes) to_write.add(index);
+  if (!is_sooner) return;
+  const std::lock_guard lock(mutex_);
+  if (sooner_) sooner_();
+}
+
+void KeyService::publish(Table::Counts& before, const Table::Counts& now) {
+  const auto add = [](obs::Gauge& gauge, std::size_t from, std::size_t to) {
+    if (from != to) gauge.add_shared(static_cast<std::int64_t>(to - from));
+  };
+  add(metrics_.keys, before.keys, now.keys);
+  add(metrics_.bytes, before.bytes, now.bytes);
+  add(metrics_.unstored, before.unstored, now.unstored);
+  if (now.untried_alarms != before.untried_alarms)
+    untried_alarms_ += now.untried_alarms - before.untried_alarms;
+  before = now;
+}
+
+KeyService::EventBatch::~EventBatch() {
+  const auto worker_of = [](const Event& event) { return id_of(event).value >> worker_shift; };
+  while (!events.empty()) {
+    const auto worker = worker_of(events.front());
+    std::vector<Event> others;
+    std::erase_if(events, [&](Event& event) {
+      const bool is_other = worker_of(event) != worker;
+      if (is_other) others.push_back(std::move(event));
+      return is_other;
+    });
+    service.workers_[worker](std::exchange(events, std::move(others)));
+  }
+}
+
+void KeyService::in_shards(ShardSet set, const std::function<void(Table&, std::size_t)>& use,
+                           std::size_t first) {
+  EventBatch events{*this};
+  for (std::size_t i = 0; i < shards_.size(); ++i) {
+    const std::size_t shard = (first + i) % shards_.size();
+    if ((set >> shard & 1U) == 0) continue;
+    const ShardLock lock(events, shard);
+    use(shards_[shard].table, shard);
+  }
+}
+
+// The shards alternate, so a thread that waits for a lock gets it before the scan returns to that shard.
+void KeyService::scan(Table::List list, const std::function<void(Table&, Key&)>& visit) {
+  std::vector<std::optional<std::size_t>> left(shards_.size());
+  for (ShardSet unfinished = all_shards; unfinished != 0;)
+    in_shards(std::exchange(unfinished, 0), [&](Table& table, std::size_t shard) {
+      const std::size_t all = left[shard].value_or(table.size(list)),
+                        count = std::min(all, limits::keys_scanned);
+      table.scan(list, count, [&](Key& key) { visit(table, key); });
+      left[shard] = all - count;
+      if (count < all) unfinished |= ShardSet{1} << shard;
+    });
+}
+
+// --- workers
+
+bool KeyService::was_paused(Instant now) const {
+  return now - awake_.load() > limits::state_pause || now < doubts_until_.load();
+}
+
+void KeyService::note_awake(Instant now) {
+  if (now - awake_.load() > limits::state_pause) doubts_until_ = now + limits::state_doubt;
+  awake_ = now;
+}
+
+WaitPaths KeyService::waits_for(const std::string& key) {
+  const std::uint64_t ticket = with_key(key, [&](const Table& table) { return table.turn_ticket(key); });
+  const std::lock_guard lock(mutex_);
+  return ticket == 0 ? WaitPaths() : call_waits_.from({ticket, key.substr(0, limits::deadlock_key_bytes)});
+}
+
+WaitPaths KeyService::waits_of(std::uint64_t ticket) const {
+  const std::lock_guard lock(mutex_);
+  return call_waits_.of(ticket);
+}
+
+void KeyService::set_waits(std::uint64_t caller, std::uint64_t call, WaitPaths paths) {
+  const std::lock_guard lock(mutex_);
+  call_waits_.set(caller, call, std::move(paths));
+}
+
+// --- holders
+
+Holder KeyService::holder(std::string_view name, StayUse use, Instant now) {
+  if (!has_stays_) return {};
+  return with_key(name, [&](const Table& table) {
+    const Key* const key = table.find(name);
+    if (key == nullptr || !key->stay) return Holder();
+    if (use == StayUse::request) key->stay->touch(now);
+    return key->stay->holder(now);
+  });
+}
+
+void KeyService::use_stay(std::string_view key, const std::function<void(Stay&)>& use) {
+  if (!has_stays_) has_stays_ = true;
+  with_key(key, [&](Table& table) { table.use_stay(key, Clock::now(), use); });
+}
+
+// --- handover
+
+// The names are collected in a deque, which never moves all of them while a lock is held.
+HeldAnswer KeyService::report(const std::function<bool(std::uint32_t)>& is_wanted) {
+  const auto collect = [&](Table::List list, const auto& applies) {
+    std::deque<std::string> names;
+    scan(list, [&](Table&, const Key& key) {
+      if (applies(key) && is_wanted(key.hash)) names.push_back(key.name);
+    });
+    std::ranges::sort(names);
+    const auto end = std::ranges::unique(names).begin();
+    return std::vector<std::string>(std::move_iterator(names.begin()), std::move_iterator(end));
+  };
+  const Instant now = Clock::now();
+  HeldAnswer answer;
+  if (has_stays_)
+    answer.keys = collect(Table::List::resident,
+                          [now](const Key& key) { return key.stay && key.stay->holder(now).here; });
+  answer.in_use = collect(Table::List::in_use, [](const Key& key) { return key.is_in_use(); });
+  return answer;
+}
+
+// Adds new claims before dropping old ones, so that a key that is claimed again never lacks a holder.
+std::vector<HeldBy> KeyService::take_claims(const std::vector<HeldBy>& claims) {
+  std::vector<std::string> silent;
+  for (const HeldBy& claim : claims)
+    if (!claim.has_answered) silent.push_back(claim.member);
+  const ClaimRound round{++claim_rounds_, silent};
+
+  std::vector<HeldBy> losers(1);
+  for (const HeldBy& claim : claims) {
+    losers.push_back({claim.member, {}});
+    for (const std::string& key : claim.keys) {
+      Stay::Verdict verdict{};
+      use_stay(key, [&](Stay& stay) { verdict = stay.claim(claim, round, Clock::now()); });
+      if (verdict == Stay::Verdict::loses) losers.back().keys.push_back(key);
+      if (verdict == Stay::Verdict::displaces_this_node) losers.front().keys.push_back(key);
+    }
+  }
+  const Instant now = Clock::now();
+  if (has_stays_)
+    scan(Table::List::resident, [&](Table& table, const Key& key) {
+      if (key.stay) table.use_stay(key.name, now, [&round](Stay& stay) { stay.end_round(round); });
+    });
+  std::erase_if(losers, [](const HeldBy& each) { return each.keys.empty(); });
+  return losers;
+}
+
+void KeyService::set_handover(std::vector<std::string> keys, Handover handover) {
+  std::vector<std::vector<std::string>> parts(shards_.size());
+  for (std::string& key : keys) parts[shard_of(ring::fingerprint32(key))].push_back(std::move(key));
+  in_shards(all_shards,
+            [&](Table& table, std::size_t shard) { table.set_handover(parts[shard], handover, net::now()); });
+}
+
+// --- timers
+
+void KeyService::on_sooner(std::function<void()> sooner) {
+  const std::lock_guard lock(mutex_);
+  sooner_ = std::move(sooner);
+}
+
+// Reads each shard's time once, because other threads change it meanwhile.
+std::pair<Instant, std::size_t> KeyService::earliest(Lane lane) const {
+  std::pair<Instant, std::size_t> found{never, 0};
+  for (std::size_t i = 0; i < shards_.size(); ++i) found = std::min(found, {shards_[i].due.of(lane), i});
+  return found;
+}
+
+// `armed_` is reset first, so that a timer that is set concurrently is either seen here or calls sooner_.
+Instant KeyService::next_due(Lane lane) {
+  armed_.of(lane) = never;
+  const Instant next = earliest(lane).first;
+  armed_.of(lane) = next;
+  return next;
+}
+
+std::optional<Due> KeyService::take_due(Lane lane, Now now) {
+  for (;;) {
+    const auto [at, shard] = earliest(lane);
+    if (at > now.steady) return std::nullopt;
+    if (auto due = in_shard(shard, [&](Table& table) { return table.fire(lane, now); })) return due;
+  }
+}
+
+}  // namespace ringside::keys

@@ -1,0 +1,170 @@
+// What this node knows of keys, for all its threads. The keys are divided by their hash among shards. Each shard
+// is a keys::Table with a lock of its own (decisions/0083).
+//
+// A call blocks only while another thread uses the same shard. Requests use keys through leases (lease.hpp), and
+// the store is served by threads of its own (store_threads.hpp).
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <deque>
+#include <mutex>
+
+#include "daemon/keys/deadlock.hpp"
+#include "daemon/keys/table.hpp"
+#include "daemon/obs/catalog.hpp"
+#include "daemon/ring/hash.hpp"
+
+namespace ringside::keys {
+
+using ShardSet = std::uint32_t;  // bit i stands for shard i
+inline constexpr ShardSet all_shards = ~ShardSet{0};
+
+// The shards that have work for one of the store's threads.
+class PendingShards {
+ public:
+  void add(std::size_t shard);
+  // Waits until there is a shard, until `until`, or until close(). Returns the shards and removes them.
+  [[nodiscard]] ShardSet take(Instant until = never);
+  void close();
+
+ private:
+  std::atomic<ShardSet> shards_ = 0;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  bool closed_ = false;
+};
+
+class KeyService {
+ public:
+  struct Options {
+    Settings settings{.stored = false};  // its limits are for all shards together
+    bool gives_turns = false;            // false: requests need no lease, and keys only have holders
+    // Size of the largest value, in bytes. The shard count is reduced until each can cache a few such values.
+    std::size_t value_max = 1;
+  };
+  KeyService(const Options&, obs::StateMetrics&, std::size_t workers, std::uint64_t seed);
+
+  [[nodiscard]] bool gives_turns() const { return gives_turns_; }
+  [[nodiscard]] bool has_store() const { return has_store_; }
+  [[nodiscard]] std::size_t shards() const { return shards_.size(); }
+  [[nodiscard]] std::size_t shard_of(std::uint32_t hash) const { return hash % shards_.size(); }
+
+  // Calls `use` with the shard's table, under its lock, and returns the result. `use` must not call the service.
+  // Afterwards the table's events go to their workers, and its work for the store to the store's threads.
+  template <class Use>
+  auto in_shard(std::size_t shard, const Use& use) {
+    EventBatch events{*this};
+    const ShardLock lock(events, shard);
+    return use(shards_[shard].table);
+  }
+  template <class Use>
+  auto with_key(std::string_view key, const Use& use) {
+    return in_shard(shard_of(ring::fingerprint32(key)), use);
+  }
+  // Calls in_shard() for each shard of the set in turn. Each worker gets its events at the end, in one batch.
+  void in_shards(ShardSet, const std::function<void(Table&, std::size_t shard)>& use, std::size_t first = 0);
+  // Visits the records of a list in all shards, limits::keys_scanned under one lock. Control thread only.
+  void scan(Table::List, const std::function<void(Table&, Key&)>& visit);
+
+  // --- workers
+
+  // `take` is called on any thread with the events of that worker's accesses. Call before the first access.
+  void connect(std::size_t worker, std::function<void(std::vector<Event>)> take) {
+    workers_[worker] = std::move(take);
+  }
+  [[nodiscard]] static AccessId access_id(std::size_t worker, std::uint64_t number) {
+    return {(std::uint64_t{worker} << worker_shift) | number};
+  }
+  // Whether the process was paused recently. Other members may then serve its keys, so cached values are not
+  // valid until this node has had time to learn of that.
+  [[nodiscard]] bool was_paused(Instant now) const;
+  void note_awake(Instant now);  // call three times per limits::state_pause
+
+  // The wait paths (keys/deadlock.hpp) of a call that is queued for the key, and of a running request.
+  [[nodiscard]] WaitPaths waits_for(const std::string& key);
+  [[nodiscard]] WaitPaths waits_of(std::uint64_t ticket) const;
+  void set_waits(std::uint64_t caller, std::uint64_t call, WaitPaths);
+
+  // --- holders (keys/stay.hpp)
+
+  [[nodiscard]] bool has_stays() const { return has_stays_; }  // false: no key has ever had a holder
+  [[nodiscard]] Holder holder(std::string_view key, StayUse, Instant now);
+  void use_stay(std::string_view key, const std::function<void(Stay&)>& use);
+
+  // --- handover, on the control thread (keys/handover.hpp)
+
+  // The keys that this node holds or uses, among those whose hashes `is_wanted` accepts.
+  [[nodiscard]] HeldAnswer report(const std::function<bool(std::uint32_t hash)>& is_wanted);
+  // Replaces the other members' claims (reports of the keys they hold) for keys that this node owns. Returns
+  // the claims that lose to another claim; an empty `member` there means this node.
+  [[nodiscard]] std::vector<HeldBy> take_claims(const std::vector<HeldBy>&);
+  void set_handover(std::vector<std::string> keys, Handover);  // as Table::set_handover()
+
+  // --- timers, for the one scheduler
+
+  // `sooner` is called on any thread when a timer is due before the last result of next_due(). May be null.
+  void on_sooner(std::function<void()> sooner);
+  [[nodiscard]] Instant next_due(Lane);
+  [[nodiscard]] std::optional<Due> take_due(Lane, Now);  // the earliest of all shards; nullopt: none is due
+  [[nodiscard]] std::size_t untried_alarms() const { return untried_alarms_; }
+
+  // --- the store's threads
+
+  StoreStatus store;
+  PendingShards to_read, to_write;
+
+ private:
+  static constexpr int worker_shift = 48;
+
+  struct alignas(64) Shard {  // aligned to avoid false sharing
+    Shard(const Settings& settings, StoreStatus& status, std::uint64_t seed)
+        : table(settings, status, seed) {}
+
+    std::mutex mutex;
+    Table table;
+    // The table's counts and next due times when the lock was last released.
+    Table::Counts counts;
+    PerLane<std::atomic<Instant>> due{{never, never}};
+  };
+  // Delivers its events when it is destroyed, after the locks: a worker that is woken may call again at once.
+  struct EventBatch {
+    KeyService& service;
+    std::vector<Event> events{};
+    ~EventBatch();
+  };
+  class ShardLock {
+   public:
+    ShardLock(EventBatch& batch, std::size_t shard) : batch_(batch), shard_(shard) {
+      batch.service.shards_[shard].mutex.lock();
+    }
+    ~ShardLock() { batch_.service.unlock(shard_, batch_.events); }
+    ShardLock(const ShardLock&) = delete;
+    ShardLock& operator=(const ShardLock&) = delete;
+
+   private:
+    EventBatch& batch_;
+    std::size_t shard_;
+  };
+
+  void unlock(std::size_t shard, std::vector<Event>& events);
+  void publish(Table::Counts& before, const Table::Counts& now);
+  [[nodiscard]] std::pair<Instant, std::size_t> earliest(Lane) const;  // the time and its shard
+
+  const bool gives_turns_, has_store_;
+  obs::StateMetrics& metrics_;
+  std::deque<Shard> shards_;
+  std::vector<std::function<void(std::vector<Event>)>> workers_;
+  std::atomic<bool> has_stays_ = false;
+  std::atomic<Instant> awake_ = never;  // never: the store is not open yet
+  std::atomic<Instant> doubts_until_ = Instant();
+  std::atomic<std::size_t> untried_alarms_ = 0;
+  PerLane<std::atomic<Instant>> armed_{{never, never}};  // when the scheduler next checks for due timers
+  std::uint64_t claim_rounds_ = 0;
+
+  mutable std::mutex mutex_;  // guards the two members below, which requests seldom need
+  CallWaits call_waits_;
+  std::function<void()> sooner_;
+};
+
+}  // namespace ringside::keys

@@ -1,0 +1,111 @@
+#include "daemon/key_service/lease.hpp"
+
+#include <algorithm>
+#include <boost/asio/post.hpp>
+#include <cassert>
+
+#include "daemon/net/clock.hpp"
+
+namespace ringside::keys {
+
+Leases::Leases(boost::asio::io_context& io, KeyService& service, std::size_t worker)
+    : service_(service), worker_(worker) {
+  service.connect(worker, [this, &io](std::vector<Event> events) {
+    boost::asio::post(io, [this, events = std::move(events)]() mutable { take(std::move(events)); });
+  });
+}
+
+// A request may end while its event is in flight, so the lease is looked up first.
+void Leases::take(std::vector<Event> events) {
+  for (Event& event : events) {
+    const auto found = waiting_.find(id_of(event).value);
+    if (found == waiting_.end()) continue;
+    Lease& lease = *found->second;
+    waiting_.erase(found);
+    if (auto* const runs = std::get_if<Runs>(&event)) {
+      lease.listener_.on_granted(std::move(runs->seen));
+      continue;
+    }
+    lease.access_ = {};
+    if (const auto* const settled = std::get_if<Settled>(&event))
+      lease.listener_.on_settled(*settled);
+    else
+      lease.listener_.on_store_unavailable();
+  }
+}
+
+void Leases::ring_changed() {
+  std::vector<std::uint64_t> ids;
+  for (const auto& [id, lease] : waiting_) ids.push_back(id);
+  std::ranges::sort(ids);
+  for (const auto id : ids) {
+    const auto found = waiting_.find(id);
+    if (found == waiting_.end()) continue;
+    const Lease& lease = *found->second;
+    lease.listener_.on_ring_change(tenure_->since(ring::fingerprint32(lease.key_)) != lease.owned_since_);
+  }
+}
+
+// Cached rows are validated by the tenure: the time since which no other member can have served the key.
+Begun Lease::acquire(std::string_view key, Access access, bool reread, Seen& seen) {
+  assert(!is_active());
+  KeyService& service = all_.service_;
+  const std::uint32_t hash = ring::fingerprint32(key);
+  const Now now = net::now();
+  owned_since_ = all_.tenure_->since(hash);
+  const bool is_unsure =
+      reread || owned_since_ == 0 || all_.alone_since_ == 0 || service.was_paused(now.steady);
+  access.tenure = is_unsure ? 0 : std::max(owned_since_, all_.alone_since_);
+  access.id = KeyService::access_id(all_.worker_, ++all_.last_);
+  key_ = key;
+  shard_ = service.shard_of(hash);
+
+  const Begun begun =
+      service.in_shard(shard_, [&](Table& table) { return table.begin(key, access, now, seen); });
+  if (begun == Begun::runs || begun == Begun::waits) access_ = access.id;
+  if (begun == Begun::waits) all_.waiting_.emplace(access_.value, this);
+  return begun;
+}
+
+Committed Lease::commit(const Change* change) {
+  assert(is_active());
+  const Now now = net::now();
+  const Committed committed =
+      all_.service_.in_shard(shard_, [&](Table& table) { return table.commit(key_, access_, change, now); });
+  if (committed == Committed::waits)
+    all_.waiting_.emplace(access_.value, this);
+  else
+    access_ = {};
+  return committed;
+}
+
+void Lease::release() {
+  if (!is_active()) return;
+  const AccessId id = std::exchange(access_, {});
+  all_.waiting_.erase(id.value);
+  all_.service_.in_shard(shard_, [&](Table& table) { table.end(key_, id, net::now()); });
+}
+
+bool Lease::was_shown() const {
+  return all_.service_.in_shard(shard_,
+                                [this](const Table& table) { return table.was_shown(key_, access_); });
+}
+
+bool Lease::has_waiting() const {
+  return all_.service_.in_shard(shard_, [this](const Table& table) { return table.has_waiting(key_); });
+}
+
+void StayLease::acquire(std::string_view key, StayUse use) {
+  assert(!use_);
+  key_ = key;
+  service_.use_stay(key, [this, use](Stay& stay) {
+    if (stay.enter(use, Clock::now())) use_ = use;
+  });
+}
+
+void StayLease::release() {
+  if (const auto use = std::exchange(use_, std::nullopt))
+    service_.use_stay(key_, [use](Stay& stay) { stay.leave(*use, Clock::now()); });
+}
+
+}  // namespace ringside::keys

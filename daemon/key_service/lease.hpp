@@ -1,0 +1,102 @@
+// How a worker's requests use keys. A lease gives back what it has when it is destroyed, so no turn, wait or stay
+// can outlive its request. Everything here belongs to one worker's thread.
+#pragma once
+
+#include <boost/asio/io_context.hpp>
+#include <boost/unordered/unordered_flat_map.hpp>
+
+#include "daemon/key_service/key_service.hpp"
+#include "daemon/ring/tenure.hpp"
+
+namespace ringside::keys {
+
+class Lease;
+
+// The leases of one worker that wait for an event.
+class Leases {
+ public:
+  Leases(boost::asio::io_context&, KeyService&, std::size_t worker);
+
+  // Call with each view (api::View::tenure and alone_since). They say which cached rows are valid.
+  void set_tenure(ring::TenurePtr tenure, std::int64_t alone_since) {
+    tenure_ = std::move(tenure);
+    alone_since_ = alone_since;
+  }
+  void ring_changed();  // notifies the waiting leases, oldest first
+
+ private:
+  friend class Lease;
+
+  void take(std::vector<Event>);
+
+  KeyService& service_;
+  std::size_t worker_;
+  std::uint64_t last_ = 0;
+  ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();
+  std::int64_t alone_since_ = 0;
+  boost::unordered_flat_map<std::uint64_t, Lease*> waiting_;  // by AccessId
+};
+
+// Holds one access to a key at a time (keys/access.hpp): the wait for the turn, the turn, and the commit.
+class Lease {
+ public:
+  // Receives the asynchronous results. It is never called from within a function of the lease.
+  class Listener {
+   public:
+    virtual void on_granted(Seen&&) = 0;          // after Begun::waits
+    virtual void on_store_unavailable() = 0;      // after Begun::waits; the access has ended
+    virtual void on_settled(const Settled&) = 0;  // after Committed::waits; the access has ended
+    // Called during a wait. `has_new_tenure`: this node gained or lost the key; its cached row is invalid.
+    virtual void on_ring_change(bool /*has_new_tenure*/) {}
+
+   protected:
+    ~Listener() = default;
+  };
+
+  Lease(Leases& all, Listener& listener) : all_(all), listener_(listener) {}
+  ~Lease() { release(); }
+  Lease(const Lease&) = delete;
+  Lease& operator=(const Lease&) = delete;
+
+  // Begins an access; none may be active. Sets the id and the tenure of `access`. `reread`: the row is read
+  // from the store, even if it is cached. With Begun::runs, `seen` is the key's state.
+  [[nodiscard]] Begun acquire(std::string_view key, Access access, bool reread, Seen& seen);
+  // Ends the turn. `change` is null if the value stays as it is.
+  [[nodiscard]] Committed commit(const Change* change);
+  void release();  // ends the access, if there is one. A committed change is still stored
+
+  [[nodiscard]] bool is_active() const { return access_.value != 0; }
+  // Whether the app has read the value by a call that names this access's ticket.
+  [[nodiscard]] bool was_shown() const;
+  [[nodiscard]] bool has_waiting() const;  // other requests wait for the key
+
+ private:
+  friend class Leases;
+
+  Leases& all_;
+  Listener& listener_;
+  AccessId access_{};
+  std::string key_;
+  std::size_t shard_ = 0;
+  std::int64_t owned_since_ = 0;  // ring::Tenure::since() when the access began
+};
+
+// Keeps a key at this node while a request is at its app (keys/stay.hpp).
+class StayLease {
+ public:
+  explicit StayLease(KeyService& service) : service_(service) {}
+  ~StayLease() { release(); }
+  StayLease(const StayLease&) = delete;
+  StayLease& operator=(const StayLease&) = delete;
+
+  void acquire(std::string_view key, StayUse);  // has no effect for a visit of a key that is not held here
+  void release();
+  [[nodiscard]] std::optional<StayUse> use() const { return use_; }  // nullopt: not acquired
+
+ private:
+  KeyService& service_;
+  std::optional<StayUse> use_;
+  std::string key_;
+};
+
+}  // namespace ringside::keys

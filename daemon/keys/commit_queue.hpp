@@ -1,0 +1,75 @@
+// The keys whose changes wait for the store, in batches of limited size. A pure value.
+//
+// A row that cannot be written affects only its own key (decisions/0079). A locked row is retried separately
+// for a limited time. After that, or at once if the store rejects the row, its unstored changes are dropped.
+#pragma once
+
+#include <atomic>
+#include <span>
+#include <vector>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/keys/row.hpp"
+
+namespace ringside::keys {
+
+struct Key;
+
+// The rows of one transaction. All tables of a node add to it. The keys are valid until the result is reported.
+struct Batch {
+  // The batch has only rows that were locked. They probably still are, and would make other rows fail too.
+  bool retries_locked = false;
+  std::vector<Write> writes{};  // not sorted
+  std::size_t bytes = 0;
+};
+
+// How the store has responded lately. The tables of a node share one, so its times are atomic.
+struct StoreStatus {
+  Duration timeout = limits::store_timeout;              // a slower store is treated as unavailable
+  Duration lock_pause = std::chrono::milliseconds(100);  // the pause before a locked row is retried
+  std::size_t batch_bytes = 8 << 20;  // size limit of a Batch; a larger write is sent alone
+
+  std::atomic<Instant> reading_since = never, writing_since = never;  // start of the batches in flight
+  std::atomic<bool> read_failed = false;                              // reset when a read succeeds
+  std::atomic<Instant> writes_fail_since = never;                     // reset when a write succeeds
+  std::atomic<Instant> retry_at = never;  // next retry of locked rows; never: none
+
+  [[nodiscard]] bool is_late(Instant since, Instant now) const {
+    return since != never && now - since > timeout;
+  }
+  [[nodiscard]] bool cannot_read(Instant now) const { return read_failed || is_late(reading_since, now); }
+  [[nodiscard]] bool cannot_write(Instant now) const {
+    return writes_fail_since.load() != never || is_late(writing_since, now);
+  }
+  // Returns an empty batch. If it has `retries_locked`, the caller must offer it to every table.
+  [[nodiscard]] Batch next_batch(Instant now);
+  // Call after a batch's result. The retry pause starts now, so that slow retries do not starve other rows.
+  void end_batch(const Batch& batch, Instant now) {
+    if (batch.retries_locked && retry_at.load() != never) retry_at = now + lock_pause;
+  }
+};
+
+class CommitQueue {
+ public:
+  explicit CommitQueue(StoreStatus& store) : store_(store) {}
+
+  void add(Key& key) { waiting_.push_back(&key); }
+  void add_locked(Key&, Instant now);
+
+  // Adds the oldest changes to the batch, as many as fit, and returns their number. One batch may be in flight.
+  std::size_t take(Batch&, Instant now);
+  // Both end the batch, and return its keys in the order of take(). After a failure any row may be stored.
+  [[nodiscard]] std::vector<Key*> written();
+  [[nodiscard]] std::vector<Key*> failed(Instant now);
+
+  [[nodiscard]] std::span<Key* const> waiting() const { return waiting_; }
+  [[nodiscard]] std::size_t size() const { return waiting_.size() + writing_.size() + locked_.size(); }
+
+ private:
+  void retry_soon(Instant now);
+
+  StoreStatus& store_;
+  std::vector<Key*> waiting_, writing_, locked_;
+};
+
+}  // namespace ringside::keys

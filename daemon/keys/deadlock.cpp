@@ -1,0 +1,62 @@
+#include "daemon/keys/deadlock.hpp"
+
+#include <algorithm>
+#include <cstddef>
+
+#include "daemon/base/hex.hpp"
+
+namespace ringside::keys {
+namespace {
+
+// Limits on the length and number of paths. Beyond them, only request timeouts end a deadlock.
+constexpr std::size_t longest = 16, most = 8;
+
+}  // namespace
+
+void CallWaits::set(std::uint64_t caller, std::uint64_t call, WaitPaths paths) {
+  if (paths.empty())
+    waits_.erase({caller, call});
+  else
+    waits_[{caller, call}] = std::move(paths);
+}
+
+WaitPaths CallWaits::of(std::uint64_t ticket) const {
+  WaitPaths found;
+  for (auto at = waits_.lower_bound({ticket, 0}); at != waits_.end() && at->first.first == ticket; ++at)
+    for (const WaitPath& path : at->second) {
+      if (found.size() == most) return found;
+      found.push_back(path);
+    }
+  return found;
+}
+
+WaitPaths CallWaits::from(const Hold& hold) const {
+  WaitPaths found = of(hold.ticket);
+  if (found.empty()) found.emplace_back();
+  for (WaitPath& path : found) {
+    path.erase(std::ranges::find(path, hold.ticket, &Hold::ticket), path.end());
+    path.insert(path.begin(), hold);
+    if (path.size() > longest) path.resize(longest);
+  }
+  return found;
+}
+
+// Every call in a deadlock sees the same cycle. The call whose caller has the greatest ticket is the victim.
+Deadlock find_deadlock(const WaitPaths& paths, std::string_view callers) {
+  const auto is_caller = [callers](const Hold& hold) {
+    return callers.find(hex(hold.ticket, 16)) != callers.npos;
+  };
+  for (const WaitPath& path : paths) {
+    const auto end = std::ranges::find_if(path, is_caller);
+    if (end == path.end()) continue;
+    Deadlock deadlock{.keys = {end->key}, .is_victim = true};
+    for (auto hold = path.begin(); hold != end; ++hold) {
+      deadlock.keys.push_back(hold->key);
+      if (hold->ticket > end->ticket) deadlock.is_victim = false;
+    }
+    return deadlock;
+  }
+  return {};
+}
+
+}  // namespace ringside::keys

@@ -1,0 +1,50 @@
+// Detects requests that wait for each other's keys. A pure value: it has no clock or thread.
+//
+// An app that handles a request for one key may call another key, and that call waits for its turn. The
+// call's wait paths propagate to the node of its caller, and from there to the calls that wait for the
+// caller. A path that reaches a caller of its own call is a deadlock. (Chandy, Misra, Haas: Distributed
+// Deadlock Detection, 1983, where probes travel in the other direction.)
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace ringside::keys {
+
+// The request with this ticket (keys::Access) has the turn of the key.
+struct Hold {
+  std::uint64_t ticket = 0;
+  std::string key;
+  friend bool operator==(const Hold&, const Hold&) = default;
+};
+// A chain of requests, each of which waits for the next one.
+using WaitPath = std::vector<Hold>;
+using WaitPaths = std::vector<WaitPath>;
+
+class CallWaits {
+ public:
+  // Sets the current wait paths of a call made by the request `caller`. Empty `paths`: the call no longer
+  // waits. `call` is a number that identifies the call.
+  void set(std::uint64_t caller, std::uint64_t call, WaitPaths paths);
+  // The wait paths of this request's calls.
+  [[nodiscard]] WaitPaths of(std::uint64_t ticket) const;
+  // The wait paths of a call that waits for this hold.
+  [[nodiscard]] WaitPaths from(const Hold&) const;
+
+ private:
+  std::map<std::pair<std::uint64_t, std::uint64_t>, WaitPaths> waits_;  // key: (caller, call) of set()
+};
+
+// The result of find_deadlock() for a call that waits for `paths`. `callers`: tickets of Ringside-Call-Chain.
+struct Deadlock {
+  // Each key waits for the next one, and the last for the first. Empty: no deadlock.
+  std::vector<std::string> keys{};
+  bool is_victim = false;  // this call must be refused, so that the others can continue
+};
+[[nodiscard]] Deadlock find_deadlock(const WaitPaths& paths, std::string_view callers);
+
+}  // namespace ringside::keys

@@ -1,0 +1,453 @@
+#include "daemon/keys/key.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <utility>
+
+#include "daemon/base/hex.hpp"
+
+namespace ringside::keys {
+
+// --- Traffic
+
+bool Traffic::Running::is_among(std::string_view callers) const {
+  return ticket != 0 && !callers.empty() && callers.find(hex(ticket, 16)) != callers.npos;
+}
+
+// Whether the change is stale. A version made only for a stored response or an alarm keeps the same value.
+bool Traffic::Running::comes_too_late(const Change& change, Version latest) const {
+  if (is_erased && change.alarm) return true;  // the alarm would bring the key back
+  if (!change.value && change.lifetime) return changed > Changed::by_own_call;
+  if (!change.value) return changed == Changed::elsewhere;  // a response may be stored there
+  return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);
+}
+
+bool Traffic::idle() const {
+  return running.empty() && waiting.empty() && committing.empty() && !read_wanted && !write_wanted &&
+         !reading && !writing && !lookup_wanted && looking_up == 0;
+}
+
+void Traffic::clear() {
+  recorded.clear();
+  reads_taken = reads_done = 0;
+  tried.clear();
+  in_doubt = false;
+  replaced_by.reset();
+  tenure_wanted = tenure_reading = 0;
+}
+
+const Traffic::Running* Traffic::find_caller(std::string_view callers) const {
+  const auto found =
+      std::ranges::find_if(running, [callers](const Running& run) { return run.is_among(callers); });
+  return found == running.end() ? nullptr : &*found;
+}
+
+// A call that shares its caller's turn inherits the turn if it outlasts the caller.
+Traffic::Running Traffic::stop(std::vector<Running>::iterator at) {
+  const Running run = *at;
+  running.erase(at);
+  if (run.takes_turn && run.turn != 0)
+    if (const auto heir = std::ranges::find(running, run.turn, &Running::turn); heir != running.end())
+      heir->takes_turn = true;
+  return run;
+}
+
+void Traffic::note(Changed changed, std::string_view callers) {
+  for (auto& run : running)
+    run.changed = std::max(run.changed, run.is_among(callers) ? Changed::by_own_call : changed);
+}
+
+bool Traffic::has_tried(Version version) const {
+  return std::ranges::find(tried, version) != tried.end();
+}
+
+StoredResponsePtr Traffic::response_to(RepeatId id) const {
+  const auto found = std::ranges::find(recorded, id, [](const Recorded& each) { return each.response->id; });
+  return found == recorded.end() ? nullptr : found->response;
+}
+
+void Traffic::erase_responses(Version version) {
+  erasure = version;
+  for (auto& each : recorded) each.response = erased(*each.response);
+  for (auto& next : waiting)
+    if (next.response) next.response = erased(*next.response);
+  for (auto& run : running) {
+    run.is_erased = true;
+    if (run.replays) run.is_stale = true;
+  }
+}
+
+void Traffic::forget_lock() {
+  locked_since = never;
+  lock_cause.clear();
+}
+
+// --- requests
+
+Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
+  if (stay && !stay->holder(now.steady).member.empty()) access.tenure = 0;  // another holder: reread the row
+  Traffic::Waiting wish{access};
+  const Traffic::Running* const caller = traffic->find_caller(std::exchange(wish.callers, {}));
+  wish.takes_turn = access.takes_turn && caller == nullptr;
+  if (access.takes_turn) wish.turn = caller == nullptr ? access.ticket : caller->turn;
+
+  const StoreStatus& store = context.store;
+  const bool is_valid = is_valid_for(access, context.settings), cannot_read = store.cannot_read(now.steady);
+  wish.unchecked = !is_valid && cannot_read;
+  const bool needs_lookup = access.repeat && !traffic->response_to(access.repeat);
+  const bool lacks_data = (wish.unchecked && !(access.reads_only && known)) || (needs_lookup && cannot_read);
+  // A read of a change that is not stored yet would have to wait for the store, too.
+  const bool needs_write = !access.reads_only || has_unstored();
+  // A change whose write got no reply cannot be dropped, so new changes would pile up during the lock.
+  const bool is_stuck = traffic->in_doubt && store.is_late(traffic->locked_since, now.steady);
+  if (lacks_data || is_stuck || (needs_write && store.cannot_write(now.steady)))
+    return Begun::store_unavailable;
+  if (!is_valid && !wish.unchecked) want_read(wish, context);
+
+  const bool has_row = wish.read == 0 && handover != Handover::awaited;
+  if (wish.repeat && has_row) wish.response = traffic->response_to(wish.repeat);
+  if (wish.response) wish.takes_turn = false;
+  const bool is_decided = !wish.repeat || wish.response;
+
+  const int most = context.settings.concurrency;
+  const auto turns = std::ranges::count_if(traffic->running, &Traffic::Running::takes_turn);
+  const auto queued = std::ranges::count_if(traffic->waiting, &Access::takes_turn);
+  if (is_decided && has_row && (!wish.takes_turn || most == 0 || (queued == 0 && turns < most))) {
+    run(wish, now, seen);
+    return Begun::runs;
+  }
+  if (wish.takes_turn && std::cmp_greater_equal(queued, context.settings.queue)) return Begun::queue_full;
+  if (!is_decided && wish.read == 0) want_lookup(context);
+  traffic->waiting.push_back(std::move(wish));
+  return Begun::waits;
+}
+
+// Whether the cached row may be used without a read. An unsent change is valid whoever owns the key, because
+// the store will check it. A change that may already be stored may have been replaced by another member.
+bool Key::is_valid_for(const Access& access, const Settings& settings) const {
+  if (!settings.stored) return true;
+  if (has_unstored() && !traffic->has_tried(row.version)) return true;
+  return known && access.tenure != 0 && tenure == access.tenure && handover == Handover::done;
+}
+
+void Key::run(Traffic::Waiting& access, Now now, Seen& seen) {
+  seen = {row.version, row.value_at(now.wall), row.alarm, access.unchecked, std::move(access.response)};
+  seen.has_expired = seen.value != row.value;
+  traffic->running.push_back({access.id, row.version, access.ticket, access.turn, access.takes_turn,
+                              access.reads_only, access.repeat, now.wall, seen.response != nullptr});
+}
+
+// Requests that wait for a read keep their place in the queue.
+void Key::give_turns(Now now, KeyContext& context) {
+  if (traffic->waiting.empty() || handover == Handover::awaited) return;
+  const int most = context.settings.concurrency;
+  auto turns = std::ranges::count_if(traffic->running, &Traffic::Running::takes_turn);
+  bool queued = false;
+  std::erase_if(traffic->waiting, [&](Traffic::Waiting& next) {
+    bool ready = next.read <= traffic->reads_done;
+    if (ready && next.repeat) {
+      if (!next.response) next.response = traffic->response_to(next.repeat);
+      if (next.response) next.takes_turn = false;
+      if (!next.response && next.lookup == 0) want_lookup(context);
+      const bool runs_already =
+          std::ranges::count(traffic->running, next.repeat, &Traffic::Running::repeat) > 0;
+      ready = next.response || (next.is_looked_up && !runs_already);
+    }
+    const bool free = !next.takes_turn || most == 0 || (!queued && turns < most);
+    if (!ready || !free) {
+      queued = queued || next.takes_turn;
+      return false;
+    }
+    if (next.takes_turn) ++turns;
+    Seen seen;
+    run(next, now, seen);
+    context.events.emplace_back(Runs{next.id, std::move(seen)});
+    return true;
+  });
+}
+
+Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& context) {
+  const auto at = std::ranges::find(traffic->running, id, &Traffic::Running::id);
+  assert(at != traffic->running.end() && (context.settings.stored || change == nullptr));
+  const Traffic::Running run = traffic->stop(at);
+
+  Committed committed = Committed::stored;
+  if (change != nullptr && run.comes_too_late(*change, row.version)) {
+    const bool by_own_call = run.changed == Traffic::Changed::by_own_call && !run.is_erased;
+    committed = by_own_call ? Committed::changed_by_own_call : Committed::changed;
+  } else if (change != nullptr) {
+    apply(*change, run, now, context);
+    traffic->committing.push_back({id, row.version});
+    committed = Committed::waits;
+  } else if (run.is_stale) {
+    committed = Committed::changed;
+  } else if (has_unstored() && run.saw.count() > stored.count()) {
+    traffic->committing.push_back({id, run.saw});
+    committed = Committed::waits;
+  }
+  give_turns(now, context);
+  return committed;
+}
+
+void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyContext& context) {
+  assert(!change.erases || (change.value && *change.value == nullptr));
+  row.version = row.version.next(context.rng);
+  if (change.erases) traffic->erase_responses(row.version);
+  if (change.value) {
+    row.value = *change.value;
+    row.expires = {};
+    if (row.value == nullptr) row.alarm = {};
+  }
+  // A lifetime is for the value that the request has seen, even if that has expired during its turn.
+  if (change.lifetime && row.value_at(run.began) != nullptr)
+    row.expires = *change.lifetime == Millis::zero() ? WallTime{} : now.wall + *change.lifetime;
+  if (row.value == nullptr) row.expires = now.wall;
+  if (change.ends_alarm == row.alarm) row.alarm = {};
+  if (change.alarm) row.alarm = *change.alarm;
+  if (change.value) traffic->note(Traffic::Changed::here, change.callers);
+  if (change.response)
+    traffic->recorded.push_back({run.is_erased ? erased(*change.response) : change.response, row.version});
+  want_write(context);
+}
+
+void Key::end(AccessId id, Now now, KeyContext& context) {
+  const auto is_it = [id](const auto& each) { return each.id == id; };
+  if (const auto at = std::ranges::find_if(traffic->running, is_it); at != traffic->running.end())
+    traffic->stop(at);
+  std::erase_if(traffic->waiting, is_it);
+  std::erase_if(traffic->committing, is_it);
+  give_turns(now, context);
+}
+
+// --- other members
+
+bool Key::is_in_use() const {
+  if (!traffic) return false;
+  // A GET may change the value, so it counts. A long poll (no turn) does not: it would delay the new owner.
+  const auto may_change = [](const Traffic::Running& run) { return !run.reads_only || run.takes_turn; };
+  return has_unstored() || std::ranges::any_of(traffic->running, may_change) ||
+         (!traffic->waiting.empty() && handover == Handover::done);
+}
+
+void Key::doubt() {
+  tenure = 0;
+  if (traffic) traffic->tenure_wanted = traffic->tenure_reading = 0;
+}
+
+// Invalidates the cached row, because the former owner may have changed the key since the row was read.
+void Key::end_handover_wait(Now now, KeyContext& context) {
+  tenure = 0;
+  if (!traffic) return;
+  traffic->tenure_reading = 0;
+  if (context.settings.stored)
+    for (auto& next : traffic->waiting) want_read(next, context);
+  give_turns(now, context);
+}
+
+// --- reads of the row
+
+void Key::want_read(Traffic::Waiting& access, KeyContext& context) {
+  access.read = traffic->reads_taken + 1;
+  traffic->tenure_wanted = std::max(traffic->tenure_wanted, access.tenure);
+  if (!std::exchange(traffic->read_wanted, true)) context.to_read.push_back(this);
+}
+
+void Key::start_read() {
+  traffic->read_wanted = false;
+  traffic->reading = true;
+  traffic->written_since = false;
+  ++traffic->reads_taken;
+  traffic->tenure_reading = std::exchange(traffic->tenure_wanted, 0);
+}
+
+void Key::read(const Row& found, Now now, KeyContext& context) {
+  traffic->reading = false;
+  // The read may have run before a write that has completed meanwhile; its row is then outdated.
+  const bool is_older = traffic->written_since && found.version.count() < stored.count();
+  if (!has_unstored() && !is_older) take(found, traffic->tenure_reading);
+  // An unstored change stays if it is based on the store's row. Otherwise requests that wait for the row
+  // must not see the change, and the result of the write decides its outcome.
+  traffic->replaced_by.reset();
+  if (is_older || found.version == stored || traffic->has_tried(found.version))
+    traffic->reads_done = traffic->reads_taken;
+  else
+    traffic->replaced_by = found;
+  give_turns(now, context);
+}
+
+// Refuses requests that wait for the read, except read-only requests for a key that is in memory.
+void Key::read_failed(Now now, KeyContext& context) {
+  traffic->reading = false;
+  std::erase_if(traffic->waiting, [&](Traffic::Waiting& next) {
+    if (next.read <= traffic->reads_done || next.read > traffic->reads_taken) return false;
+    next.unchecked = next.reads_only && known;
+    if (!next.unchecked) context.events.emplace_back(Refused{next.id});
+    return !next.unchecked;
+  });
+  traffic->reads_done = traffic->reads_taken;
+  traffic->replaced_by.reset();
+  give_turns(now, context);
+}
+
+// Replaces the cached row with the store's row.
+void Key::take(const Row& found, std::int64_t valid_in) {
+  if (row.version != found.version) {
+    ++traffic->others_changes;
+    traffic->note(Traffic::Changed::elsewhere);
+    // The change may have added or erased stored responses.
+    traffic->recorded.clear();
+    for (auto& next : traffic->waiting) {
+      next.response = nullptr;
+      next.lookup = 0;
+      next.is_looked_up = false;
+    }
+  }
+  row = found;
+  stored = found.version;
+  tenure = valid_in;
+  known = true;
+}
+
+// --- lookups of stored responses
+
+void Key::want_lookup(KeyContext& context) {
+  if (!std::exchange(traffic->lookup_wanted, true)) context.to_look_up.push_back(this);
+}
+
+void Key::start_lookups(std::vector<Lookup>& into) {
+  traffic->lookup_wanted = false;
+  ++traffic->lookups_taken;
+  for (auto& next : traffic->waiting) {
+    if (!next.repeat || next.response || next.lookup != 0 || next.read > traffic->reads_done) continue;
+    next.lookup = traffic->lookups_taken;
+    ++traffic->looking_up;
+    into.push_back({this, next.id, next.repeat, traffic->others_changes});
+  }
+}
+
+void Key::looked_up(const Lookup& lookup, const StoredResponsePtr& found) {
+  --traffic->looking_up;
+  const auto next = std::ranges::find(traffic->waiting, lookup.id, &Access::id);
+  if (next == traffic->waiting.end()) return;
+  next->is_looked_up = traffic->others_changes == lookup.others_changes;
+  if (!found) return;
+  // A lookup that began before the last erasure was stored may have read a response that is erased now.
+  const bool is_current = !traffic->erasure && traffic->lookups_taken > traffic->lookups_before_erasure;
+  next->response = is_current ? found : traffic->response_to(found->id);
+  if (!next->response) next->response = erased(*found);
+}
+
+void Key::lookup_failed(const Lookup& lookup, KeyContext& context) {
+  --traffic->looking_up;
+  if (std::erase_if(traffic->waiting, [&](const Access& next) { return next.id == lookup.id; }) > 0)
+    context.events.emplace_back(Refused{lookup.id});
+}
+
+// --- writes of the row
+
+void Key::want_write(KeyContext& context) {
+  if (!traffic->writing && !std::exchange(traffic->write_wanted, true)) context.commits.add(*this);
+}
+
+std::size_t Key::write_bytes() const {
+  std::size_t sum = bytes;
+  for (const auto& each : traffic->recorded)
+    if (each.first_lookup == 0) sum += name.size() + each.response->response.size();
+  return sum;
+}
+
+Write Key::start_write() {
+  traffic->write_wanted = false;
+  traffic->writing = true;
+  if (!traffic->has_tried(row.version)) traffic->tried.push_back(row.version);
+  Write write{.key = name, .row = row, .was = stored, .erases = traffic->erasure.has_value()};
+  for (const auto& each : traffic->recorded)
+    if (each.first_lookup == 0) write.answers.push_back(each.response);
+  return write;
+}
+
+void Key::written(const Written& result, Now now, KeyContext& context) {
+  traffic->writing = false;
+  traffic->written_since = true;
+  const bool in_doubt = traffic->in_doubt, is_late = context.store.is_late(traffic->locked_since, now.steady);
+  // After a lost reply this member's own write may hold the lock, so the change stays until the store decides.
+  if (result.obstacle == Obstacle::locked && (in_doubt || !is_late)) {
+    traffic->locked_since = std::min(traffic->locked_since, now.steady);
+    traffic->lock_cause = result.cause;
+    if (is_late) settle_all(CommitResult::late, result.cause, context);
+    traffic->write_wanted = true;
+    return context.commits.add_locked(*this, now.steady);
+  }
+
+  traffic->forget_lock();
+  const Version has = result.stored ? traffic->tried.back() : result.now.version;
+  if (traffic->has_tried(has))
+    confirm(has, context);
+  else if (result.obstacle == Obstacle::none)  // another member has changed the key
+    drop_changes(result.now, in_doubt ? CommitResult::unsure : CommitResult::refused, {}, context);
+  else
+    drop_changes(result.now, in_doubt ? CommitResult::late : CommitResult::dropped, result.cause, context);
+
+  if (has_unstored()) {
+    want_write(context);
+  } else if (traffic->replaced_by && !traffic->reading) {
+    // Adopts the row that was read during the write, unless the write returned a later one.
+    const Row found = *std::exchange(traffic->replaced_by, std::nullopt);
+    if (found.version.count() > stored.count()) take(found, 0);
+    traffic->reads_done = traffic->reads_taken;
+  }
+  give_turns(now, context);
+}
+
+void Key::write_failed(KeyContext& context) {
+  traffic->writing = false;
+  traffic->in_doubt = true;
+  traffic->forget_lock();
+  want_write(context);
+}
+
+void Key::settle_all(CommitResult result, const std::string& cause, KeyContext& context) {
+  for (const auto& response : std::exchange(traffic->committing, {}))
+    context.events.emplace_back(Settled{response.id, result, response.saw, cause});
+}
+
+// Records that the store has this version, and releases the responses that waited for it.
+void Key::confirm(Version version, KeyContext& context) {
+  stored = version;
+  traffic->tried.clear();
+  traffic->in_doubt = false;
+  if (traffic->erasure && traffic->erasure->count() <= version.count()) {
+    traffic->erasure.reset();
+    traffic->lookups_before_erasure = traffic->lookups_taken;
+  }
+
+  // Stored responses stay in memory for requests whose lookup was too early to find them.
+  const std::uint64_t next_lookup = traffic->lookups_taken + 1;
+  std::uint64_t earliest = next_lookup;
+  for (const auto& next : traffic->waiting)
+    if (next.lookup != 0) earliest = std::min(earliest, next.lookup);
+  for (auto& each : traffic->recorded)
+    if (each.first_lookup == 0 && each.made.count() <= version.count()) each.first_lookup = next_lookup;
+  std::erase_if(traffic->recorded, [earliest](const auto& each) {
+    return each.first_lookup != 0 && each.first_lookup <= earliest;
+  });
+
+  std::erase_if(traffic->committing, [&](const Traffic::Committing& response) {
+    if (has_unstored() && response.saw.count() > stored.count()) return false;
+    context.events.emplace_back(Settled{response.id, CommitResult::stored, response.saw});
+    return true;
+  });
+}
+
+// Discards the unstored changes, marks the requests that saw them as stale, and adopts the store's row.
+void Key::drop_changes(const Row& now, CommitResult result, const std::string& cause, KeyContext& context) {
+  traffic->tried.clear();
+  traffic->in_doubt = false;
+  settle_all(result, cause, context);
+  for (auto& run : traffic->running) run.is_stale = run.is_stale || run.saw.count() > stored.count();
+  std::erase_if(traffic->recorded, [](const auto& each) { return each.first_lookup == 0; });
+  traffic->erasure.reset();
+  take(now, 0);  // tenure 0 forces a new read, because another member may also serve the key
+}
+
+}  // namespace ringside::keys

@@ -1,0 +1,216 @@
+// The record of one key: its holder, its turn queue, its cached row, its timers. A pure value: no clock, thread
+// or store (decisions/0069, 0083). Records belong to a Table (table.hpp), which is their only caller.
+//
+// A request for a key takes a turn: normally the app runs one request per key at a time. The request gets the
+// key's value and version, and may respond with a new value. The next request sees that value immediately,
+// before it is stored. A response leaves the node only after everything that it has seen is stored. A burst
+// of changes to one key therefore needs only one row write.
+//
+// The store is authoritative: each write names the version that it replaces. If another member has changed
+// the key in the meantime, the write is refused, and so are all responses that depend on it.
+//
+// A value in memory is valid only if this node has owned the key continuously since the value was read.
+// Otherwise it is read again before the request runs.
+//
+// A request with a RepeatId runs once: its response is stored together with its change, and a repeat gets the
+// stored response. The key looks the response up before such a request runs, and again if another member
+// has changed the key since. If two members run the same request concurrently, the store accepts the change
+// of one, and the other finds the stored response.
+#pragma once
+
+#include <boost/intrusive/list_hook.hpp>
+#include <memory>
+#include <vector>
+
+#include "daemon/base/rng.hpp"
+#include "daemon/keys/access.hpp"
+#include "daemon/keys/commit_queue.hpp"
+#include "daemon/keys/stay.hpp"
+#include "daemon/keys/timers.hpp"
+
+namespace ringside::keys {
+
+struct Settings {
+  bool stored = true;                    // false: there is no store, and keys only have turns and holders
+  int concurrency = 1;                   // most concurrent requests per key at the app; 0: no limit
+  std::size_t queue = 64;                // maximum number of waiting requests per key
+  std::size_t memory = 64 << 20;         // bytes per table above which unused rows are evicted
+  std::size_t failing_alarms = 100'000;  // most retrying alarms per table; others wait for the next poll
+};
+
+// What the keys of one table share, and the store operations and events that they queue for the table.
+struct KeyContext {
+  Settings settings;
+  StoreStatus& store;
+  Rng rng;
+  CommitQueue commits{store};
+  std::vector<Key*> to_read{}, to_look_up{};
+  std::vector<Event> events{};
+};
+
+// The requests and store operations in progress for a key. Keys that are not in use have none.
+struct Traffic {
+  // Whether the value has changed since a request began to run.
+  enum class Changed : std::uint8_t { no, by_own_call, here, elsewhere };
+
+  struct Running {
+    AccessId id;
+    Version saw;
+    std::uint64_t ticket, turn;
+    bool takes_turn, reads_only;
+    RepeatId repeat;
+    WallTime began;
+    bool replays;            // the request gets a stored response
+    bool is_stale = false;   // the request saw a change that was later refused, or an erased response
+    bool is_erased = false;  // the key was erased while it ran, so its response may contain erased data
+    Changed changed = Changed::no;
+    bool was_shown = false;  // a call has given the app the key's value
+
+    [[nodiscard]] bool is_among(std::string_view callers) const;
+    [[nodiscard]] bool comes_too_late(const Change&, Version latest) const;
+  };
+  struct Waiting : Access {
+    std::uint64_t read = 0;        // the number of the read that it waits for; 0: none
+    std::uint64_t lookup = 0;      // the number of its response lookup; 0: none yet, or invalidated
+    StoredResponsePtr response{};  // the result of the lookup
+    bool is_looked_up = false;     // the lookup has finished
+    bool unchecked = false;        // the read failed, so it is served from memory
+  };
+  struct Committing {  // a response that waits until its version is stored
+    AccessId id;
+    Version saw;
+  };
+  struct Recorded {  // a response for repeats that this node has produced
+    StoredResponsePtr response;
+    Version made;
+    std::uint64_t first_lookup = 0;  // the number of the first lookup that can find it; 0: not stored yet
+  };
+
+  // --- the turn queue
+  std::vector<Running> running;
+  std::vector<Waiting> waiting;  // in arrival order
+  std::vector<Committing> committing;
+
+  // --- stored responses
+  std::vector<Recorded> recorded;
+  std::uint64_t lookups_taken = 0;
+  std::uint64_t others_changes = 0;          // how often a change of another member was found
+  std::optional<Version> erasure;            // version of the latest erasure, until stored or dropped
+  std::uint64_t lookups_before_erasure = 0;  // lookups_taken when the latest erasure was stored
+  bool lookup_wanted = false;
+  int looking_up = 0;
+
+  // --- reads of the row
+  std::uint64_t reads_taken = 0, reads_done = 0;
+  bool read_wanted = false, reading = false;
+  bool written_since = false;      // a write has completed since the read began
+  std::optional<Row> replaced_by;  // a read row that conflicts with the write; applied after the write
+  std::int64_t tenure_wanted = 0, tenure_reading = 0;
+
+  // --- writes of the row
+  bool write_wanted = false, writing = false;
+  // Versions of the last write and of earlier writes that got no reply. Any of them may be in the store.
+  std::vector<Version> tried;
+  bool in_doubt = false;         // a write got no reply
+  Instant locked_since = never;  // since when every write has found the row locked
+  std::string lock_cause;
+
+  [[nodiscard]] bool idle() const;
+  void clear();  // prepares an idle Traffic for another key, and keeps its memory
+
+  [[nodiscard]] const Running* find_caller(std::string_view callers) const;
+  Running stop(std::vector<Running>::iterator);
+  void note(Changed, std::string_view callers = {});
+  [[nodiscard]] bool has_tried(Version) const;
+  [[nodiscard]] StoredResponsePtr response_to(RepeatId) const;
+  void erase_responses(Version);
+  void forget_lock();
+};
+
+// An adapter's data for a key. Only the adapter reads it.
+struct Attachment {
+  virtual ~Attachment() = default;
+};
+
+// Whether the key's former owner still uses it (handover.hpp).
+enum class Handover : std::uint8_t {
+  done,
+  awaited,  // the former owner still uses the key, so requests wait
+  overdue,  // the wait has timed out: requests run, but each reads the row again
+};
+
+// The lookup of one waiting request's stored response.
+struct Lookup {
+  Key* key;
+  AccessId id;
+  RepeatId repeat;
+  std::uint64_t others_changes;  // Traffic::others_changes when the lookup began
+};
+
+struct Key {
+  const std::string name;
+  const std::size_t text_hash;  // hash of the name for the table's index
+  const std::uint32_t hash;     // hash of the name on the ring
+
+  // --- the cached row
+  Row row{};                // the newest row; the store may not have it yet
+  Version stored{};         // what the store has, as far as this node knows
+  std::int64_t tenure = 0;  // the tenure in which the row is valid
+  std::uint32_t bytes = 0;  // its share of Table::Counts::bytes; 0: the key is neither cached nor in use
+  bool known = false;       // the row has been read
+  bool was_served = false;  // this node's app has served the key; only recorded for drain.app_path
+
+  std::unique_ptr<Traffic> traffic{};  // null: not in use
+
+  // --- members that keep the record alive after its row is evicted
+  Handover handover = Handover::done;
+  std::unique_ptr<Stay> stay{};
+  std::unique_ptr<AlarmTimer> alarm{};
+  std::unique_ptr<Attachment> attachment{};
+
+  boost::intrusive::list_member_hook<> by_use{}, by_residence{};  // hooks for the table's lists
+
+  [[nodiscard]] bool has_unstored() const { return row.version != stored; }
+  [[nodiscard]] bool is_resident() const { return handover != Handover::done || stay || alarm || attachment; }
+  // Whether a new owner has to wait: a request may still change the key here, or a change is not stored yet.
+  [[nodiscard]] bool is_in_use() const;
+
+  void doubt();  // another member may change the key: invalidates completed and in-flight reads
+  void end_handover_wait(Now, KeyContext&);
+
+  // All functions below need `traffic`. The table's functions of the same names describe them.
+
+  // --- requests
+  [[nodiscard]] Begun begin(Access, Now, Seen&, KeyContext&);
+  [[nodiscard]] Committed commit(AccessId, const Change*, Now, KeyContext&);
+  void end(AccessId, Now, KeyContext&);
+  void give_turns(Now, KeyContext&);
+
+  // --- reads. give_turns() has to follow the last result of a batch's lookups.
+  void start_read();
+  void read(const Row&, Now, KeyContext&);
+  void read_failed(Now, KeyContext&);
+  void start_lookups(std::vector<Lookup>& into);
+  void looked_up(const Lookup&, const StoredResponsePtr&);
+  void lookup_failed(const Lookup&, KeyContext&);
+
+  // --- writes
+  [[nodiscard]] std::size_t write_bytes() const;
+  [[nodiscard]] Write start_write();
+  void written(const Written&, Now, KeyContext&);
+  void write_failed(KeyContext&);
+  void settle_all(CommitResult, const std::string& cause, KeyContext&);
+
+ private:
+  [[nodiscard]] bool is_valid_for(const Access&, const Settings&) const;
+  void run(Traffic::Waiting&, Now, Seen&);
+  void apply(const Change&, const Traffic::Running&, Now, KeyContext&);
+  void want_read(Traffic::Waiting&, KeyContext&);
+  void want_lookup(KeyContext&);
+  void want_write(KeyContext&);
+  void confirm(Version, KeyContext&);
+  void drop_changes(const Row& now, CommitResult, const std::string& cause, KeyContext&);
+  void take(const Row&, std::int64_t valid_in);
+};
+
+}  // namespace ringside::keys

@@ -1,0 +1,90 @@
+#include "daemon/keys/stay.hpp"
+
+#include <algorithm>
+#include <cassert>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/keys/key.hpp"
+
+namespace ringside::keys {
+
+bool Stay::is_current(Instant now) const {
+  return basis_ != Basis::none && (open_ > 0 || basis_ == Basis::claimed || now - used_ < limits::stay_idle);
+}
+
+Holder Stay::holder(Instant now) const {
+  if (!is_current(now)) return {};
+  return basis_ == Basis::here ? Holder{.here = true} : Holder{.member = member_};
+}
+
+void Stay::touch(Instant now) {
+  if (is_current(now)) used_ = now;
+}
+
+bool Stay::enter(StayUse use, Instant now) {
+  if (use == StayUse::request) {
+    basis_ = Basis::here;
+    used_ = now;
+  } else if (!holder(now).here) {
+    return false;
+  }
+  ++open_;
+  return true;
+}
+
+void Stay::leave(StayUse use, Instant now) {
+  assert(open_ > 0);
+  --open_;
+  if (use == StayUse::request) used_ = now;
+}
+
+void Stay::learn(std::string_view member, Instant now) {
+  // A request that another member has sent back names this node, which must not forget that it holds the key.
+  if (open_ > 0 || holder(now).here || holder(now).member == member) return;
+  basis_ = Basis::learned;
+  member_ = member;
+  used_ = now;
+}
+
+void Stay::forget() {
+  if (open_ == 0 || basis_ != Basis::here) basis_ = Basis::none;
+}
+
+void Stay::give_up() {
+  if (basis_ == Basis::here) basis_ = Basis::none;
+}
+
+bool Stay::is_claimed_in(const ClaimRound& round) const {
+  return basis_ == Basis::claimed &&
+         (round_ == round.number || std::ranges::count(round.silent, member_) > 0);
+}
+
+// A row that was read before the stay elsewhere is stale. Key::begin() distrusts those that are read during it.
+Stay::Verdict Stay::claim(const HeldBy& claim, const ClaimRound& round, Instant now) {
+  key().doubt();
+  const bool is_here = holder(now).here;
+  if (is_claimed_in(round) || (is_here && !claim.outranks_owner)) return Verdict::loses;
+  basis_ = Basis::claimed;
+  member_ = claim.member;
+  round_ = round.number;
+  return is_here ? Verdict::displaces_this_node : Verdict::wins;
+}
+
+void Stay::end_round(const ClaimRound& round) {
+  if (basis_ == Basis::claimed && !is_claimed_in(round)) basis_ = Basis::none;
+}
+
+// The timer is not moved with each use. It is set again when it fires too early.
+bool Stay::lasts(Instant now) {
+  if (open_ > 0 || basis_ == Basis::claimed) return true;
+  if (!is_current(now)) return false;
+  if (!queued()) set(used_ + limits::stay_idle);
+  return true;
+}
+
+std::optional<Due> Stay::fire(Now now) {
+  if (!lasts(now.steady)) key().stay.reset();
+  return std::nullopt;
+}
+
+}  // namespace ringside::keys

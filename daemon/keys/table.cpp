@@ -1,0 +1,331 @@
+#include "daemon/keys/table.hpp"
+
+#include <algorithm>
+#include <cassert>
+
+#include "daemon/ring/hash.hpp"
+
+namespace ringside::keys {
+namespace {
+
+constexpr std::size_t record_overhead = 256;  // bytes in addition to key and value: the Key and Value objects
+constexpr std::size_t spare_traffic = 64;
+
+}  // namespace
+
+// --- records
+
+Key* Table::find(std::string_view key) const {
+  const auto found = records_.find(key);
+  return found == records_.end() ? nullptr : found->get();
+}
+
+// Finds or creates the record. The caller must then call tidy() or rest(), which remove it if it is unused.
+Key& Table::record(std::string_view name) {
+  if (Key* const key = find(name)) return *key;
+  return **records_.insert(KeyPtr(new Key{std::string(name), TextHash()(name), ring::fingerprint32(name)}))
+               .first;
+}
+
+// Finds or creates the record, and marks it as in use. The caller must then call rest().
+Key& Table::open(std::string_view name) {
+  Key& key = record(name);
+  if (key.traffic) return key;
+  if (key.by_use.is_linked()) cached_.erase(cached_.iterator_to(key));
+  busy_.push_back(key);
+  if (spare_.empty()) spare_.push_back(std::make_unique<Traffic>());
+  key.traffic = std::move(spare_.back());
+  spare_.pop_back();
+  return key;
+}
+
+const Traffic& Table::traffic_of(std::string_view name) const {
+  static const Traffic none{};
+  const Key* const key = find(name);
+  return key != nullptr && key->traffic ? *key->traffic : none;
+}
+
+// Call after changing a key in use. Moves an idle key to the cache, and may evict any cached record.
+void Table::rest(Key& key) {
+  const ValuePtr& value = key.row.value;
+  const std::size_t size = record_overhead + 2 * key.name.size() +
+                           (value == nullptr ? 0 : value->bytes.size() + value->type.size());
+  bytes_ += size - key.bytes;
+  key.bytes = static_cast<std::uint32_t>(size);
+  if (!key.traffic->idle()) return;
+
+  key.traffic->clear();
+  if (spare_.size() < spare_traffic) spare_.push_back(std::move(key.traffic));
+  key.traffic.reset();
+  cached_.splice(cached_.end(), busy_, busy_.iterator_to(key));
+  if (!context_.settings.stored && !key.was_served) evict(key);
+  while (!cached_.empty() && bytes_ > context_.settings.memory) evict(cached_.front());
+}
+
+void Table::evict(Key& key) {
+  cached_.erase(cached_.iterator_to(key));
+  bytes_ -= std::exchange(key.bytes, 0);
+  if (std::exchange(key.was_served, false)) has_evicted_served_ = true;
+  key.row = {};
+  key.stored = {};
+  key.known = false;
+  if (!key.by_residence.is_linked()) tidy(key);
+}
+
+// Call after each change of Key::is_resident(). It may remove the record.
+void Table::tidy(Key& key) {
+  if (key.is_resident()) {
+    if (!key.by_residence.is_linked()) resident_.push_back(key);
+    return;
+  }
+  if (key.by_residence.is_linked()) resident_.erase(resident_.iterator_to(key));
+  if (!key.by_use.is_linked()) records_.erase(records_.find(std::string_view(key.name)));
+}
+
+// --- requests
+
+Begun Table::begin(std::string_view name, const Access& access, Now now, Seen& seen) {
+  Key& key = open(name);
+  const Begun begun = key.begin(access, now, seen, context_);
+  rest(key);
+  return begun;
+}
+
+Committed Table::commit(std::string_view name, AccessId id, const Change* change, Now now) {
+  Key& key = open(name);
+  const Committed committed = key.commit(id, change, now, context_);
+  rest(key);
+  return committed;
+}
+
+// The access may have ended already, with an event that is still on its way.
+void Table::end(std::string_view name, AccessId id, Now now) {
+  Key* const key = find(name);
+  if (key == nullptr || !key->traffic) return;
+  key->end(id, now, context_);
+  rest(*key);
+}
+
+void Table::note_shown(std::string_view name, std::string_view callers) {
+  if (Key* const key = find(name); key != nullptr && key->traffic)
+    for (auto& run : key->traffic->running) run.was_shown = run.was_shown || run.is_among(callers);
+}
+
+bool Table::was_shown(std::string_view key, AccessId id) const {
+  return std::ranges::any_of(traffic_of(key).running,
+                             [id](const auto& run) { return run.id == id && run.was_shown; });
+}
+
+bool Table::has_waiting(std::string_view key) const {
+  return !traffic_of(key).waiting.empty();
+}
+
+std::uint64_t Table::turn_ticket(std::string_view key) const {
+  const auto& running = traffic_of(key).running;
+  if (std::ranges::count_if(running, &Traffic::Running::takes_turn) != 1) return 0;
+  return std::ranges::find_if(running, &Traffic::Running::takes_turn)->ticket;
+}
+
+std::string Table::lock_cause(std::string_view key) const {
+  return traffic_of(key).lock_cause;
+}
+
+// --- the store
+
+std::size_t Table::take_reads(std::vector<std::string_view>& keys, Instant now) {
+  assert(reading_.empty());
+  reading_.swap(context_.to_read);
+  for (Key* key : reading_) {
+    key->start_read();
+    keys.push_back(key->name);
+  }
+  if (!reading_.empty()) context_.store.reading_since = now;
+  return reading_.size();
+}
+
+void Table::read(std::span<const Row> rows, Now now) {
+  assert(rows.size() == reading_.size());
+  context_.store.reading_since = never;
+  context_.store.read_failed = false;
+  auto row = rows.begin();
+  for (Key* key : std::exchange(reading_, {})) {
+    key->read(*row++, now, context_);
+    rest(*key);
+  }
+}
+
+std::size_t Table::take_lookups(std::vector<RepeatId>& ids, Instant now) {
+  assert(looking_up_.empty());
+  for (Key* key : std::exchange(context_.to_look_up, {})) {
+    key->start_lookups(looking_up_);
+    rest(*key);  // the waiting requests may all have ended
+  }
+  for (const Lookup& lookup : looking_up_) ids.push_back(lookup.repeat);
+  if (!looking_up_.empty()) context_.store.reading_since = now;
+  return looking_up_.size();
+}
+
+void Table::looked_up(std::span<const StoredResponsePtr> responses, Now now) {
+  assert(responses.size() == looking_up_.size());
+  context_.store.reading_since = never;
+  context_.store.read_failed = false;
+  auto response = responses.begin();
+  for (const Lookup& lookup : looking_up_) lookup.key->looked_up(lookup, *response++);
+  end_lookups(now);
+}
+
+// Resumes each key of the finished batch once. The lookups of one key are adjacent, so unique() suffices.
+void Table::end_lookups(Now now) {
+  auto all = std::exchange(looking_up_, {});
+  all.erase(std::ranges::unique(all, {}, &Lookup::key).begin(), all.end());
+  for (const Lookup& lookup : all) {
+    lookup.key->give_turns(now, context_);
+    rest(*lookup.key);
+  }
+}
+
+// Also fails the reads queued behind the batch; their requests would otherwise wait until the store is back.
+void Table::reads_failed(Now now) {
+  context_.store.read_failed = true;
+  std::vector<std::string_view> keys;
+  std::vector<RepeatId> ids;
+  while (!reading_.empty() || !looking_up_.empty() || has_reads() || has_lookups()) {
+    if (reading_.empty()) take_reads(keys, now.steady);
+    for (Key* key : std::exchange(reading_, {})) {
+      key->read_failed(now, context_);
+      rest(*key);
+    }
+    if (looking_up_.empty()) take_lookups(ids, now.steady);
+    for (const Lookup& lookup : looking_up_) lookup.key->lookup_failed(lookup, context_);
+    end_lookups(now);
+  }
+  context_.store.reading_since = never;
+}
+
+void Table::written(std::span<const Written> results, Now now) {
+  const std::vector<Key*> keys = context_.commits.written();
+  assert(results.size() == keys.size());
+  auto result = results.begin();
+  for (Key* key : keys) {
+    key->written(*result++, now, context_);
+    rest(*key);
+  }
+}
+
+void Table::write_failed(Now now) {
+  for (Key* key : context_.commits.failed(now.steady)) key->write_failed(context_);
+  // After the store timeout all waiting changes are reported as late, even those that were not in the batch.
+  if (context_.store.is_late(context_.store.writes_fail_since, now.steady))
+    for (Key* key : context_.commits.waiting()) key->settle_all(CommitResult::late, {}, context_);
+}
+
+// --- other members
+
+void Table::use_stay(std::string_view name, Instant now, const std::function<void(Stay&)>& use) {
+  Key& key = record(name);
+  if (!key.stay) key.stay = std::make_unique<Stay>(timers_, key);
+  use(*key.stay);
+  if (!key.stay->lasts(now)) key.stay.reset();
+  tidy(key);
+}
+
+void Table::set_handover(std::span<const std::string> names, Handover handover, Now now) {
+  assert(handover != Handover::done);
+  const auto former = std::exchange(handing_over_, {});
+  for (Key* key : former) key->handover = Handover::done;
+  for (const std::string& name : names) {
+    Key& key = record(name);
+    if (std::exchange(key.handover, handover) == Handover::done) handing_over_.push_back(&key);
+    tidy(key);
+  }
+  for (Key* key : former) {
+    if (key->handover != Handover::awaited) key->end_handover_wait(now, context_);
+    tidy(*key);
+  }
+}
+
+// --- timers
+
+std::optional<Due> Table::fire(Lane lane, Now now) {
+  auto* const timer = static_cast<Timer*>(timers_.of(lane).pop_due(now.steady));
+  if (timer == nullptr) return std::nullopt;
+  Key& key = timer->key();
+  auto due = timer->fire(now);
+  tidy(key);
+  return due;
+}
+
+void Table::add_alarm(const Alarm& alarm, Now now) {
+  Key& key = record(alarm.key);
+  if (!key.alarm) {
+    key.alarm = std::make_unique<AlarmTimer>(timers_, key);
+    ++alarms_;
+  }
+  failing_alarms_ -= key.alarm->has_failed();
+  key.alarm->schedule(alarm.due, now);
+  failing_alarms_ += key.alarm->has_failed();
+  tidy(key);
+}
+
+void Table::end_alarm(std::string_view name, AlarmEnd end, Now now) {
+  Key& key = record(name);
+  assert(key.alarm);
+  failing_alarms_ -= key.alarm->has_failed();
+  const bool remains = key.alarm->ended(end, now), has_failed = key.alarm->has_failed();
+  if (remains && (!has_failed || failing_alarms_ < context_.settings.failing_alarms)) {
+    failing_alarms_ += has_failed;
+    return;
+  }
+  key.alarm.reset();
+  --alarms_;
+  tidy(key);
+}
+
+// --- adapters
+
+void Table::attach(std::string_view name,
+                   const std::function<std::unique_ptr<Attachment>(Key&, TimerQueue&)>& make) {
+  Key& key = record(name);
+  assert(!key.attachment);
+  key.attachment = make(key, timers_);
+  tidy(key);
+}
+
+void Table::detach(Key& key) {
+  key.attachment.reset();
+  tidy(key);
+}
+
+// --- many keys
+
+void Table::scan(List list, std::size_t count, const std::function<void(Key&)>& visit) {
+  const auto rotate = [&](auto& keys) {
+    for (; count > 0 && !keys.empty(); --count) {
+      keys.splice(keys.end(), keys, keys.begin());
+      visit(keys.back());
+    }
+  };
+  if (list == List::in_use)
+    rotate(busy_);
+  else
+    rotate(resident_);
+}
+
+void Table::note_served(std::string_view name) {
+  Key& key = open(name);
+  key.was_served = true;
+  rest(key);
+}
+
+bool Table::list_served(std::vector<std::string>& keys, std::size_t bytes) const {
+  for (const auto* list : {&busy_, &cached_})
+    for (auto key = list->rbegin(); key != list->rend(); ++key) {
+      if (!key->was_served) continue;
+      if (key->name.size() > bytes) return false;
+      bytes -= key->name.size();
+      keys.push_back(key->name);
+    }
+  return !has_evicted_served_;
+}
+
+}  // namespace ringside::keys

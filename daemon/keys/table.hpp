@@ -1,0 +1,143 @@
+// The records of keys (key.hpp), with their timer queue. A pure value: no clock, thread or store. Each shard of
+// key_service/key_service.hpp is one table.
+//
+// A record is in use while it has requests or store operations. After that its row is cached, and the least
+// recently used rows are evicted. A record is resident while it has a holder, a timer or an attachment. A record
+// that is none of these is removed.
+#pragma once
+
+#include <boost/intrusive/list.hpp>
+#include <boost/unordered/unordered_flat_set.hpp>
+#include <functional>
+#include <span>
+
+#include "daemon/base/text_hash.hpp"
+#include "daemon/keys/key.hpp"
+
+namespace ringside::keys {
+
+class Table {
+ public:
+  // `store` must outlive the table. `seed` is for the random part of versions.
+  Table(const Settings& settings, StoreStatus& store, std::uint64_t seed)
+      : context_{settings, store, Rng(seed)} {}
+  Table(const Table&) = delete;
+  Table& operator=(const Table&) = delete;
+
+  // --- requests
+
+  [[nodiscard]] Begun begin(std::string_view key, const Access&, Now, Seen&);
+  // Reports the app's response. `change` is null if the response leaves the value unchanged.
+  [[nodiscard]] Committed commit(std::string_view key, AccessId, const Change*, Now);
+  // Ends an access that has no response or is no longer awaited. A change passed to commit() is still stored.
+  void end(std::string_view key, AccessId, Now);
+  [[nodiscard]] std::vector<Event> take_events() { return std::exchange(context_.events, {}); }
+
+  // Records that a call has given the app the key's value, for the running accesses in `callers`.
+  void note_shown(std::string_view key, std::string_view callers);
+  [[nodiscard]] bool was_shown(std::string_view key, AccessId) const;  // whether note_shown() marked it
+  [[nodiscard]] bool has_waiting(std::string_view key) const;          // whether requests wait for the key
+  // The ticket of the request that has the key's turn. 0: there is none, or more than one.
+  [[nodiscard]] std::uint64_t turn_ticket(std::string_view key) const;
+  // Written::cause while the key's row is locked; otherwise empty.
+  [[nodiscard]] std::string lock_cause(std::string_view key) const;
+
+  // --- the store. One batch of writes may be in flight, and one of either reads or lookups. Each take_ function
+  // appends to a batch and returns how much it has added. The results come in the same order.
+
+  [[nodiscard]] bool has_reads() const { return !context_.to_read.empty(); }
+  [[nodiscard]] bool has_lookups() const { return !context_.to_look_up.empty(); }  // for stored responses
+  [[nodiscard]] bool has_writes() const { return !context_.commits.waiting().empty(); }
+  std::size_t take_reads(std::vector<std::string_view>& keys, Instant now);  // views last until read()
+  std::size_t take_lookups(std::vector<RepeatId>&, Instant now);
+  std::size_t take_writes(Batch& batch, Instant now) { return context_.commits.take(batch, now); }
+  void read(std::span<const Row>, Now);
+  void looked_up(std::span<const StoredResponsePtr>, Now);  // null: no response is stored
+  void written(std::span<const Written>, Now);
+  // After a failed batch, call these two on every table, even on one that had no part in the batch.
+  void reads_failed(Now);  // refuses the requests of the batch, and those that are queued behind it
+  void write_failed(Now);  // any row may or may not be stored; all are retried
+
+  // --- other members
+
+  // Calls `use` with the key's stay, which exists at least during the call.
+  void use_stay(std::string_view key, Instant now, const std::function<void(Stay&)>& use);
+  // Sets the keys that their former owner still uses, replacing the previous list. Keys that leave the list are
+  // read again.
+  void set_handover(std::span<const std::string> keys, Handover, Now);
+
+  // --- timers
+
+  [[nodiscard]] Instant next_due(Lane lane) const { return timers_.of(lane).next(); }
+  // Fires the earliest timer if it is due. nullopt: none was due, or it needs no request.
+  [[nodiscard]] std::optional<Due> fire(Lane, Now);
+  void add_alarm(const Alarm&, Now);                    // as AlarmTimer::schedule()
+  void end_alarm(std::string_view key, AlarmEnd, Now);  // once for each Due of Lane::stored
+
+  // --- adapters
+
+  [[nodiscard]] Key* find(std::string_view key) const;  // null: there is no record
+  // Gives the key the attachment that `make` returns. Its timers belong in the queue that `make` gets.
+  void attach(std::string_view key,
+              const std::function<std::unique_ptr<Attachment>(Key&, TimerQueue&)>& make);
+  void detach(Key&);  // destroys the attachment, and possibly the record
+
+  // --- many keys
+
+  // Visits the next `count` records of a list, and moves them to its end. So calls whose counts add up to the
+  // list's size visit each record that remains in the list meanwhile. `visit` may remove its own record.
+  enum class List : std::uint8_t { in_use, resident };
+  [[nodiscard]] std::size_t size(List list) const {
+    return list == List::in_use ? busy_.size() : resident_.size();
+  }
+  void scan(List, std::size_t count, const std::function<void(Key&)>& visit);
+
+  void note_served(std::string_view key);  // records that this node's app has served the key
+  // Appends the served keys, newest first, up to about `bytes`. Returns false if the list is incomplete.
+  [[nodiscard]] bool list_served(std::vector<std::string>& keys, std::size_t bytes) const;
+
+  struct Counts {
+    std::size_t keys = 0, bytes = 0;  // totals of the records that are in use or cached
+    std::size_t unstored = 0;         // keys with changes that the store does not have yet
+    std::size_t untried_alarms = 0;   // scheduled or in flight, and not failed yet
+
+    friend bool operator==(const Counts&, const Counts&) = default;
+  };
+  [[nodiscard]] Counts counts() const {
+    return {busy_.size() + cached_.size(), bytes_, context_.commits.size(), alarms_ - failing_alarms_};
+  }
+
+ private:
+  using KeyPtr = std::unique_ptr<Key>;
+  struct ByName : TextHash {
+    using TextHash::operator();
+    std::size_t operator()(const KeyPtr& key) const { return key->text_hash; }
+    bool operator()(const KeyPtr& a, const KeyPtr& b) const { return a == b; }
+    bool operator()(std::string_view name, const KeyPtr& key) const { return name == key->name; }
+  };
+  template <auto hook>
+  using KeyList =
+      boost::intrusive::list<Key,
+                             boost::intrusive::member_hook<Key, boost::intrusive::list_member_hook<>, hook>>;
+
+  Key& record(std::string_view name);
+  Key& open(std::string_view name);
+  [[nodiscard]] const Traffic& traffic_of(std::string_view name) const;
+  void rest(Key&);
+  void evict(Key&);
+  void tidy(Key&);
+  void end_lookups(Now);
+
+  KeyContext context_;
+  TimerQueue timers_;
+  boost::unordered_flat_set<KeyPtr, ByName, ByName> records_;
+  KeyList<&Key::by_use> busy_, cached_;  // `cached_`: the least recently used first
+  KeyList<&Key::by_residence> resident_;
+  std::vector<Key*> reading_, handing_over_;
+  std::vector<Lookup> looking_up_;
+  std::vector<std::unique_ptr<Traffic>> spare_;
+  std::size_t bytes_ = 0, alarms_ = 0, failing_alarms_ = 0;
+  bool has_evicted_served_ = false;
+};
+
+}  // namespace ringside::keys

@@ -1,0 +1,86 @@
+#include "daemon/keys/timers.hpp"
+
+#include <algorithm>
+#include <cassert>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/keys/key.hpp"
+
+namespace ringside::keys {
+
+// Overdue alarms are sent in the order they were found, so that a backlog read later delays no current alarm.
+void AlarmTimer::schedule(WallTime due, Now now) {
+  if (due == due_) return;
+  if (in_flight_) {
+    next_ = due;
+    return;
+  }
+  due_ = due;
+  failures_ = 0;
+  set(now.steady + std::max(due - now.wall, Millis::zero()));
+}
+
+std::optional<Due> AlarmTimer::fire(Now) {
+  in_flight_ = true;
+  return Due{key().name, due_};
+}
+
+bool AlarmTimer::ended(AlarmEnd end, Now now) {
+  constexpr std::chrono::seconds longest_pause = std::chrono::minutes(5);
+  assert(in_flight_);
+  in_flight_ = false;
+  if (next_)
+    schedule(*std::exchange(next_, std::nullopt), now);
+  else if (end == AlarmEnd::failed)
+    set(now.steady + std::min(std::chrono::seconds(1 << std::min(failures_++, 10)), longest_pause));
+  else if (end == AlarmEnd::again)
+    set(now.steady);
+  return queued();
+}
+
+Instant SendWindow::opens_at() const {
+  if (recent_.size() < slots_) return Instant::min();
+  return slow() == slow_max_ ? never : recent_.begin()->first + limits::alarm_slow_time;
+}
+
+SendWindow::Slot SendWindow::begin(Instant now) {
+  assert(opens_at() <= now);
+  if (recent_.size() == slots_) recent_.erase(recent_.begin());
+  ++in_flight_;
+  return *recent_.emplace(now, ++last_).first;
+}
+
+void SendWindow::end(Slot slot) {
+  --in_flight_;
+  recent_.erase(slot);
+}
+
+void AlarmPolls::tick(WallTime now) {
+  const WallTime until = now + limits::alarm_ahead;
+  if (!sweep_)
+    sweep_ = {{}, until};
+  else if (!current_)
+    current_ = {{{}, now - limits::alarm_poll}, until};
+}
+
+std::optional<AlarmPolls::Page> AlarmPolls::next(std::size_t untried) {
+  if (reading_ != Reading::nothing) return std::nullopt;
+  if (current_ && untried < 2 * limits::alarms_untried) {
+    reading_ = Reading::current;
+    return current_;
+  }
+  if (!sweep_ || untried >= limits::alarms_untried) return std::nullopt;
+  reading_ = Reading::sweep;
+  return sweep_;
+}
+
+void AlarmPolls::read(std::span<const Alarm> found) {
+  assert(reading_ != Reading::nothing);
+  auto& page = std::exchange(reading_, Reading::nothing) == Reading::sweep ? sweep_ : current_;
+  if (found.size() < limits::alarm_page)
+    page.reset();
+  else
+    page->after = found.back();
+}
+
+}  // namespace ringside::keys

@@ -1,0 +1,137 @@
+// The timer queue of keys. A pure value: it has no clock or thread.
+//
+// A timer belongs to the record of a key (key.hpp): its alarm, the end of its stay, or a deadline of an adapter.
+// A timer that needs the app becomes a Due, which worker/state/scheduler.hpp sends like any other request.
+#pragma once
+
+#include <any>
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "daemon/base/deadline_queue.hpp"
+#include "daemon/keys/row.hpp"
+
+namespace ringside::keys {
+
+struct Key;
+
+// A class of timers. Each has its own SendWindow, so a backlog of alarms does not delay the other timers.
+enum class Lane : std::uint8_t {
+  stored,  // the alarm in a key's row; it is in the store, so it outlives this node
+  memory,  // all other timers
+};
+inline constexpr std::array lanes{Lane::stored, Lane::memory};
+
+template <class T>
+struct PerLane : std::array<T, lanes.size()> {
+  [[nodiscard]] T& of(Lane lane) { return (*this)[static_cast<std::size_t>(lane)]; }
+  [[nodiscard]] const T& of(Lane lane) const { return (*this)[static_cast<std::size_t>(lane)]; }
+};
+
+using TimerQueue = PerLane<DeadlineQueue>;
+
+// A request that this node has to send to its app.
+struct Due {
+  std::string key;
+  WallTime alarm{};  // Lane::stored: the row's alarm
+  std::any what{};   // Lane::memory: only the adapter that has set the timer reads it
+};
+
+// A timer of one key. Destroying it cancels it. The queue and the key must outlive it.
+class Timer : public DeadlineQueue::Entry {
+ public:
+  Timer(TimerQueue& queue, Lane lane, Key& key) : queue_(queue.of(lane)), key_(key) {}
+  virtual ~Timer() { cancel(); }
+
+  void set(Instant at) { queue_.set(*this, at); }
+  void cancel() { queue_.cancel(*this); }
+  [[nodiscard]] Key& key() const { return key_; }
+
+  // Called when due; may set the timer again or destroy it. Returns the request to send; nullopt: none.
+  [[nodiscard]] virtual std::optional<Due> fire(Now) = 0;
+
+ private:
+  DeadlineQueue& queue_;
+  Key& key_;
+};
+
+// How the request for an alarm has ended.
+enum class AlarmEnd : std::uint8_t {
+  over,    // it was sent, cancelled or set to another time, or the key has another owner
+  failed,  // the app did not accept it
+  again,   // it is due again at once, for example because its key stayed at another member until now
+};
+
+// The alarm of a key that this node serves, from shortly before its time until the app has accepted it. A failed
+// alarm is retried indefinitely, after 1, 2, 4 ... 300 seconds.
+class AlarmTimer final : public Timer {
+ public:
+  AlarmTimer(TimerQueue& queue, Key& key) : Timer(queue, Lane::stored, key) {}
+
+  // Sets the alarm's time. An unchanged time is a no-op. A new time applies after the request in flight ends.
+  void schedule(WallTime due, Now);
+  // Reports the end of the request for the last Due. Returns false if the alarm is over.
+  [[nodiscard]] bool ended(AlarmEnd, Now);
+  [[nodiscard]] bool has_failed() const { return failures_ > 0; }
+
+  std::optional<Due> fire(Now) override;
+
+ private:
+  WallTime due_{};
+  int failures_ = 0;
+  bool in_flight_ = false;
+  std::optional<WallTime> next_;  // a new time that was set while the request is in flight
+};
+
+// Limits the requests in flight of one lane. A request without a response after limits::alarm_slow_time is slow:
+// it frees its slot, so that hanging handlers do not block the timers of other keys.
+class SendWindow {
+ public:
+  using Slot = std::pair<Instant, std::uint64_t>;
+
+  SendWindow(std::size_t slots, std::size_t slow_max) : slots_(slots), slow_max_(slow_max) {}
+
+  // Returns when the next request may begin. `never`: not until end() has been called.
+  [[nodiscard]] Instant opens_at() const;
+  [[nodiscard]] Slot begin(Instant now);  // requires opens_at() <= now
+  void end(Slot);
+
+  [[nodiscard]] std::size_t in_flight() const { return in_flight_; }
+  [[nodiscard]] std::size_t slow() const { return in_flight_ - recent_.size(); }
+
+ private:
+  std::size_t slots_, slow_max_, in_flight_ = 0;
+  std::uint64_t last_ = 0;
+  std::set<Slot> recent_;  // the requests that are in flight and not slow yet
+};
+
+// Decides which page of alarms is read from the store next; one query is in flight at a time.
+//
+// A sweep reads all alarms from the oldest to limits::alarm_ahead. It pauses while many alarms wait for their
+// first attempt, and then continues where it stopped. While a sweep lasts, the current alarms are read beside
+// it. So neither failing alarms nor a backlog can hide later ones.
+class AlarmPolls {
+ public:
+  struct Page {  // arguments of store::Store::alarms(), for limits::alarm_page alarms
+    Alarm after;
+    WallTime until;
+  };
+
+  void tick(WallTime now);  // call once per limits::alarm_poll
+  // Returns the page to read; nullopt: none now. `untried`: Table::Counts::untried_alarms of all shards.
+  [[nodiscard]] std::optional<Page> next(std::size_t untried);
+  void read(std::span<const Alarm> found);  // reports the result of next()'s page; empty after a failure
+
+ private:
+  enum class Reading : std::uint8_t { nothing, sweep, current };
+
+  std::optional<Page> sweep_, current_;  // the next page of each scan; nullopt: that scan is complete
+  Reading reading_ = Reading::nothing;
+};
+
+}  // namespace ringside::keys

@@ -1,0 +1,106 @@
+// Batches the writes of one iteration of a worker's event loop. Each connection with output schedules a
+// flush, and is written once after the ready handlers have run. A link thus sends an iteration's requests in
+// one write, which makes forwarding fast. Links go first, because another process waits for them.
+//
+// Finished objects are deleted at the end of the iteration, so that callers further up the stack stay valid.
+#pragma once
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "daemon/net/poller.hpp"
+#include "daemon/net/stream.hpp"
+
+namespace ringside::net {
+
+class Deletable {
+ public:
+  virtual ~Deletable() = default;
+};
+
+class Flushable {
+ public:
+  virtual void flush() = 0;
+  // Returns the stream whose output may be sent just before flush(), in one batch with other streams.
+  [[nodiscard]] virtual Stream* stream_to_flush() { return nullptr; }
+
+ protected:
+  virtual ~Flushable() = default;
+
+ private:
+  friend class WriteBatch;
+  bool scheduled_ = false;
+};
+
+class WriteBatch {
+ public:
+  explicit WriteBatch(boost::asio::io_context& io) : io_(io), poller_(Poller::of(io)) {
+    poller_.after_each_round([this] { run(); });
+  }
+  ~WriteBatch() { poller_.after_each_round(nullptr); }
+  WriteBatch(const WriteBatch&) = delete;
+  WriteBatch& operator=(const WriteBatch&) = delete;
+
+  void flush_link(Flushable& link) { schedule(links_, link); }
+  void flush(Flushable& session) { schedule(sessions_, session); }
+
+  // Takes ownership of a finished object and cancels its pending flush. It must not be scheduled again.
+  void delete_later(std::unique_ptr<Deletable> object, Flushable* flushable) {
+    if (flushable != nullptr && std::exchange(flushable->scheduled_, true)) {  // it is never scheduled again
+      for (auto* list : {&links_, &sessions_})
+        for (auto& entry : *list)
+          if (entry == flushable) entry = nullptr;
+    }
+    finished_.push_back(std::move(object));
+    end_soon();
+  }
+
+ private:
+  void schedule(std::vector<Flushable*>& list, Flushable& item) {
+    if (std::exchange(item.scheduled_, true)) return;
+    list.push_back(&item);
+    end_soon();
+  }
+
+  // Does not post during a poller round, because the loop would then poll the kernel again before it writes.
+  void end_soon() {
+    if (poller_.in_round() || std::exchange(posted_, true)) return;
+    boost::asio::post(io_, [this] {
+      posted_ = false;
+      run();
+    });
+  }
+
+  void run() {
+    for (auto* list : {&links_, &sessions_}) {
+      send_together(*list);
+      for (std::size_t i = 0; i < list->size(); ++i) {  // flushing may schedule more
+        Flushable* item = (*list)[i];
+        if (item == nullptr) continue;
+        item->scheduled_ = false;
+        (*list)[i] = nullptr;
+        item->flush();
+      }
+      list->clear();
+    }
+    finished_.clear();
+  }
+
+  void send_together(const std::vector<Flushable*>& list) {
+    for (Flushable* item : list)
+      if (Stream* stream = item != nullptr ? item->stream_to_flush() : nullptr) sends_.add(*stream);
+    sends_.send();
+  }
+
+  boost::asio::io_context& io_;
+  Poller& poller_;
+  std::vector<Flushable*> links_, sessions_;
+  std::vector<std::unique_ptr<Deletable>> finished_;
+  SendBatch sends_;
+  bool posted_ = false;
+};
+
+}  // namespace ringside::net

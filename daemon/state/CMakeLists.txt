@@ -1,1 +1,0 @@
-ringside_library(ringside_state LINK ringside_base)

@@ -1,0 +1,134 @@
+// Links a request to the side that responds to its current attempt. The link has two ends, Attempt and
+// Upstream. Ending it at one end, or destroying one end, clears both. So neither end can reach the other
+// afterwards, and neither keeps a pointer that could dangle.
+#pragma once
+
+#include <cassert>
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "proto/http/message.hpp"
+
+namespace ringside::worker {
+
+class HttpExchange;
+class Attempt;
+
+// The side that serves one attempt: a connection or stream to an app or member, or a call served locally.
+class Upstream {
+ public:
+  Upstream(const Upstream&) = delete;
+  Upstream& operator=(const Upstream&) = delete;
+
+  // The request being served; null before attach() and after the attempt has ended.
+  [[nodiscard]] HttpExchange* exchange() const;
+
+ protected:
+  Upstream() = default;
+  virtual ~Upstream() { release(); }
+
+  void attach(Attempt&);  // both ends must be unlinked
+  // Ends the attempt, and returns the request for the last call: the end of the response, or a failure.
+  [[nodiscard]] HttpExchange& detach();
+  void release();  // ends the attempt, if any, without notifying the request
+
+ private:
+  friend class Attempt;
+  virtual void send_body(std::string_view) = 0;
+  virtual void send_end(const http::Trailers&) = 0;
+  [[nodiscard]] virtual std::size_t body_backlog() const = 0;
+  [[nodiscard]] virtual bool sent() const = 0;  // some of the request may have left this process
+  virtual void more_reply() = 0;                // the client can take more of the response (reply_room())
+  virtual void cancel() = 0;      // the request has ended the attempt; exchange() is null already
+  virtual void client_ended() {}  // the client has half-closed; a stream to a peer passes that on
+  // Tells the app that the rest of the body will not come, and keeps waiting for its response. Returns false
+  // if the protocol cannot signal that without ending the attempt.
+  [[nodiscard]] virtual bool break_off_body() { return false; }
+  virtual void is_queued() {}  // the member reported that the request waits for its key
+
+  Attempt* attempt_ = nullptr;
+};
+
+// The request's end of the link. Every function may be called at any time; without an Upstream it is a no-op.
+class Attempt {
+ public:
+  explicit Attempt(HttpExchange& exchange) : exchange_(exchange) {}
+  ~Attempt() { cancel(); }
+  Attempt(const Attempt&) = delete;
+  Attempt& operator=(const Attempt&) = delete;
+
+  [[nodiscard]] bool active() const { return upstream_ != nullptr; }
+  [[nodiscard]] bool sent() const { return active() && upstream_->sent(); }
+  [[nodiscard]] std::size_t body_backlog() const { return active() ? upstream_->body_backlog() : 0; }
+
+  void send_body(std::string_view data) {
+    if (active()) upstream_->send_body(data);
+  }
+  void send_end(const http::Trailers& trailers) {
+    if (active()) upstream_->send_end(trailers);
+  }
+  void more_reply() {
+    if (active()) upstream_->more_reply();
+  }
+  void client_ended() {
+    if (active()) upstream_->client_ended();
+  }
+  [[nodiscard]] bool break_off_body() { return active() && upstream_->break_off_body(); }
+  void is_queued() {
+    if (active()) upstream_->is_queued();
+  }
+  void cancel() {
+    if (!active()) return;
+    Upstream& upstream = *upstream_;
+    upstream.release();
+    upstream.cancel();
+  }
+
+  // The Dispatcher sets these two for each attempt at another member.
+  std::string address;     // the member that the attempt is sent to
+  bool is_detour = false;  // that member passes it on to the owner, which this node cannot reach
+
+ private:
+  friend class Upstream;
+  HttpExchange& exchange_;
+  Upstream* upstream_ = nullptr;
+};
+
+// Gives attempts to their Upstream (worker/upstream/connections.hpp), or reports to the exchange why it cannot.
+class Dispatcher {
+ public:
+  // `is_resent`: the attempt has been given to another connection before.
+  virtual void to_app(HttpExchange&, bool is_resent) = 0;
+  virtual void to_member(HttpExchange&, std::string_view owner_address) = 0;
+  virtual void after_delay(HttpExchange&, bool lost) = 0;  // an injected delay is over (forward::Deliver)
+  virtual void answered(HttpExchange&) = 0;                // the attempt's response is passed on
+  [[nodiscard]] virtual bool is_oldest_at_app(const HttpExchange&) const = 0;
+
+ protected:
+  ~Dispatcher() = default;
+};
+
+inline HttpExchange* Upstream::exchange() const {
+  return attempt_ == nullptr ? nullptr : &attempt_->exchange_;
+}
+
+inline void Upstream::attach(Attempt& attempt) {
+  assert(attempt_ == nullptr && !attempt.active());
+  attempt_ = &attempt;
+  attempt.upstream_ = this;
+}
+
+inline HttpExchange& Upstream::detach() {
+  assert(attempt_ != nullptr);
+  HttpExchange& served = attempt_->exchange_;
+  release();
+  return served;
+}
+
+inline void Upstream::release() {
+  if (attempt_ != nullptr) std::exchange(attempt_, nullptr)->upstream_ = nullptr;
+}
+
+}  // namespace ringside::worker

@@ -1,0 +1,229 @@
+// State shared by the components of one worker. Only that worker's thread may access it.
+#pragma once
+
+#include <array>
+#include <boost/asio/io_context.hpp>
+#include <list>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "daemon/api/api.hpp"
+#include "daemon/api/view.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/base/rng.hpp"
+#include "daemon/config/config.hpp"
+#include "daemon/forward/past_rings.hpp"
+#include "daemon/forward/retry_budget.hpp"
+#include "daemon/net/timers.hpp"
+#include "daemon/net/write_batch.hpp"
+#include "daemon/obs/catalog.hpp"
+#include "daemon/obs/log_pace.hpp"
+#include "daemon/ring/hash.hpp"
+#include "daemon/routes/table.hpp"
+#include "daemon/security/tls.hpp"
+#include "daemon/security/tokens.hpp"
+#include "daemon/worker/exchange/control.hpp"
+#include "daemon/worker/exchange/ring_waiters.hpp"
+#include "daemon/worker/request/access_record.hpp"
+#include "daemon/worker/request/client.hpp"
+#include "daemon/worker/request/date.hpp"
+#include "daemon/worker/request/route.hpp"
+#include "proto/http/message.hpp"
+#include "proto/http1/parser.hpp"
+#include "proto/http2/session.hpp"
+
+namespace ringside::keys {
+class KeyService;
+class Leases;
+class StoreThreads;
+}  // namespace ringside::keys
+
+namespace ringside::worker {
+
+// The limits of base/limits.hpp, in the form that the HTTP/1 parser takes.
+inline constexpr http1::Limits http_limits{.request_line = limits::request_line_bytes,
+                                           .field_line = limits::field_line_bytes,
+                                           .head = limits::head_bytes,
+                                           .fields = limits::fields,
+                                           .method = limits::method_bytes,
+                                           .chunk_line = limits::chunk_line_bytes,
+                                           .trailer_fields = limits::trailer_fields,
+                                           .trailer = limits::trailer_bytes};
+
+// Settings of a link between members. Both ends use the same values.
+inline constexpr http2::Settings link_settings{.stream_window = limits::stream_window_bytes,
+                                               .frame_bytes = limits::link_frame_bytes,
+                                               .trailer_bytes_max = limits::h2_trailer_bytes,
+                                               .upgrades = true};
+
+// Settings of a client connection. The head limits are those of HTTP/1, plus four pseudo-fields.
+inline constexpr http2::Settings client_settings{.streams_max = limits::client_streams,
+                                                 .stream_window = limits::stream_window_bytes,
+                                                 .head_bytes_max = limits::head_bytes + 32 * limits::fields,
+                                                 .fields_max = limits::fields + 4,
+                                                 .trailer_bytes_max = limits::h2_trailer_bytes,
+                                                 .resets_burst = limits::client_resets_burst,
+                                                 .resets_per_second = limits::client_resets_per_second};
+
+// Settings of a connection to an HTTP/2 app. Until the app announces its stream limit, this node opens at
+// most the minimum that RFC 9113 5.1.2 recommends.
+inline constexpr http2::Settings app_settings{.streams_max = 100,
+                                              .stream_window = limits::stream_window_bytes,
+                                              .trailer_bytes_max = limits::h2_trailer_bytes,
+                                              .trailers_of = http::TrailersOf::app};
+
+class Adapter;
+class AppQueue;
+class DetachedRequests;
+class Dispatcher;
+class HttpExchange;
+class OpenEndedStage;
+class Pipeline;
+class Relay;
+class RestartQueue;
+class UpstreamHeads;
+class Watches;
+class Breakers;
+struct Load;
+
+// Selects the in-flight requests that this node aborts.
+enum class Cut : std::uint8_t {
+  hanging,  // reads at this node's unresponsive app; they move to the next owner
+  at_app,   // requests that are at this node's app or wait for it
+  all,
+};
+
+// The components that a worker's requests use. Worker owns them or shares them with the other workers.
+struct Parts {
+  Control* control = nullptr;             // the control thread
+  Dispatcher* dispatcher = nullptr;       // connections to this node's app and to other members
+  AppQueue* app_queue = nullptr;          // limits the requests at this node's app
+  Breakers* breakers = nullptr;           // members whose connections fail repeatedly
+  Relay* relay = nullptr;                 // TChannel: connections and calls
+  RestartQueue* restart_queue = nullptr;  // holds requests while the app restarts
+  Watches* watches = nullptr;             // API requests that wait for a change
+  DetachedRequests* detached = nullptr;   // requests without a client
+  UpstreamHeads* upstream_heads = nullptr;
+  Load* load = nullptr;  // request counts by owner and by key
+  keys::KeyService* key_service = nullptr;
+  keys::Leases* leases = nullptr;
+  keys::StoreThreads* store = nullptr;  // null without state.store
+  Adapter* adapter = nullptr;           // null without state.store, or in a build without an adapter
+  std::unique_ptr<Pipeline> (*make_pipeline)(HttpExchange&) = nullptr;
+};
+
+// Keys, certificates and tokens, for connections that are dialled or accepted from now on.
+struct Credentials {
+  security::PeerSecurity security;  // for connections between members
+  security::TlsPtr client_tls;      // for TLS clients; null: no listener uses TLS
+  security::AppTokenPtr app_token;  // for the app; null: none
+};
+
+// Rate limits for log lines that untrusted parties can trigger.
+struct StrangersLog {
+  obs::LogPace bad_proxy_headers, bad_handshakes, turned_away, large_heads;
+  std::array<obs::LogPace, 256> response_fields;  // indexed by a hash of the field's name and the cause
+};
+
+// Memory that is reused for each request.
+struct Scratch {
+  DateField date;                    // Date field of responses to clients
+  Times deadlines;                   // formats the deadlines that are sent to apps
+  http::ResponseHead scratch_reply;  // a head that is being written
+  Route route;                       // routing result of the current request
+};
+
+// Ring state that this worker keeps in addition to its view, and the requests that depend on ring changes.
+struct Waiting {
+  explicit Waiting(obs::WorkerMetrics& metrics) : ring_waiters(waiting_limit, metrics) {}
+
+  WaitingLimit waiting_limit;  // limits the requests that wait for an owner or for the app
+  RingWaiters ring_waiters;
+  Instant owner_until = Clock::now() + limits::owner_expected;  // end of the wait for a first owner
+  // Tunnels, event streams and long polls, which end when their key moves. Each stores its own index.
+  std::vector<OpenEndedStage*> open_ended;
+  forward::PastRings past_rings;  // recent rings, to tell whether this node owned a key
+};
+
+struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
+  Context(boost::asio::io_context& io_context, const config::Config& configuration, const obs::Metrics& all,
+          obs::WorkerMetrics& own, std::uint64_t seed)
+      : Waiting(own),
+        io(io_context),
+        config(configuration),
+        all_metrics(all),
+        metrics(own),
+        timers(io_context),
+        batch(io_context),
+        access_log(configuration, batch),
+        rng(seed),
+        routes{*routes::Table::compile(configuration.routes)},
+        retry_budget(configuration.forward.retry.budget.value) {}
+
+  // Returns the name of the member at `address`; empty if there is no such member or it has no name.
+  [[nodiscard]] std::string name_of(std::string_view address) const {
+    const api::MemberView* member = api::member_at(*view, address);
+    return member == nullptr || member->name == address ? std::string() : member->name;
+  }
+
+  void take_routes() { routes.push_back(*routes::Table::compile(*view->routes)); }
+
+  // Call after a view change. In-flight requests keep the address with which they began.
+  void take_self_address() {
+    if (view->address == self_address) return;
+    self_address = *own_addresses.insert(view->address).first;
+  }
+
+  // Identifies this member's cluster on a connection that the member named `server` accepts.
+  [[nodiscard]] http2::ClusterMark cluster_mark(const std::string& server) const {
+    const auto hash = [](const std::string& text) { return text.empty() ? 0 : ring::fingerprint32(text); };
+    return {hash(view->cluster), hash(view->cluster_app), hash(server)};
+  }
+  [[nodiscard]] http2::Settings peer_settings(const std::string& server) const {
+    http2::Settings settings = link_settings;
+    // One link carries all requests of a remote worker to this member.
+    settings.streams_max = static_cast<std::uint32_t>(config.forward.streams + config.forward.in_flight);
+    settings.mark = cluster_mark(server);
+    return settings;
+  }
+  [[nodiscard]] bool is_of_other_cluster(const http2::ClusterMark& peer, const std::string& server) const {
+    const auto differ = [](std::uint32_t a, std::uint32_t b) { return a != 0 && b != 0 && a != b; };
+    const auto ours = cluster_mark(server);
+    return differ(ours.cluster, peer.cluster) || differ(ours.app, peer.app) ||
+           differ(ours.member, peer.member);
+  }
+
+  // Returns the fault to inject into traffic to that member; null: none.
+  [[nodiscard]] const Fault* fault_towards(std::string_view address) const {
+    return view->faults ? view->faults->of(address) : nullptr;
+  }
+
+  // Maximum number of bytes of a request body that are buffered for a retry.
+  [[nodiscard]] std::size_t replay_bytes() const {
+    return static_cast<std::size_t>(config.forward.retry.buffer);
+  }
+
+  boost::asio::io_context& io;
+  const config::Config& config;
+  const obs::Metrics& all_metrics;
+  obs::WorkerMetrics& metrics;
+  net::Timers timers;
+  net::WriteBatch batch;
+  AccessLog access_log;
+  Rng rng;                     // generates request ids
+  ClientLimits client_limits;  // set before the first connection
+  // Route tables of listen.ingress, validated when the configuration was loaded. The last one is current. An
+  // in-flight request keeps a pointer into the table with which it began.
+  std::list<routes::Table> routes;
+  forward::RetryBudget retry_budget;
+  api::ViewPtr view;                    // latest membership and ring; replaced only between handlers
+  std::string_view self_address;        // this node's address in the ring, as of `view`
+  std::set<std::string> own_addresses;  // all addresses that this node has had
+  bool draining = false;
+};
+
+}  // namespace ringside::worker

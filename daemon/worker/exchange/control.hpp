@@ -1,0 +1,33 @@
+// A worker's interface to the control thread. All functions run on the worker's thread and do not block.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "daemon/api/api.hpp"
+#include "daemon/api/stats.hpp"
+#include "daemon/net/incoming_call.hpp"
+#include "daemon/net/proxy.hpp"
+#include "daemon/net/stream.hpp"
+
+namespace ringside::worker {
+
+class Control {
+ public:
+  // Runs an admin command of the API. The reply comes on the control thread.
+  virtual void run(api::Command, api::Reply) = 0;
+  virtual void proxy(net::ProxyCall) = 0;       // sends a request to a ringpop-node member
+  virtual void receive(net::IncomingCall) = 0;  // handles a TChannel call to this node itself
+  // Hands over a peer's gossip connection that arrived over TLS. Takes ownership of its descriptor.
+  virtual void adopt_gossip(net::Stream::Released, std::string remote) = 0;
+  virtual void app_refused() = 0;                          // nothing listens at the app's address
+  virtual void peer_lost(const std::string& address) = 0;  // a connection to that member broke or was refused
+  // Sums the load of all workers (Worker::add_stats). `answer` may run on any worker's thread.
+  virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)> answer) = 0;
+
+ protected:
+  ~Control() = default;
+};
+
+}  // namespace ringside::worker

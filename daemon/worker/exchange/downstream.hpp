@@ -1,0 +1,48 @@
+// The side that has sent a request: a client's connection, a peer's stream, or this node itself.
+#pragma once
+
+#include <algorithm>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/net/pipe.hpp"
+#include "proto/http/message.hpp"
+
+namespace ringside::worker {
+
+// Returns the free bytes of a hop's buffer that holds `backlog` bytes. A nearly full buffer counts as full,
+// because each small piece would cost a frame or a chunk.
+inline std::size_t room_beside(std::size_t backlog) {
+  constexpr std::size_t least = 16 * 1024;
+  const std::size_t room = limits::stream_window_bytes - std::min(limits::stream_window_bytes, backlog);
+  return room < least ? 0 : room;
+}
+
+inline std::string content_of(net::Pipe& pipe) {
+  std::string bytes;
+  pipe.read(pipe.size(), bytes);
+  return bytes;
+}
+
+// HttpExchange calls these functions, and none of them may destroy it. By default the output is dropped.
+class Downstream {
+ public:
+  virtual void send_continue() {}  // the request was accepted: the rest of its body may come
+  virtual void send_interim(const http::ResponseHead&) {}  // an app's response with status 102 to 199
+  virtual void send_reply(const http::ResponseHead&, bool /*end*/) {}
+  virtual void send_reply_body(std::string_view) {}
+  virtual void send_reply_body_of(net::Pipe& pipe) { send_reply_body(content_of(pipe)); }
+  virtual void send_reply_end(const http::Trailers&) {}
+  virtual void abort_reply() {}  // the client must not take the unfinished response for complete
+  // Returns the bytes of the response that the client has not read yet.
+  [[nodiscard]] virtual std::size_t reply_backlog() const { return 0; }
+  // Returns how many more bytes of the response can be sent now.
+  [[nodiscard]] virtual std::size_t reply_room() const { return room_beside(reply_backlog()); }
+  virtual void more_body() {}  // HttpExchange::body_room() has grown
+  // Returns false if the client is not reading and too many of this node's own responses are queued for it.
+  [[nodiscard]] virtual bool reads_answers() const { return true; }
+
+ protected:
+  ~Downstream() = default;
+};
+
+}  // namespace ringside::worker

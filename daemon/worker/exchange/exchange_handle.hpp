@@ -1,0 +1,55 @@
+// The owners of an HttpExchange.
+//
+// A request that the app is running in its key's turn does not end when its client leaves or times out.
+// Otherwise the key's next request would run concurrently with it, and its change would be lost. The handle
+// passes such an exchange to DetachedRequests and replaces it with an idle one.
+#pragma once
+
+#include <unordered_map>
+
+#include "daemon/worker/exchange/http_exchange.hpp"
+
+namespace ringside::worker {
+
+// Owns the HttpExchange of a Downstream, which is reused for consecutive requests.
+class ExchangeHandle {
+ public:
+  ExchangeHandle(Context&, Downstream&);
+  ExchangeHandle(const ExchangeHandle&) = delete;
+  ExchangeHandle& operator=(const ExchangeHandle&) = delete;
+
+  HttpExchange* operator->() const { return exchange_.get(); }  // never null
+  void leave();  // the Downstream wants no response, and gets no more calls for this request
+  // For a body that is in memory: sends as much of `rest` as the exchange accepts, then the end of the body.
+  // Call it again from Downstream::more_body().
+  void send_body(std::string_view& rest);
+
+  [[nodiscard]] Downstream& downstream() const { return downstream_; }
+
+ private:
+  Context& context_;
+  Downstream& downstream_;
+  std::unique_ptr<HttpExchange> exchange_;
+};
+
+// Requests that continue without their client. The app's response is committed, but has no recipient, so its
+// body is not read. These requests still count towards forward.in_flight.
+class DetachedRequests final : public Downstream {
+ public:
+  // `on_idle` is called when the last request has ended.
+  DetachedRequests(Context& context, std::function<void()> on_idle)
+      : context_(context), on_idle_(std::move(on_idle)) {}
+  ~DetachedRequests() { std::exchange(all_, {}).clear(); }  // their destructors call ended()
+
+  void take(std::unique_ptr<HttpExchange> exchange) { all_.emplace(exchange.get(), std::move(exchange)); }
+  void ended(HttpExchange&);  // destroys it at the end of the event loop's iteration
+  void cut(Cut);
+  [[nodiscard]] bool idle() const { return all_.empty(); }
+
+ private:
+  Context& context_;
+  std::function<void()> on_idle_;
+  std::unordered_map<HttpExchange*, std::unique_ptr<HttpExchange>> all_;
+};
+
+}  // namespace ringside::worker

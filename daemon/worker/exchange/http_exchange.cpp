@@ -1,0 +1,376 @@
+#include "daemon/worker/exchange/http_exchange.hpp"
+
+#include "daemon/worker/exchange/exchange_handle.hpp"
+#include "daemon/worker/exchange/own_response.hpp"
+
+namespace ringside::worker {
+
+Stage::Stage(HttpExchange& exchange)
+    : exchange_(exchange),
+      context_(exchange.context()),
+      request_(exchange.request()),
+      forwarding_(exchange.forwarding()) {}
+
+Next Stage::answer(api::Problem problem) {
+  exchange_.answer(std::move(problem));
+  return Next::stop;
+}
+
+Next Stage::act(const forward::Action& action) {
+  exchange_.act(action);
+  return Next::stop;
+}
+
+HttpExchange::HttpExchange(Context& context, ExchangeHandle& handle)
+    : context_(context),
+      handle_(&handle),
+      downstream_(&handle.downstream()),
+      forwarding_(context.self_address, &context.retry_budget, &context.rng, &context.past_rings),
+      timer_(context.timers, [this] { on_timer(); }) {}
+
+HttpExchange::~HttpExchange() {
+  if (active()) finish();
+}
+
+// --- the request
+
+void HttpExchange::start_from_client(const http::RequestHead& head, const Route& route, const Client& client,
+                                     bool end) {
+  request_.from_client(context_, head, route, client);
+  start(end);
+}
+
+void HttpExchange::start_from_peer(const http::RequestHead& head, bool end) {
+  context_.metrics.requests_received.add();
+  request_.from_peer(*context_.view, head);
+  start(end || !request_.http().upgrade.empty());
+}
+
+void HttpExchange::start_from_ringpop(const http::RequestHead& head, std::string key, std::string from,
+                                      Instant deadline, bool end) {
+  context_.metrics.requests_received.add();
+  request_.from_ringpop(context_, head, std::move(key), std::move(from), deadline);
+  start(end);
+}
+
+void HttpExchange::start_from_node(const OwnRequest& request) {
+  request_.from_node(context_, request);
+  start(request.body.empty());
+}
+
+void HttpExchange::start(bool end) {
+  started_ = Clock::now();
+  body_.begin(end, context_.replay_bytes());
+  upstream_head_ = context_.upstream_heads->take();
+  upstream_head_->begin(context_, request_);
+  last_failure_.clear();
+  request_.prepare(forwarding_, context_, started_, request_.http().expect_continue && !end);
+  context_.retry_budget.count_request(started_);
+  if (!stages_) stages_ = context_.make_pipeline(*this);
+  stages_->choose(request_);
+  if (stages_->in_order(&Stage::on_start) == Next::stop) return;
+  forward::Facts known{.now = started_};
+  stages_->in_order(&Stage::on_facts, known);
+  act(forwarding_.start(known));
+}
+
+void HttpExchange::renew_routing() {
+  forwarding_.ended();
+  upstream_head_->begin(context_, request_);
+  request_.prepare(forwarding_, context_, started_, forwarding_.awaits_continue());
+}
+
+std::size_t HttpExchange::body_room() const {
+  if (!active() || body_.ended()) return 0;
+  if (!forwarding_.accepted()) return body_.room();
+  return attempt_.active() || forwarding_.is<forward::Tunnel>() ? room_beside(attempt_.body_backlog()) : 0;
+}
+
+void HttpExchange::body(std::string_view data) {
+  if (!active() || data.empty()) return;
+  if (!forwarding_.is<forward::Tunnel>() && forwarding_.body_arrived(Clock::now()))
+    downstream_->send_continue();
+  body_.add(data);
+  if (stages_->in_order(&Stage::on_body, data) == Next::stop) return;
+  if (forwarding_.is<forward::Attempting>()) set_timer();
+  attempt_.send_body(data);
+}
+
+void HttpExchange::body_end(const http::Trailers& trailers) {
+  if (body_.ended()) return;
+  body_.end(trailers);
+  if (active() && stages_->in_order(&Stage::on_body_end) == Next::go) attempt_.send_end(trailers);
+}
+
+void HttpExchange::body_drained() {
+  if (!body_.ended()) downstream_->more_body();
+}
+
+// --- events and actions
+
+forward::Facts HttpExchange::facts() const {
+  forward::Facts facts{.now = Clock::now(), .replayable = body_.replayable()};
+  stages_->in_order(&Stage::on_facts, facts);
+  return facts;
+}
+
+void HttpExchange::act(const forward::Action& action) {
+  set_timer();
+  if (stages_->in_reverse(&Stage::on_action, action) == Next::stop) return;
+  std::visit([this](const auto& what) { carry_out(what); }, action);
+}
+
+void HttpExchange::set_timer() {
+  if (forwarding_.wake_at() == never) return timer_.cancel();
+  timer_.at(forwarding_.wake_at());
+}
+
+void HttpExchange::on_timer() {
+  const auto known = facts();
+  if (stages_->in_order(&Stage::on_timeout, known) == Next::stop) return;
+  act(forwarding_.timeout(known, {.client_is_slow = has_client() && body_room() > 0,
+                                  .sent = !attempt_.active() || attempt_.sent(),
+                                  .backlog = downstream_->reply_backlog()}));
+}
+
+void HttpExchange::carry_out(const forward::SendToApp& attempt) {
+  if (attempt.number > 1) context_.metrics.retries.add();
+  carry_out(forward::Proceed{forward::Proceed::From::limits});
+}
+
+void HttpExchange::carry_out(const forward::Proceed& proceed) {
+  using From = forward::Proceed::From;
+  if (proceed.from == From::limits && stages_->in_order(&Stage::on_app) == Next::stop) return;
+  context_.dispatcher->to_app(*this, proceed.from == From::connection);
+}
+
+void HttpExchange::send_continue() {
+  forwarding_.allow_body();
+  downstream_->send_continue();
+}
+
+void HttpExchange::carry_out(const forward::AllowBody&) {
+  send_continue();
+  downstream_->more_body();
+}
+
+void HttpExchange::carry_out(const forward::Abort&) {
+  finish();
+  downstream_->abort_reply();
+}
+
+// --- attempts
+
+void HttpExchange::compose(UpstreamHead::Towards towards) {
+  upstream_head_->compose(towards, context_, request_, forwarding_, body_.ended(), attempt_.is_detour);
+  if (towards != UpstreamHead::Towards::app) return;
+  stages_->in_order(&Stage::on_send, *upstream_head_);
+  upstream_head_->fit();
+}
+
+void HttpExchange::send_buffered_body() {
+  if (body_.empty()) return;
+  if (!body_.kept().empty()) attempt_.send_body(body_.kept());
+  if (body_.ended()) attempt_.send_end(body_.trailers());
+}
+
+void HttpExchange::accepted() {
+  if (!forwarding_.accepted()) act(forwarding_.accepted(Clock::now(), body_.ended()));
+}
+
+void HttpExchange::failed(forward::Outcome outcome, std::string_view why) {
+  last_failure_ = why;
+  attempt_.cancel();
+  act(forwarding_.failed(facts(), outcome));
+}
+
+void HttpExchange::app_unreachable(const std::string& why, bool nobody_listens) {
+  last_failure_ = why;
+  [[maybe_unused]] const Next next = stages_->in_order(&Stage::on_unreachable, why, nobody_listens);
+  assert(next == Next::stop);
+}
+
+void HttpExchange::refused_by_app(std::string_view why) {
+  last_failure_ = why;
+  act(forwarding_.app_refused(facts()));
+}
+
+void HttpExchange::kept_connection_lost(std::string_view why) {
+  if (!may_run_twice()) return failed(forward::Outcome::maybe_executed, why);
+  assert(body_.replayable());
+  last_failure_ = why;
+  act(forwarding_.stale_connection());
+}
+
+bool HttpExchange::may_use_kept_connection() const {
+  return upstream_head_->wants_kept_connection || may_run_twice();
+}
+
+// Whether the request may reach the app twice: it is repeatable, has retries left, and its body can be
+// resent.
+bool HttpExchange::may_run_twice() const {
+  const bool repeatable = request_.metadata.repeatable || upstream_head_->is_harmless;
+  if (!repeatable || forwarding_.routing().repeats_left() <= 0) return false;
+  const auto& framing = request_.http().framing;
+  return framing.kind == http::BodyKind::none || (body_.ended() && body_.replayable()) ||
+         (framing.kind == http::BodyKind::length && framing.length <= context_.replay_bytes());
+}
+
+// --- the response
+
+// RFC 9110 15.2: interim responses are passed on, a 100 only to a client that waits for it.
+void HttpExchange::interim(http::ResponseHead& head) {
+  if (stages_->in_reverse(&Stage::on_interim, head) == Next::stop) return;
+  if (head.status == 100 && forwarding_.awaits_continue()) return carry_out(forward::AllowBody{});
+  if (head.status != 100 && reply_room() > 0) downstream_->send_interim(head);
+}
+
+void HttpExchange::reply(http::ResponseHead& head, bool end) {
+  Response response{head, end};
+  if (stages_->in_reverse(&Stage::on_response, response) == Next::go) pass_on(response);
+}
+
+void HttpExchange::resume(const Stage& stage, Response& response) {
+  if (stages_->resume(stage, response) == Next::go) pass_on(response);
+}
+
+void HttpExchange::pass_on(const Response& response) {
+  const Instant now = Clock::now();
+  context_.metrics.request_seconds.observe(now - started_);
+  context_.dispatcher->answered(*this);
+  if (response.end) {
+    finish();
+    return downstream_->send_reply(response.head, true);
+  }
+  if (response.head.status == 101)
+    forwarding_.upgraded(now);
+  else
+    forwarding_.response_began(now, response.is_endless);
+  set_timer();
+  downstream_->send_reply(response.head, false);
+  if (active() && !body_.ended()) downstream_->more_body();
+}
+
+std::size_t HttpExchange::reply_room() const {
+  const auto held = diverted_to_ != nullptr ? diverted_to_->backlog() : std::nullopt;
+  return held ? room_beside(*held) : downstream_->reply_room();
+}
+
+std::size_t HttpExchange::reply_window() const {
+  const auto held = diverted_to_ != nullptr ? diverted_to_->backlog() : std::nullopt;
+  return room_beside(held ? *held : downstream_->reply_backlog());
+}
+
+void HttpExchange::reply_body(std::string_view data) {
+  if (diverted_to_ != nullptr && diverted_to_->on_response_body(data) == Next::stop) return;
+  if (forwarding_.piece_passed(Clock::now(), data.size())) set_timer();
+  downstream_->send_reply_body(data);
+}
+
+void HttpExchange::reply_body_of(net::Pipe& pipe) {
+  if (diverted_to_ != nullptr) return reply_body(content_of(pipe));
+  if (forwarding_.piece_passed(Clock::now(), pipe.size())) set_timer();
+  downstream_->send_reply_body_of(pipe);
+}
+
+void HttpExchange::reply_end(const http::Trailers& trailers) {
+  if (diverted_to_ != nullptr && diverted_to_->on_response_end(trailers) == Next::stop) return;
+  std::optional<http::Trailers> changed;
+  if (std::ranges::any_of(trailers, http::is_ringside, &http::Field::known))
+    stages_->in_reverse(&Stage::on_trailers, changed.emplace(trailers));
+  finish();
+  downstream_->send_reply_end(changed ? *changed : trailers);
+}
+
+void HttpExchange::reply_broken() {
+  if (diverted_to_ == nullptr || diverted_to_->on_response_broken() == Next::go) carry_out(forward::Abort{});
+}
+
+void HttpExchange::reply_drained() {
+  if (forwarding_.has_response()) attempt_.more_reply();
+}
+
+// --- errors
+
+api::Problem HttpExchange::problem_of(const forward::GiveUp& end) const {
+  api::Problem problem = describe(end, *context_.view, request_, forwarding_.routing(), last_failure_);
+  stages_->in_order(&Stage::on_failure, end.why, problem);
+  return problem;
+}
+
+void HttpExchange::limit_reached(api::Code code, obs::Counter& limit, std::string why) {
+  last_failure_ = why;
+  const auto next = forwarding_.limit_reached(facts());
+  const auto* end = std::get_if<forward::GiveUp>(&next);
+  if (end != nullptr && end->why == forward::Failure::limit) return refuse(code, limit, std::move(why));
+  act(next);
+}
+
+void HttpExchange::refuse(api::Code code, obs::Counter& limit, std::string why) {
+  limit.add();
+  context_.metrics.refusal_seconds.observe(Clock::now() - started_);
+  answer({.code = code, .detail = std::move(why)});
+}
+
+void HttpExchange::answer(api::Problem problem) {
+  finish();
+  if (has_client()) send_problem(*downstream_, std::move(problem), context_, request_, forwarding_.routing());
+}
+
+void HttpExchange::fail_client(forward::Failure why) {
+  Downstream& client = *downstream_;
+  api::Problem problem = problem_of({why, true});
+  handle_->leave();
+  send_problem(client, std::move(problem), context_, request_, forwarding_.routing());
+}
+
+// --- the end
+
+bool HttpExchange::client_ended() {
+  stages_->in_order(&Stage::on_half_close);
+  attempt_.client_ended();
+  if (const forward::Flow* response = forwarding_.flow()) return !response->endless;
+  return !request_.waits_for_events(context_);
+}
+
+bool HttpExchange::outlive_client(Downstream& nobody) {
+  if (!active()) return false;
+  std::optional<Instant> until;
+  stages_->in_order(&Stage::on_client_left, until);
+  if (!until) {
+    finish();
+    return false;
+  }
+  handle_ = nullptr;
+  downstream_ = &nobody;
+  forwarding_.client_left(*until);
+  set_timer();
+  return true;
+}
+
+void HttpExchange::cut(Cut what) {
+  if (!active() || (what == Cut::at_app && !forwarding_.at_app())) return;
+  if (what != Cut::hanging) {
+    context_.metrics.drain_cut.add();
+    return act(forwarding_.cut());
+  }
+  // The oldest request is not aborted: a single-threaded app may still be working on it, and the next owner
+  // would have to start it again.
+  if (!attempt_.active() || context_.dispatcher->is_oldest_at_app(*this)) return;
+  if (const auto outcome = forwarding_.leaves_hung_app(facts(), request_.is_read(), attempt_.sent()))
+    failed(*outcome, "the app does not answer any more");
+}
+
+void HttpExchange::finish() {
+  attempt_.cancel();
+  forwarding_.ended();
+  timer_.cancel();
+  diverted_to_ = nullptr;
+  stages_->in_reverse(&Stage::on_end);
+  body_.free_memory();
+  if (!has_client()) context_.detached->ended(*this);
+  // A response that ends here may still have views into the head. They are valid until the next request.
+  context_.upstream_heads->give_back(std::move(upstream_head_));
+}
+
+}  // namespace ringside::worker

@@ -1,0 +1,133 @@
+// Handles one HTTP request on this node, as the shell around forward::Request. It reports the events of the
+// Downstream (a client's connection or a peer's stream) and of the Upstream (a connection to the app, or a
+// stream to another member), and carries out the actions that it gets back. Features are stages (stage.hpp).
+//
+// Bodies are streamed. The request body is buffered (RequestBody), so that another attempt can resend it.
+// Until an attempt is accepted, the client may only fill that buffer. After that each side may send as much
+// as fits in the other side's buffer, and a body that outgrows RequestBody is no longer retained.
+#pragma once
+
+#include "daemon/worker/exchange/attempt.hpp"
+#include "daemon/worker/exchange/downstream.hpp"
+#include "daemon/worker/exchange/stage.hpp"
+#include "daemon/worker/request/request_body.hpp"
+
+namespace ringside::worker {
+
+class ExchangeHandle;
+
+class HttpExchange final : public net::Deletable {
+ public:
+  HttpExchange(Context&, ExchangeHandle&);
+  ~HttpExchange() override;  // cancels a request in flight
+
+  // --- from the Downstream
+
+  // Starts a request. `route` is not of kind api or refused. `end`: no body follows. The head's views are
+  // needed only during the call.
+  void start_from_client(const http::RequestHead&, const Route& route, const Client&, bool end);
+  void start_from_peer(const http::RequestHead&, bool end);
+  // For a request from the ringpop-node at `from`. Only this node's app serves it. `key` may be empty.
+  void start_from_ringpop(const http::RequestHead&, std::string key, std::string from, Instant deadline,
+                          bool end);
+  void start_from_node(const OwnRequest&);
+  [[nodiscard]] std::size_t body_room() const;  // bytes that body() accepts now
+  void body(std::string_view);                  // at most body_room() bytes
+  void body_end(const http::Trailers&);
+  void reply_drained();  // reply_backlog() has fallen
+  // For ExchangeHandle::leave(). Returns true if the request continues with `nobody` as its Downstream.
+  // Otherwise it has ended.
+  [[nodiscard]] bool outlive_client(Downstream& nobody);
+  // The client has half-closed its connection and may be gone. Returns false if it was waiting for events (a
+  // long poll, an event stream); the response is then no longer needed.
+  [[nodiscard]] bool client_ended();
+  void cut(Cut);  // ends the request if the Cut covers it
+
+  [[nodiscard]] bool active() const { return forwarding_.active(); }
+  [[nodiscard]] bool body_finished() const { return body_.ended(); }
+
+  // --- from the Upstream. It detaches itself before it reports the end of the response or a failure.
+
+  // Builds the head of the current attempt. Its `fields` are complete except for the framing. The Upstream may
+  // change the framing and keep_alive.
+  void compose(UpstreamHead::Towards);
+  [[nodiscard]] http::RequestHead& head() { return upstream_head_->get(); }
+  void send_buffered_body();          // call after Upstream::attach()
+  void accepted();                    // the request is being executed, or passed on and accepted there
+  void interim(http::ResponseHead&);  // an interim response of the app, except 101
+  void reply(http::ResponseHead&, bool end);       // passes on the response head, and modifies it
+  [[nodiscard]] std::size_t reply_room() const;    // response bytes that can be passed on now
+  [[nodiscard]] std::size_t reply_window() const;  // bytes that may be in flight; at least reply_room()
+  void reply_body(std::string_view);
+  void reply_body_of(net::Pipe&);  // the pipe's whole content, at most reply_room() bytes
+  void reply_end(const http::Trailers&);
+  void reply_broken();                                  // the response body was truncated
+  void body_drained();                                  // body_backlog() has fallen
+  void failed(forward::Outcome, std::string_view why);  // no response head arrived
+  // Connecting to the app has failed. `nobody_listens`: the connection was refused; the app is not running.
+  void app_unreachable(const std::string& why, bool nobody_listens);
+  void refused_by_app(std::string_view why);  // the app has certainly not run the request
+  // The app closed a reused connection instead of responding, or had corrupted it before. Called only if
+  // may_use_kept_connection().
+  void kept_connection_lost(std::string_view why);
+  [[nodiscard]] bool may_use_kept_connection() const;
+
+  // --- from stages
+
+  [[nodiscard]] forward::Facts facts() const;  // what most events of forwarding() need to know
+  void act(const forward::Action&);            // carries out an action that forwarding() returned
+  void set_timer();                            // call after an event that returns no action
+  void send_continue();                        // tells the client to send its body
+  void renew_routing();  // restarts the routing after request() has been directed to another member
+  void note_failure(std::string_view why) { last_failure_ = why; }  // quoted in the final error
+  // A limit has stopped the attempt. The request is refused, unless it may wait for another attempt.
+  void limit_reached(api::Code, obs::Counter& limit, std::string why);
+  void refuse(api::Code, obs::Counter& limit, std::string why);  // answer() that also counts `limit`
+  void answer(api::Problem);  // ends the request with an error, to which it adds the key and the routing
+  void fail_client(forward::Failure);  // sends the client an error; the attempt may continue without it
+  void finish();                       // ends the request without a response
+  // Routes the rest of the response through `stage` first. Null ends the diversion.
+  void divert(Stage* stage) { diverted_to_ = stage; }
+  void resume(const Stage&, Response&);  // passes on the head that this stage has held back
+
+  [[nodiscard]] Context& context() const { return context_; }
+  [[nodiscard]] IncomingRequest& request() { return request_; }
+  [[nodiscard]] forward::Request& forwarding() { return forwarding_; }
+  [[nodiscard]] RequestBody& request_body() { return body_; }
+  [[nodiscard]] const UpstreamHead& upstream_head() const { return *upstream_head_; }
+  [[nodiscard]] Attempt& attempt() { return attempt_; }
+  [[nodiscard]] Downstream& downstream() const { return *downstream_; }
+  [[nodiscard]] bool has_client() const { return handle_ != nullptr; }
+  [[nodiscard]] Instant started() const { return started_; }
+
+ private:
+  void start(bool end);
+  void carry_out(const forward::SendToPeer& to) { context_.dispatcher->to_member(*this, to.to.address); }
+  void carry_out(const forward::Deliver& end) { context_.dispatcher->after_delay(*this, end.lost); }
+  void carry_out(const forward::SendToApp&);
+  void carry_out(const forward::Proceed&);
+  void carry_out(const forward::AllowBody&);
+  void carry_out(const forward::Abort&);
+  void carry_out(const forward::GiveUp& end) { answer(problem_of(end)); }
+  void carry_out(const auto&) {}  // the other actions are for stages
+  void on_timer();
+  void pass_on(const Response&);
+  [[nodiscard]] bool may_run_twice() const;
+  [[nodiscard]] api::Problem problem_of(const forward::GiveUp&) const;
+
+  Context& context_;
+  ExchangeHandle* handle_;  // the owner; null: owned by DetachedRequests
+  Downstream* downstream_;
+  Attempt attempt_{*this};  // stays active while the response is passed on
+  IncomingRequest request_;
+  RequestBody body_;
+  forward::Request forwarding_;
+  std::unique_ptr<UpstreamHead> upstream_head_;  // only while active
+  std::string last_failure_;                     // why the last attempt failed
+  Instant started_{};
+  net::Timer timer_;
+  Stage* diverted_to_ = nullptr;
+  std::unique_ptr<Pipeline> stages_;  // null before the first request
+};
+
+}  // namespace ringside::worker

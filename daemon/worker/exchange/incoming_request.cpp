@@ -1,0 +1,308 @@
+#include "daemon/worker/exchange/incoming_request.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/api/view.hpp"
+#include "daemon/base/hex.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/worker/request/fields.hpp"
+
+namespace ringside::worker {
+namespace {
+
+void make_request_id(Rng& rng, std::string& id) {
+  id.clear();
+  append_hex(id, rng.next(), 16);
+}
+
+api::Problem problem_of(api::Code code, std::string detail) {
+  return {.code = code, .detail = std::move(detail)};
+}
+
+}  // namespace
+
+void IncomingRequest::clear() {
+  overrides.clear();
+  key.clear();
+  from_member = here_only = is_own_ = false;
+  node.clear();
+  node_address.clear();
+  other_app.clear();
+  route = nullptr;
+  alarm.reset();
+  timer = 0;
+  path_prefix.clear();
+  session_host.clear();
+  sessions = {};
+  sent_ids.clear();
+  unknown_marks_.clear();
+}
+
+void IncomingRequest::from_client(Context& context, const http::RequestHead& from, const Route& wanted,
+                                  const Client& client) {
+  clear();
+  key = wanted.key;
+  here_only = wanted.kind == Route::Kind::local;
+  other_app = wanted.other_app;
+  head.assign(from);
+  http::RequestHead& request = head.get();
+  const bool replaces = client.forwarded == config::ForwardedFields::replace;
+  // Overrides are not read on listen.ingress, because they would let a client choose the app for a path.
+  take_metadata(request, false, metadata, !replaces, client.listener == Listener::api ? &overrides : nullptr);
+  metadata.check = overrides.check.value_or(context.config.forward.check);
+  if (wanted.authorization_is_ours) remove_fields(request, http::Name::authorization);
+  // Only calls of actors may have this field: it lets a request skip the wait for the actor's turn.
+  if (!wanted.calls_actor) remove_fields(request, http::Name::actor_chain);
+  append_forwarded(request, client, forwarded_);
+  if (replaces) metadata.client = client.address;
+  metadata.secured = client.secured;
+  if (context.config.observability.traceparent == config::Traceparent::make)
+    ensure_traceparent(request, context.rng, traceparent_);
+  metadata.from = context.view->name;
+  if (metadata.request_id.empty()) make_request_id(context.rng, metadata.request_id);
+  request.upgrade = upgrade_of(request, wanted.upgrades);
+  route = wanted.entry;
+  if (route != nullptr) {
+    metadata.response_timeout = route->rule.timeout;
+    metadata.stays = route->rule.stay && wanted.kind == Route::Kind::key;
+    const bool less = metadata.response_timeout && metadata.timeout > response_time(context);
+    if (less) metadata.timeout = {};  // the route's timeout is shorter than the caller's
+  }
+  if (wanted.of_state) take_state_call();
+  metadata.held = is_held();
+  if (metadata.held) metadata.response_timeout = Millis::zero();
+  if (wanted.kind == Route::Kind::any) {  // a unique random key selects an arbitrary member of the ring
+    make_request_id(context.rng, key);
+    metadata.keyless = true;
+  }
+  if (wanted.kind == Route::Kind::node) find_node(*context.view, wanted.node);
+  if (wanted.kind == Route::Kind::session) find_session(context, client);
+  if (route != nullptr) hide_marks(context.routes.back());
+  target_ = wanted.target;
+  path_prefix = wanted.prefix;
+  request.target = target_;
+}
+
+// Only reads are retried, because another write may come between a write and its retry.
+void IncomingRequest::take_state_call() {
+  metadata.of_state = true;
+  metadata.state_ttl = overrides.state_ttl;
+  metadata.alarm = overrides.alarm;
+  metadata.repeatable = http::is_safe(http().method);
+}
+
+void IncomingRequest::from_peer(const api::View& view, const http::RequestHead& from) {
+  clear();
+  from_member = true;
+  const auto text = http::find(from.fields, http::Name::ringside_key);
+  if (!text || !http::percent_decode(*text, key)) key.clear();
+  head.assign(from);
+  take_metadata(head.get(), true, metadata);
+  here_only = !metadata.node.empty();
+  if (metadata.visits) metadata.stays = false;
+  follow_detour(view);
+}
+
+// The header fields come from the ringpop-node's client, so no Ringside-* field is trusted.
+void IncomingRequest::from_ringpop(Context& context, const http::RequestHead& from, std::string key_text,
+                                   std::string sender, Instant deadline) {
+  clear();
+  here_only = true;
+  key = std::move(key_text);
+  head.assign(from);
+  take_metadata(head.get(), false, metadata);
+  remove_fields(head.get(), http::Name::actor_chain);
+  metadata.from = std::move(sender);
+  metadata.hops = 1;
+  if (metadata.request_id.empty()) make_request_id(context.rng, metadata.request_id);
+  const auto left = std::chrono::duration_cast<Millis>(deadline - Clock::now());
+  const auto most = is_limited() ? metadata.timeout : response_time(context);
+  metadata.timeout = std::clamp(left, Millis(1), std::max(most, Millis(1)));
+}
+
+// An alarm is safe to retry, because only one of its runs can change the state.
+void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
+  clear();
+  is_own_ = true;
+  key = request.key;
+  alarm = request.alarm;
+  timer = request.timer;
+  here_only = request.pinned;
+  http::RequestHead own;
+  own.method = request.method;
+  own.target = request.target;
+  own.authority = context.view->app_settings.health.host;
+  own.framing = {http::BodyKind::length, request.body.size()};
+  own.takes_trailers = request.is_grpc;
+  const std::string_view type = request.is_grpc ? "application/grpc" : "application/json";
+  if (!request.body.empty()) own.fields.push_back({"Content-Type", type, http::Name::content_type});
+  if (request.field) own.fields.push_back(*request.field);
+  head.assign(own);
+  metadata.clear();
+  metadata.from = context.view->name;
+  metadata.of_state = request.of_state;
+  metadata.response_timeout = request.timeout;
+  metadata.repeatable = alarm.has_value() || request.of_state;
+  make_request_id(context.rng, metadata.request_id);
+  if (!request.pinned && !request.of_state) overrides.place = forward::Place::local_only;
+}
+
+// --- how it is to be served
+
+Millis IncomingRequest::response_time(const Context& context) const {
+  if (!metadata.response_timeout) return context.config.forward.timeout;
+  return *metadata.response_timeout > Millis::zero() ? *metadata.response_timeout
+                                                     : Millis(limits::timeout_max);
+}
+
+// How often the request is retried if it may have run. A peer sends the remaining number, which already
+// reflects the limit of the route or configuration and that of the caller.
+int IncomingRequest::retries(const Context& context) const {
+  if (from_member && metadata.retries >= 0) return std::min(metadata.retries, limits::retries);
+  const bool own = route != nullptr && route->rule.retry;
+  const int most = own ? *route->rule.retry : context.config.forward.retry.max;
+  return metadata.retries >= 0 ? std::min(most, metadata.retries) : most;
+}
+
+// Browsers ask for an event stream with this type first (HTML, server-sent events).
+bool IncomingRequest::is_event_stream() const {
+  if (http().method != "GET") return false;
+  const auto accept = http::find(http().fields, http::Name::accept);
+  return accept && accept->starts_with("text/event-stream");
+}
+
+bool IncomingRequest::is_held() const {
+  if (is_limited() || !http().upgrade.empty()) return false;
+  return is_event_stream() || (http().method == "GET" && route != nullptr && route->rule.held);
+}
+
+bool IncomingRequest::waits_for_events(const Context& context) const {
+  return metadata.held || (is_read() && !is_limited() && response_time(context) >= limits::timeout_max);
+}
+
+bool IncomingRequest::runs_in_circle(std::string_view own_name) const {
+  const std::string_view via = metadata.via;
+  if (via.size() < limits::via_same * own_name.size()) return false;
+  std::size_t seen = 0;
+  for (std::size_t at = via.find(own_name); at != via.npos; at = via.find(own_name, at + own_name.size())) {
+    const std::size_t end = at + own_name.size();
+    const bool whole =
+        at > 0 && via[at - 1] == ' ' && (end == via.size() || via[end] == ',' || via[end] == ' ');
+    if (whole && ++seen == limits::via_same) return true;
+  }
+  return false;
+}
+
+void IncomingRequest::prepare(forward::Request& forwarding, const Context& context, Instant started,
+                              bool awaits_continue) const {
+  const auto& config = context.config.forward;
+  const Millis time = response_time(context);
+  const bool of_session = !session_host.empty();
+  const forward::Policy policy{.retries = retries(context),
+                               .max_hops = config.max_hops,
+                               .backoff = config.retry.backoff,
+                               .backoff_max = config.retry.backoff_max};
+  const forward::Subject subject{
+      .key = key,
+      .hops = metadata.hops,
+      .repeatable = metadata.repeatable && !waits_for_events(context) && (node.empty() || of_session),
+      .deadline = started + (is_limited() ? metadata.timeout : time),
+      .pinned = here_only || (from_member && metadata.check == config::ForwardCheck::none),
+      .named = {node, node_address},
+      .place = place(context),
+      .sticky = of_session,
+      .stays = metadata.stays || keeps_state(context)};
+  forwarding.renew(policy, subject, context.self_address,
+                   {.response = time, .limited = is_limited(), .idle = config.idle_timeout}, awaits_continue);
+}
+
+// prefer_local applies only while this node's app is up and the node is not draining. It does not apply to a
+// key with state, because the owner would not notice a change by another member.
+forward::Place IncomingRequest::place(const Context& context) const {
+  const api::View& view = *context.view;
+  const auto wished = overrides.place.value_or(forward::Place::owner);
+  if (wished != forward::Place::prefer_local) return wished;
+  const bool there = view.app.state == api::AppState::up && view.drain.state == api::DrainState::none &&
+                     view.app_settings.protocol != config::AppProtocol::tchannel;
+  return there && !keeps_state(context) ? wished : forward::Place::owner;
+}
+
+// --- members that the request names
+
+// Resolves the address once. A member that returns at another address while the request waits is not found.
+void IncomingRequest::find_node(const api::View& view, const std::string& name) {
+  const api::MemberView* member = api::find_member(view, name);
+  here_only = name == view.name || (member != nullptr && member->self);
+  if (here_only) return;
+  node = member == nullptr ? name : member->name;
+  node_address = member == nullptr ? std::string() : member->address;
+}
+
+std::optional<api::Problem> IncomingRequest::objection(const api::View& view) const {
+  using api::Code;
+  if (const auto& fault = overrides.fault.empty() ? metadata.fault : overrides.fault; !fault.empty())
+    return problem_of(Code::bad_request, fault);
+  if (const routes::Callback* callback = forbidden_callback(view))
+    return problem_of(Code::reserved_path, callback->refusal());
+  if (!overrides.app.empty() && overrides.app != api::app_id_of(view)) {
+    const std::string id(api::app_id_of(view));
+    return problem_of(Code::unknown_app, "the request is for the app '" + overrides.app +
+                                             "' (Ringside-App), and the app of " + view.name +
+                                             (id.empty() ? " has no name (app.id)" : " is '" + id + "'"));
+  }
+  if (!node.empty() && session_host.empty()) return node_trouble(view);
+  if (is_of_session_here() && from_member && api::has_drained(view.drain))
+    return problem_of(Code::draining, "the sessions of " + view.name + " have ended or go elsewhere");
+  if (!metadata.node.empty() && metadata.node != view.name && metadata.node != view.address)
+    return problem_of(Code::unknown_node,
+                      "the request is for " + metadata.node + ", and " + view.name + " is what is there now");
+  if (from_member && metadata.check == config::ForwardCheck::view && metadata.ring != view.ring->digest())
+    return problem_of(Code::not_owner,
+                      "the ring of " + view.name + " is not the one of " + metadata.from +
+                          ", and the request may run only where they are the same (Ringside-Check: view)");
+  const bool keyed = follows_ring();
+  if (keyed && (key.empty() || key.size() > limits::key_bytes))
+    return problem_of(Code::bad_key, "a peer sent a request without a usable ringside-key");
+  return std::nullopt;
+}
+
+// Every member on the path checks for callbacks, because the entry node may have other settings than the
+// owner, or no app.
+const routes::Callback* IncomingRequest::forbidden_callback(const api::View& view) const {
+  if (is_own_ || metadata.of_state || !other_app.empty()) return nullptr;
+  const routes::Callback* callback = routes::find_callback(view.callbacks, http());
+  // The adapter gives this field to each call of an actor. The entry removes it from all other requests.
+  const bool calls_actor = callback != nullptr && callback->path() == routes::actors_folder &&
+                           http::find(http().fields, http::Name::actor_chain);
+  return calls_actor ? nullptr : callback;
+}
+
+// Returns why the named member's app cannot serve the request, as far as this node knows.
+std::optional<api::Problem> IncomingRequest::node_trouble(const api::View& view) const {
+  using api::Code;
+  if (view.phase == api::Phase::joining) return problem_of(Code::not_joined, view.phase_reason);
+  const api::MemberView* member = api::find_member(view, node);
+  if (member == nullptr) return problem_of(Code::unknown_node, "no member is called '" + node + "'");
+  switch (member->status) {
+    case ringpop::Status::alive:
+    case ringpop::Status::suspect: return std::nullopt;
+    case ringpop::Status::faulty:
+    case ringpop::Status::tombstone:
+      return problem_of(Code::peer_unreachable, "the member " + node + " is " +
+                                                    std::string(ringpop::to_string(member->status)) +
+                                                    ": it does not answer");
+    case ringpop::Status::leave: break;
+  }
+  if (member->silent)
+    return problem_of(Code::peer_unreachable, "the member " + node + " does not answer any more");
+  switch (member->app) {
+    case api::MemberApp::up: return std::nullopt;  // even if damped (out of the ring)
+    case api::MemberApp::down: return problem_of(Code::app_down, "the app of " + node + " is down");
+    case api::MemberApp::none: return problem_of(Code::app_down, "the member " + node + " has no app");
+    case api::MemberApp::unknown: break;
+  }
+  return problem_of(Code::draining, "the member " + node + " is leaving, or has left");
+}
+
+}  // namespace ringside::worker

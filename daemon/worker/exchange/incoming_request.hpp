@@ -1,0 +1,124 @@
+// A parsed request: its head without hop-by-hop fields, the key or member that it names, and the options of
+// its route and its caller. Consecutive requests of a connection reuse the object, so it stops allocating
+// once its buffers have grown.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "daemon/api/problem.hpp"
+#include "daemon/forward/request.hpp"
+#include "daemon/worker/exchange/context.hpp"
+#include "daemon/worker/request/fields.hpp"
+#include "daemon/worker/request/route.hpp"
+
+namespace ringside::worker {
+
+// A request that this node itself sends for a key, because one of the key's timers is due.
+struct OwnRequest {
+  std::string_view key{}, method{}, target{};
+  std::string_view body{};  // JSON or a gRPC message. Only its size is read here
+  bool is_grpc = false;
+  std::optional<http::Field> field{};  // an additional header field
+  std::optional<WallTime> alarm{};     // if the request is an alarm: its due time
+  std::uint64_t timer = 0;             // the adapter's id of the timer; 0: none
+  std::optional<Millis> timeout{};     // none: forward.timeout
+  bool pinned = false;                 // served on this node, regardless of the key's owner
+  bool of_state = false;               // a read of /v1/state, at whichever member serves the key
+};
+
+struct IncomingRequest {
+  // Each of these loads a new request. The head's views are needed only during the call.
+  void from_client(Context&, const http::RequestHead&, const Route&, const Client&);
+  void from_peer(const api::View&, const http::RequestHead&);
+  // Loads a request that the ringpop-node at `sender` has forwarded for a client. `key_text` may be empty.
+  void from_ringpop(Context&, const http::RequestHead&, std::string key_text, std::string sender,
+                    Instant deadline);
+  void from_node(Context&, const OwnRequest&);
+
+  // The timeout for the response head, counted from the last piece of the body.
+  [[nodiscard]] Millis response_time(const Context&) const;
+  // Whether the caller has set a timeout. That timeout counts from the start of the request.
+  [[nodiscard]] bool is_limited() const { return metadata.timeout > Millis::zero(); }
+  // Whether this is a long poll (held), or a read without a timeout. A retry of it could lose events.
+  [[nodiscard]] bool waits_for_events(const Context&) const;
+  [[nodiscard]] bool is_event_stream() const;  // the client requests an event stream
+  // Whether the request is for the current owner of its key rather than for a specific member.
+  [[nodiscard]] bool follows_ring() const { return !here_only && node.empty(); }
+  // Whether Via names this node so often that the request must be looping, as when an app forwards it to its
+  // own key. This needs an app that passes Via on. A few passes are allowed, for calls to other keys.
+  [[nodiscard]] bool runs_in_circle(std::string_view own_name) const;
+  // Renews `forwarding` with the limits and the destination of this request.
+  void prepare(forward::Request& forwarding, const Context&, Instant started, bool awaits_continue) const;
+  // Whether the key stays at its holder. A session goes to its host or, if that is gone, to its id's holder.
+  [[nodiscard]] bool stays() const { return metadata.stays && follows_ring(); }
+  [[nodiscard]] bool has_key() const { return !key.empty() && !metadata.keyless; }  // not a generated key
+  [[nodiscard]] bool keeps_state(const Context& context) const {
+    return has_key() && !context.config.state.store.empty();
+  }
+  // Directs the request to the app of the member `name`, regardless of the ring.
+  void find_node(const api::View&, const std::string& name);
+  // Returns why the request cannot be served, as far as this node knows before the ring lookup.
+  [[nodiscard]] std::optional<api::Problem> objection(const api::View&) const;
+
+  [[nodiscard]] const http::RequestHead& http() const { return head.get(); }
+  [[nodiscard]] bool is_own() const { return is_own_; }
+  [[nodiscard]] bool to_head() const { return http().method == "HEAD"; }
+  [[nodiscard]] bool is_read() const { return http().method == "GET" || to_head(); }
+
+  // --- sessions (routes/session.hpp)
+  // Whether the request's session is at this node's app.
+  [[nodiscard]] bool is_of_session_here() const {
+    return metadata.session && (!session_host.empty() || !metadata.node.empty());
+  }
+  // Called when the host no longer serves the session. From then on the session's id is the key.
+  void leave_session_host();
+  // Repeats the lookup of the session's host, if this node had just started and did not know the other
+  // members when the request arrived. Returns true if a host was found.
+  [[nodiscard]] bool find_session_host_again(const api::View&);
+
+  OwnedHead head;
+  Metadata metadata;
+  Overrides overrides;                   // per-request options of an API client
+  std::string key;                       // empty: the request is for a member, not for a key
+  bool from_member = false;              // another ringside has sent it
+  bool here_only = false;                // for this node's app, regardless of the key's owner
+  std::string node, node_address;        // the other member whose app it is for; empty: none
+  std::string other_app;                 // the app whose ringside the adapter sends it to; empty: none
+  const routes::Entry* route = nullptr;  // the matched route; null: none, or sent by another member
+  std::string path_prefix;               // prefix of the client's path that the app does not see
+  std::optional<WallTime> alarm;         // OwnRequest::alarm
+  std::uint64_t timer = 0;               // OwnRequest::timer
+  std::string session_host, session_id;  // at the entry node: the session's host; empty: a new session
+  // At the entry node: the sessions of all routes, and the client's ids for them (views into `head`).
+  std::span<const routes::Session> sessions;
+  std::vector<routes::MarkedId> sent_ids;
+
+ private:
+  void clear();
+  void take_state_call();
+  void follow_detour(const api::View&);
+  void find_session(Context&, const Client&);
+  void hide_marks(const routes::Table&);
+  // Selects the host of the first of these ids whose member still serves the session.
+  [[nodiscard]] bool find_session_host(const api::View&, std::span<const routes::MarkedId>);
+  // Returns the app's callback that the request would reach without permission; nullptr: none.
+  [[nodiscard]] const routes::Callback* forbidden_callback(const api::View&) const;
+  [[nodiscard]] bool is_held() const;
+  [[nodiscard]] int retries(const Context&) const;
+  [[nodiscard]] forward::Place place(const Context&) const;
+  [[nodiscard]] std::optional<api::Problem> node_trouble(const api::View&) const;
+
+  bool is_own_ = false;  // created by this node (from_node)
+  // Memory for values in `head`.
+  ForwardedStore forwarded_;
+  routes::Store session_values_;
+  std::vector<std::string> unknown_marks_;  // the session's ids, kept until this node knows the members
+  std::string target_, traceparent_;
+};
+
+// The key by which the session with this id is routed when its host is gone.
+[[nodiscard]] std::string session_key(std::string_view id);
+
+}  // namespace ringside::worker

@@ -1,0 +1,147 @@
+#include "daemon/worker/exchange/own_response.hpp"
+
+#include "daemon/worker/request/grpc.hpp"
+
+namespace ringside::worker {
+
+using api::Code;
+using forward::Failure;
+
+void send_whole(Downstream& downstream, const api::Response& response, bool to_head,
+                std::span<const http::Field> more) {
+  http::ResponseHead head = head_of(response);
+  head.fields.insert(head.fields.end(), more.begin(), more.end());
+  const bool without_body = response.body.empty() || to_head;
+  downstream.send_reply(head, without_body);
+  if (without_body) return;
+  downstream.send_reply_body(response.body);
+  downstream.send_reply_end({});
+}
+
+http::ResponseHead head_of(const api::Response& response) {
+  http::ResponseHead head;
+  head.status = response.status;
+  if (!response.body.empty()) {
+    head.framing = {http::BodyKind::length, response.body.size()};
+    head.fields.push_back({"Content-Type", response.content_type});
+  }
+  for (const auto& [name, value] : response.headers) head.fields.push_back({name, value});
+  return head;
+}
+
+void add_routing_fields(std::vector<http::Field>& fields, const api::View& view,
+                        const IncomingRequest& request, const forward::Routing& routing,
+                        std::string& attempts) {
+  if (request.from_member || !request.follows_ring()) return;
+  attempts = std::to_string(routing.attempts());
+  if (!routing.owner().empty()) fields.push_back({"Ringside-Owner", routing.owner(), http::Name::ringside});
+  fields.push_back({"Ringside-Attempts", attempts, http::Name::ringside});
+  fields.push_back({"Ringside-Version", view.ring_version, http::Name::ringside});
+}
+
+void send_problem(Downstream& client, api::Problem problem, Context& context, const IncomingRequest& request,
+                  const forward::Routing& routing) {
+  const api::View& view = *context.view;
+  // If an earlier attempt may have run, `executed: no` would be wrong, whatever stopped the later attempts. A
+  // stale alarm keeps its code, because its caller is this node, which needs the cause.
+  const bool is_stale_alarm = request.alarm && problem.code == Code::state_differs;
+  if (routing.executed_maybe() && !api::row(problem.code).executed_maybe && !is_stale_alarm)
+    problem.code = Code::app_error;
+  problem.key = request.key;
+  problem.owner = request.here_only ? view.name : routing.owner();
+  problem.attempts = routing.attempts();
+  problem.request_id = request.metadata.request_id;
+  auto& metrics = context.metrics;
+  (api::row(problem.code).executed_maybe ? metrics.errors_executed_maybe : metrics.errors_executed_no).add();
+
+  std::string hops = std::to_string(request.metadata.hops), attempts;
+  std::vector<http::Field> fields{{"Ringside-Served-By", view.name, http::Name::ringside_served_by}};
+  if (!request.from_member) fields.push_back({"Ringside-Hops", hops, http::Name::ringside_hops});
+  add_routing_fields(fields, view, request, routing, attempts);
+  fields.push_back({"X-Request-Id", problem.request_id, http::Name::x_request_id});
+  send_whole(client, is_grpc(request.http().fields) ? render_for_grpc(problem) : api::render(problem),
+             request.to_head(), fields);
+}
+
+std::string receiver_of(const IncomingRequest& request, const forward::Routing& routing) {
+  return (request.node.empty() ? "the owner " : "the member ") + routing.owner();
+}
+
+api::Problem describe(const forward::GiveUp& end, const api::View& view, const IncomingRequest& request,
+                      const forward::Routing& routing, const std::string& last_failure) {
+  const auto problem = [](Code code, std::string detail, std::string_view remedy = {}) {
+    return api::Problem{.code = code, .detail = std::move(detail), .remedy = remedy};
+  };
+  const std::string& owner = routing.owner();
+  const std::string app = "the app at " + view.app_settings.address;
+  const bool local = routing.local();
+  switch (end.why) {
+    case Failure::not_joined: return problem(Code::not_joined, view.phase_reason);
+    case Failure::no_owner:
+      if (view.app.state == api::AppState::down || view.app.state == api::AppState::starting)
+        return problem(Code::app_down, app + " is down (" + view.app.reason +
+                                           "), and no other member has a place in the ring");
+      return problem(Code::no_owner, "none of the " + std::to_string(view.members.size()) + " members that " +
+                                         view.name + " knows has a place in the ring");
+    case Failure::handover:
+      return problem(Code::timeout,
+                     "the request's time ended while its key moved to another member; the app has not got it",
+                     "Send it again, with a timeout of at least a second.");
+    case Failure::body_late:
+      return problem(Code::timeout, "the request's time ended before its body was complete");
+    case Failure::kept_here:
+      return problem(Code::not_owner, owner + " owns the key, and the request is for the owner on " +
+                                          view.name + " alone (Ringside-Route: local-only)");
+    case Failure::not_owner:
+      return problem(Code::not_owner,
+                     view.name + " does not own the key and " +
+                         (last_failure.empty() ? "the request has been passed on " +
+                                                     std::to_string(request.metadata.hops) + " times"
+                                               : owner + ", the owner it knows, says " + last_failure));
+    case Failure::unreachable:
+      if (local) return problem(Code::app_down, last_failure);
+      return problem(end.executed_maybe ? Code::app_error : Code::peer_unreachable,
+                     receiver_of(request, routing) + " cannot be reached: " + last_failure);
+    case Failure::maybe_executed:
+      return problem(Code::app_error, (local ? "the app of " + view.name : receiver_of(request, routing)) +
+                                          " was lost with the request under way: " + last_failure);
+    case Failure::timed_out:
+      return problem(Code::timeout,
+                     "the request's time is over" +
+                         (last_failure.empty() ? "" : "; the last try failed: " + last_failure));
+    case Failure::key_busy:
+      return problem(
+          Code::overloaded,
+          "the request's time ended while it waited for earlier requests of its key, or for the key's value",
+          "Send it again with a longer timeout; if it lasts, find the slow request of this key in the access "
+          "log.");
+    case Failure::not_stored:
+      return problem(Code::timeout, "the app has answered, and the store did not confirm the state in time");
+    case Failure::app_down:
+      return problem(Code::app_down, app + " does not accept connections: " + last_failure);
+    case Failure::app_not_back:
+      return problem(Code::app_down, app + " restarts and was not back within the request's time");
+    case Failure::no_slot:
+      return problem(Code::overloaded, "no slot at the app within forward.queue_wait (app.max_concurrency)");
+    case Failure::limit:
+    case Failure::app_refused: return problem(Code::overloaded, last_failure);
+    case Failure::no_connection:
+      if (!local)
+        return problem(Code::peer_unreachable,
+                       receiver_of(request, routing) + " took no connection within the request's time");
+      return problem(Code::overloaded,
+                     app +
+                         " took no connection within the request's time; more may wait for "
+                         "it than its accept queue holds" +
+                         (last_failure.empty() ? "" : " (the last error: " + last_failure + ")"));
+    case Failure::no_answer: return problem(Code::timeout, "no answer within the request's time");
+    case Failure::delayed: return problem(Code::timeout, "late on purpose (/v1/faults)");
+    case Failure::leaving:
+      return problem(Code::draining, "this member had to leave before the request's turn came");
+    case Failure::leaving_busy:
+      return problem(Code::timeout, "no answer before this member had to leave (drain.timeout)");
+  }
+  return problem(Code::internal, {});
+}
+
+}  // namespace ringside::worker

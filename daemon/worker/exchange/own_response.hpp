@@ -1,0 +1,28 @@
+// Responses that this node makes itself. Its errors say why no app has responded, whether an app may have run
+// the request, and what to do.
+#pragma once
+
+#include "daemon/worker/exchange/downstream.hpp"
+#include "daemon/worker/exchange/incoming_request.hpp"
+
+namespace ringside::worker {
+
+// The head's string views point into the response. No body follows if the response has none.
+[[nodiscard]] http::ResponseHead head_of(const api::Response&);
+// Sends a complete response, with `more` fields. `to_head`: without its body.
+void send_whole(Downstream&, const api::Response&, bool to_head, std::span<const http::Field> more = {});
+
+// Adds the fields for the caller of a request that was routed by key, whichever node generated the response.
+// `attempts` is memory for one value.
+void add_routing_fields(std::vector<http::Field>&, const api::View&, const IncomingRequest&,
+                        const forward::Routing&, std::string& attempts);
+
+// The error for a request that routing has given up. `last_failure`: why its last attempt failed, if one did.
+[[nodiscard]] api::Problem describe(const forward::GiveUp&, const api::View&, const IncomingRequest&,
+                                    const forward::Routing&, const std::string& last_failure);
+// Names the member that the last attempt was for, as in "the owner b".
+[[nodiscard]] std::string receiver_of(const IncomingRequest&, const forward::Routing&);
+// Sends an error in the request's protocol, after adding the key and the routing to it.
+void send_problem(Downstream&, api::Problem, Context&, const IncomingRequest&, const forward::Routing&);
+
+}  // namespace ringside::worker

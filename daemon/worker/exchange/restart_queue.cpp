@@ -1,0 +1,116 @@
+#include "daemon/worker/exchange/restart_queue.hpp"
+
+#include <vector>
+
+namespace ringside::worker {
+namespace {
+
+constexpr std::size_t first_out = 16;  // requests released before the first response
+
+}  // namespace
+
+using api::AppState;
+
+RestartQueue::RestartQueue(Context& context)
+    : context_(context), next_(context.timers, [this] { release(); }) {}
+
+bool RestartQueue::may_wait(const AppWaiter& waiter, bool nobody_listens) {
+  const AppState state = context_.view->app.state;
+  const bool hope = state == AppState::up || state == AppState::restarting;
+  if (!hope || context_.config.app.grace == Millis::zero()) return false;
+  if (nobody_listens) hold();
+  return holding_ || waiter.restart_place.where_ == RestartPlace::Where::released;
+}
+
+void RestartQueue::hold() {
+  if (holding_ && !releasing_) return;
+  holding_ = true;
+  releasing_ = false;
+  answers_seen_ = context_.view->app.answers;
+  context_.control->app_refused();
+}
+
+bool RestartQueue::enter(AppWaiter& waiter, std::size_t bytes) {
+  // A waiter that was released too early keeps its position in the queue.
+  const bool again = waiter.restart_place.where_ == RestartPlace::Where::released;
+  if (again && releasing_) {
+    --out_;
+    next_.at(Clock::now());
+  }
+  waiter.restart_place.where_ = RestartPlace::Where::outside;
+  if (!context_.waiting_limit.take(bytes)) {
+    context_.metrics.app_wait_refused.add();
+    return false;
+  }
+  if (!again) waiter.restart_place.ticket_ = ++last_ticket_;
+  waiter.restart_place.where_ = RestartPlace::Where::waiting;
+  waiter.restart_place.bytes_ = bytes;
+  waiting_.emplace(waiter.restart_place.ticket_, &waiter);
+  context_.metrics.app_waiting.set(static_cast<std::int64_t>(waiting_.size()));
+  return true;
+}
+
+void RestartQueue::give_up_place(AppWaiter& waiter) {
+  const bool was_inside = waiter.restart_place.where_ == RestartPlace::Where::waiting;
+  waiter.restart_place.where_ = RestartPlace::Where::outside;
+  if (was_inside) {
+    waiting_.erase(waiter.restart_place.ticket_);
+    context_.waiting_limit.give_back(waiter.restart_place.bytes_);
+    context_.metrics.app_waiting.set(static_cast<std::int64_t>(waiting_.size()));
+  } else if (releasing_) {
+    --out_;
+    ++out_max_;
+  }
+  if (releasing_) next_.at(Clock::now());
+}
+
+void RestartQueue::release() {
+  while (releasing_ && !waiting_.empty() && out_ < out_max_) {
+    AppWaiter& waiter = *waiting_.begin()->second;
+    give_up_place(waiter);
+    waiter.restart_place.where_ = RestartPlace::Where::released;
+    ++out_;
+    waiter.app_is_back();
+  }
+  if (!releasing_ || !waiting_.empty()) return;
+  releasing_ = holding_ = false;  // new requests need not wait
+}
+
+// Calls `tell` for each current waiter. One call may make other waiters leave.
+template <class Tell>
+void RestartQueue::for_each_waiting(Tell tell) {
+  std::vector<std::uint64_t> tickets;
+  tickets.reserve(waiting_.size());
+  for (const auto& entry : waiting_) tickets.push_back(entry.first);
+  for (const std::uint64_t ticket : tickets) {
+    const auto at = waiting_.find(ticket);
+    if (at != waiting_.end()) tell(*at->second);
+  }
+}
+
+void RestartQueue::on_view(bool ring_moved) {
+  const api::AppView& app = context_.view->app;
+  if (ring_moved)  // first, so that no request is released to the app after its key has moved
+    for_each_waiting([](AppWaiter& waiter) { waiter.on_ring_change(); });
+  switch (app.state) {
+    case AppState::up:
+      if (!holding_ || releasing_ || app.answers == answers_seen_) break;
+      releasing_ = true;
+      out_ = 0;
+      out_max_ = first_out;
+      release();
+      break;
+    case AppState::restarting:
+      if (context_.config.app.grace == Millis::zero()) break;
+      holding_ = true;
+      releasing_ = false;
+      answers_seen_ = app.answers;
+      break;
+    case AppState::down:
+    case AppState::starting:
+    case AppState::none: holding_ = releasing_ = false; break;
+  }
+  if (!holding_ && !waiting_.empty()) for_each_waiting([](AppWaiter& waiter) { waiter.app_is_gone(); });
+}
+
+}  // namespace ringside::worker

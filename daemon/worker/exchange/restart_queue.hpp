@@ -1,0 +1,77 @@
+// Requests that wait while this node's app restarts (app.grace), in arrival order. The queue starts holding
+// when the app refuses a connection. From then on every request waits in it, and the control thread is asked
+// to probe the app. The result arrives in a new view. If the app is back, requests are released in order, a
+// few at first and more with every response, so that the restarted app is not overloaded. New requests wait
+// behind them. If the app is declared down, each request is told to go elsewhere.
+//
+// Bounded by Context::waiting_limit. Worker thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "daemon/worker/exchange/context.hpp"
+
+namespace ringside::worker {
+
+// A waiter's place in the queue. Only the queue uses it.
+class RestartPlace {
+  friend class RestartQueue;
+  enum class Where : std::uint8_t { outside, waiting, released };
+  Where where_ = Where::outside;
+  std::uint64_t ticket_ = 0;
+  std::size_t bytes_ = 0;
+};
+
+// A request that can wait for the app. None of the calls may destroy another waiter.
+class AppWaiter {
+ public:
+  virtual void app_is_back() = 0;     // try the app now
+  virtual void app_is_gone() = 0;     // the app is not expected back soon
+  virtual void on_ring_change() = 0;  // check whether this node still owns the key
+  RestartPlace restart_place;
+
+ protected:
+  ~AppWaiter() = default;
+};
+
+class RestartQueue {
+ public:
+  explicit RestartQueue(Context& context);
+
+  [[nodiscard]] bool holding() const { return holding_; }
+  // Whether this waiter must wait instead of trying the app now.
+  [[nodiscard]] bool must_wait(const AppWaiter& waiter) const {
+    return holding_ && waiter.restart_place.where_ != RestartPlace::Where::released;
+  }
+  // Called when the app is unreachable. Returns whether waiting can help; if not, the app is down.
+  [[nodiscard]] bool may_wait(const AppWaiter&, bool nobody_listens);
+  // Returns false if the queue is full. `bytes`: the memory that the waiter holds.
+  [[nodiscard]] bool enter(AppWaiter&, std::size_t bytes);
+  // Called when the waiter stops waiting or its attempt has ended. A no-op if it never waited.
+  void leave(AppWaiter& waiter) {
+    if (waiter.restart_place.where_ != RestartPlace::Where::outside) give_up_place(waiter);
+  }
+  // Call after context.view has been replaced.
+  void on_view(bool ring_moved);
+
+ private:
+  void hold();
+  void release();
+  void give_up_place(AppWaiter&);
+  template <class Tell>
+  void for_each_waiting(Tell);
+
+  Context& context_;
+  std::map<std::uint64_t, AppWaiter*> waiting_;  // by ticket
+  std::uint64_t last_ticket_ = 0;
+  bool holding_ = false;
+  bool releasing_ = false;
+  std::uint64_t answers_seen_ = 0;  // AppView::answers when the queue began to hold
+  std::size_t out_ = 0, out_max_ = 0;
+  net::Timer next_;  // defers releases to the next loop iteration, when a connection may be free
+};
+
+}  // namespace ringside::worker

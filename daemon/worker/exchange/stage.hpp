@@ -1,0 +1,113 @@
+// A stage is one feature's part in a request: it owns its data, and HttpExchange calls its hooks. The stages are in
+// worker/stages, and stages/pipeline.cpp chooses them for each request (decisions/0083).
+//
+// A request passes its stages in order, and its response in reverse. A hook that returns Next::stop has paused or
+// answered the request, and the stages after it are not called. A hook that returns Next::go must leave the
+// request active. A stage serves the requests of one connection, one after the other.
+#pragma once
+
+#include <boost/container/static_vector.hpp>
+
+#include "daemon/worker/exchange/upstream_head.hpp"
+#include "daemon/worker/request/reply_links.hpp"
+
+namespace ringside::worker {
+
+class HttpExchange;
+
+enum class Next : bool { go, stop };
+
+// A response head on its way to the client. Values of added fields must live until it has been sent.
+struct Response {
+  http::ResponseHead& head;
+  bool end;            // no body follows
+  ReplyNotes notes{};  // set by ReportStage, which removes the Ringside-* fields that it has received
+  std::string_view served_by{};  // the member whose app has responded; set by ReportStage too
+  std::string_view repeat{};     // Ringside-Repeat of a response of this node's app; empty: none
+  bool is_endless = false;       // forward::Flow::endless
+  LinkStore values{};            // owns the values of added fields
+};
+
+class Stage {
+ public:
+  explicit Stage(HttpExchange&);
+  virtual ~Stage() = default;
+  Stage(const Stage&) = delete;
+  Stage& operator=(const Stage&) = delete;
+
+  // --- hooks that are called in the order of the stages
+  // Called at every member that the request passes, before it is routed.
+  virtual Next on_start() { return Next::go; }
+  virtual void on_facts(forward::Facts&) {}  // adds what routing needs to know
+  // Called before an attempt at this node's app. After a stage has paused the attempt and reported the end of
+  // its wait to forward::Request, all stages are called again. So this hook must be idempotent.
+  virtual Next on_app() { return Next::go; }
+  virtual void on_send(UpstreamHead&) {}  // the head for this node's app; fields may be added
+  virtual Next on_body(std::string_view) { return Next::go; }
+  virtual Next on_body_end() { return Next::go; }
+  virtual Next on_timeout(const forward::Facts&) { return Next::go; }
+  // As HttpExchange::app_unreachable(). One stage has to handle it.
+  virtual Next on_unreachable(const std::string& /*why*/, bool /*nobody_listens*/) { return Next::go; }
+  virtual void on_half_close() {}  // the client has closed its half of the connection, and may be gone
+  // The client is gone. Setting `until` lets the attempt continue without it.
+  virtual void on_client_left(std::optional<Instant>& /*until*/) {}
+  virtual void on_failure(forward::Failure, api::Problem&) {}  // may improve the error that the client gets
+
+  // --- hooks that are called in reverse order
+  virtual Next on_action(const forward::Action&) { return Next::go; }  // before the exchange carries it out
+  virtual Next on_interim(http::ResponseHead&) { return Next::go; }
+  virtual Next on_response(Response&) { return Next::go; }
+  virtual void on_trailers(http::Trailers&) {}  // only if they have a Ringside-* field
+  virtual void on_end() {}  // gives back what the stage holds; also called if on_start() was not
+
+  // --- only for the stage that was given to HttpExchange::divert()
+  virtual Next on_response_body(std::string_view) { return Next::go; }
+  virtual Next on_response_end(const http::Trailers&) { return Next::go; }
+  virtual Next on_response_broken() { return Next::go; }
+  // Bytes that the Upstream has to count as unread. nullopt: the client's backlog applies.
+  [[nodiscard]] virtual std::optional<std::size_t> backlog() const { return std::nullopt; }
+
+ protected:
+  Next answer(api::Problem);         // ends the request with this error
+  Next act(const forward::Action&);  // carries out the action; like answer(), it returns Next::stop
+
+  HttpExchange& exchange_;
+  Context& context_;
+  IncomingRequest& request_;
+  forward::Request& forwarding_;
+};
+
+// Owns the stages of one HttpExchange, and lists those of its current request.
+class Pipeline {
+ public:
+  virtual ~Pipeline() = default;
+  virtual void choose(const IncomingRequest&) = 0;
+
+  template <class Hook, class... Arguments>
+  Next in_order(Hook hook, Arguments&&... arguments) {
+    return call(stages_.begin(), stages_.end(), hook, arguments...);
+  }
+  template <class Hook, class... Arguments>
+  Next in_reverse(Hook hook, Arguments&&... arguments) {
+    return call(stages_.rbegin(), stages_.rend(), hook, arguments...);
+  }
+  Next resume(const Stage& after, Response& response) {
+    const auto next = std::find(stages_.rbegin(), stages_.rend(), &after) + 1;
+    return call(next, stages_.rend(), &Stage::on_response, response);
+  }
+
+ protected:
+  boost::container::static_vector<Stage*, 20> stages_;
+
+ private:
+  static Next call(auto at, auto end, auto hook, auto&... arguments) {
+    for (; at != end; ++at)
+      if constexpr (std::is_void_v<decltype(((*at)->*hook)(arguments...))>)
+        ((*at)->*hook)(arguments...);
+      else if (((*at)->*hook)(arguments...) == Next::stop)
+        return Next::stop;
+    return Next::go;
+  }
+};
+
+}  // namespace ringside::worker

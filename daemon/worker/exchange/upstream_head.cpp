@@ -1,0 +1,164 @@
+#include "daemon/worker/exchange/upstream_head.hpp"
+
+#include <algorithm>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/worker/request/grpc.hpp"
+#include "proto/http/syntax.hpp"
+
+namespace ringside::worker {
+
+using config::AppProtocol;
+
+void UpstreamHead::begin(const Context& context, const IncomingRequest& request) {
+  http::encode_value(request.key, key_);
+  via_ = request.metadata.via;
+  append_via(via_, version_of(request.http()), context.view->name);
+}
+
+void UpstreamHead::compose(Towards towards, Context& context, const IncomingRequest& request,
+                           const forward::Request& state, bool body_ended, bool detour) {
+  if (view_ != context.view) view_ = context.view;
+  const bool to_app = towards == Towards::app, to_ringside = towards == Towards::ringside;
+  const AppProtocol app_protocol = context.view->app_settings.protocol;
+  const http::RequestHead& from = request.http();
+  const Metadata& metadata = request.metadata;
+  head_.method = from.method;
+  head_.target = from.target;
+  head_.authority = from.authority;
+  head_.framing = from.framing;
+  head_.takes_trailers = from.takes_trailers;
+  const bool switchable = to_app ? app_protocol == AppProtocol::http1 : to_ringside;
+  head_.upgrade = switchable ? from.upgrade : std::string_view();
+  auto& fields = head_.fields;
+  fields.assign(from.fields.begin(), from.fields.end());
+  client_fields_ = fields.size();
+  is_harmless = wants_kept_connection = false;
+  const int hops = metadata.hops + (to_app ? 0 : 1);
+  hops_ = std::to_string(hops);
+  // HTTP/2 needs an authority; an HTTP/1.0 request may have none.
+  if (head_.authority.empty() && (!to_app || app_protocol == AppProtocol::h2c))
+    head_.authority = context.view->name;
+  if (!to_ringside && !metadata.client.empty()) put_forwarded(head_, metadata.client, metadata.secured);
+  if (!request.key.empty() && (to_ringside || !metadata.keyless))
+    fields.push_back({"Ringside-Key", key_, http::Name::ringside_key});
+  if (to_ringside) {
+    add_metadata(request, context, state, hops, detour);
+  } else {
+    add("Ringside-From", metadata.from);
+    fields.push_back({"Ringside-Hops", hops_, http::Name::ringside_hops});
+    fields.push_back({"X-Request-Id", metadata.request_id, http::Name::x_request_id});
+    fields.push_back({"Via", via_, http::Name::via});
+  }
+  if (state.awaits_continue()) fields.push_back({"Expect", "100-continue", http::Name::expect});
+  if (!metadata.max_forwards.empty()) fields.push_back({"Max-Forwards", metadata.max_forwards});
+  if (to_app) {
+    add_for_app(request, context, state, body_ended);
+  } else {
+    add_limits(request, context, state);
+  }
+}
+
+// Adds what the next ringside cannot know: the options of the request's route and caller.
+void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& context,
+                                const forward::Request& state, int hops, bool detour) {
+  const Metadata& metadata = request.metadata;
+  if (metadata.keyless) head_.fields.push_back({"Ringside-Keyless", "1"});
+  if (metadata.session) {
+    session_ = routes::print_session(*metadata.session);
+    add("Ringside-Session", session_);
+  }
+  if (metadata.held) add("Ringside-Held", "1");
+  if (!metadata.callers.empty()) add("Ringside-Call-Chain", metadata.callers);
+  if (metadata.of_state) {
+    add("Ringside-State-Call", "1");
+    if (!metadata.state_ttl.empty())
+      head_.fields.push_back({"Ringside-State-TTL", metadata.state_ttl, http::Name::ringside_state_ttl});
+    if (!metadata.alarm.empty())
+      head_.fields.push_back({"Ringside-Alarm", metadata.alarm, http::Name::ringside_alarm});
+  }
+  const bool to_holder = state.routing().to_holder() && !detour;  // a member on a detour is not the holder
+  if (request.stays()) add("Ringside-Stay", to_holder ? "held" : "1");
+  // Ringside-Visit is a separate field, so that an older version serves the visit as a request that stays
+  // instead of refusing it.
+  if (!request.stays() && to_holder) {
+    add("Ringside-Stay", "held");
+    add("Ringside-Visit", "1");
+  }
+  if (metadata.secured && !metadata.client.empty()) head_.fields.push_back({"Ringside-Secured", "1"});
+  if (metadata.response_timeout) {
+    response_timeout_ = print_duration(*metadata.response_timeout);
+    head_.fields.push_back({"Ringside-Patience", response_timeout_});
+  }
+  if (!request.node.empty()) {
+    add("Ringside-Node", request.node);
+  } else {
+    // Forces the owner check: neither a detour's member nor a former holder may serve the request.
+    const bool unchecked = metadata.check == config::ForwardCheck::none;
+    const auto check =
+        (detour || state.routing().to_holder()) && unchecked ? config::ForwardCheck::key : metadata.check;
+    if (check != config::ForwardCheck::key) {
+      write_check(check, context.view->ring->digest(), check_);
+      add("Ringside-Check", check_);
+    }
+  }
+  write_passport(metadata, hops, version_of(request.http()), passport_);
+  head_.fields.push_back({"Ringside-Passport", passport_, http::Name::ringside_passport});
+  if (hops > 1 || !metadata.via.empty()) head_.fields.push_back({"Via", via_, http::Name::via});
+}
+
+// Adds the remainder of the caller's limits. For limits that the caller did not set, the next member uses its
+// own configuration.
+void UpstreamHead::add_limits(const IncomingRequest& request, const Context& context,
+                              const forward::Request& state) {
+  if (request.is_limited()) {
+    const auto left = std::chrono::duration_cast<Millis>(state.deadline() - Clock::now());
+    timeout_ = std::to_string(std::max<std::int64_t>(left.count(), 1)) + "ms";
+    head_.fields.push_back({"Ringside-Timeout", timeout_});
+  }
+  const int repeats_left = state.routing().repeats_left();
+  if (request.metadata.retries >= 0 || repeats_left != context.config.forward.retry.max) {
+    retry_ = std::to_string(repeats_left);
+    head_.fields.push_back({"Ringside-Retry", retry_});
+  }
+}
+
+void UpstreamHead::remove(http::Name name) {
+  client_fields_ -=
+      std::erase_if(head_.fields, [name](const http::Field& field) { return field.known == name; });
+}
+
+void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
+                               const forward::Request& state, bool body_ended) {
+  const api::View& view = *context.view;
+  const forward::Routing& routing = state.routing();
+  if (key_ != request.key && is_grpc(request.http().fields)) {
+    binary_key_ = encode_base64(request.key);
+    head_.fields.push_back({"Ringside-Key-Bin", binary_key_});
+  }
+  add("Ringside-Owner", routing.preferred() ? routing.owner() : view.name);
+  add("Ringside-Version", view.ring_version);
+  if (const auto since = request.has_key() ? view.tenure->since(routing.key_hash()) : 0; since != 0) {
+    since_ = std::to_string(since);
+    add("Ringside-Owner-Since", since_);
+  }
+  // Without a caller's timeout, time counts from the last piece of the body, so there is no deadline until
+  // the body is complete. There is also none if the route has disabled its timeout.
+  if (request.is_limited() || (body_ended && request.response_time(context) < limits::timeout_max)) {
+    deadline_ = context.deadlines.at(state.deadline());
+    add("Ringside-Deadline", deadline_);
+  }
+  // The app needs this member's mark for session ids that it puts into bodies and URLs.
+  if (request.metadata.session)
+    if (const auto mark = api::session_mark_of(view, view.name); !mark.empty())
+      add("Ringside-Session-Mark", mark);
+  if (request.alarm) {
+    alarm_ = rfc3339_text(*request.alarm);
+    head_.fields.push_back({"Ringside-Alarm", {alarm_.data(), alarm_.size()}, http::Name::ringside_alarm});
+  }
+  app_token_ = context.app_token;
+  if (app_token_) add("Ringside-App-Token", *app_token_);
+}
+
+}  // namespace ringside::worker

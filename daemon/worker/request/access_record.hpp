@@ -1,0 +1,60 @@
+// The access log entry of one client request. It is collected while the request is in flight and written as
+// one line at its end. The owner and the serving member are read from the response fields, so the log and the
+// client see the same values.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "daemon/base/rng.hpp"
+#include "daemon/base/time.hpp"
+#include "daemon/config/config.hpp"
+#include "daemon/net/write_batch.hpp"
+#include "daemon/worker/request/client.hpp"
+#include "proto/http/message.hpp"
+
+namespace ringside::worker {
+
+class AccessRecord {
+ public:
+  // For a request that could not be parsed, pass a head with an empty method.
+  AccessRecord(const http::RequestHead&, const Client&, Instant now);
+
+  void request_body(std::size_t bytes) { bytes_in_ += bytes; }
+  void reply(const http::ResponseHead&);
+  void reply_body(std::size_t bytes) { bytes_out_ += bytes; }
+
+  enum class End : std::uint8_t { whole, cut };  // cut: one side disconnected before the end
+  void write(config::AccessLogFormat, End, WallTime, Instant now, std::string& line) const;
+
+ private:
+  void write_json(End, WallTime, Instant now, std::string& line) const;
+  void write_common(WallTime, std::string& line) const;
+
+  Instant begun_;
+  std::string client_, method_, target_, host_, version_;
+  Listener listener_;
+  int status_ = 0;  // 0: there was no reply
+  std::uint64_t bytes_in_ = 0, bytes_out_ = 0;
+  std::string owner_, served_by_, hops_, attempts_, error_, request_id_;
+};
+
+// Collects a worker's log lines and hands them over once per event loop iteration.
+class AccessLog final : public net::Flushable {
+ public:
+  AccessLog(const config::Config&, net::WriteBatch&);
+
+  // Returns null if there is no access log, or if sampling skips this request.
+  std::unique_ptr<AccessRecord> begin(const http::RequestHead&, const Client&, Rng&) const;
+  // Writes the record and resets the pointer. Does nothing if it is null.
+  void end(std::unique_ptr<AccessRecord>&, AccessRecord::End);
+  void flush() override;
+
+ private:
+  const config::Config& config_;
+  net::WriteBatch& batch_;
+  std::string lines_;
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,93 @@
+// What is known about a client when its connection is accepted. It is the same for all its requests.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "daemon/base/address.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/base/role.hpp"
+#include "daemon/base/time.hpp"
+#include "daemon/config/config.hpp"
+#include "daemon/security/tokens.hpp"
+#include "proto/http/message.hpp"
+
+namespace ringside::worker {
+
+// Which role a request on an API listener has: by a token of security.api_token_file, or by where the
+// connection comes from. Without a token file every request has the role ops: such a listener is on the
+// loopback interface, or was opened with security.insecure. With a token file (config/README.md has the
+// table):
+//
+//   a token                          its role
+//   unix socket, uid 0 or our own    ops
+//   unix socket, loopback            app
+//   anything else                    nothing
+//
+// Belongs to one worker. The tokens may be replaced between two requests.
+class ApiAccess {
+ public:
+  explicit ApiAccess(const Address& listener) : local_(listener.is_loopback() || listener.is_unix()) {}
+  void set_tokens(security::TokensPtr tokens) { tokens_ = std::move(tokens); }
+
+  // Describes a new connection, and does not change when tokens do. For a unix socket it asks the kernel who
+  // is at the other end.
+  struct Caller {
+    bool is_local = true;     // the listener is on the loopback interface or a unix socket
+    bool is_operator = true;  // root or the daemon's user, through a unix socket
+  };
+  [[nodiscard]] Caller caller(int socket) const;
+
+  struct Verdict {
+    Role role = Role::ops;
+    bool by_token = false;       // the request has a valid token, so no foreign web page sent it
+    bool wrong_token = false;    // the request has an invalid token in Ringside-Token
+    bool authorization = false;  // the token is in Authorization, so that field is not passed to the app
+  };
+  [[nodiscard]] Verdict judge(const http::RequestHead&, const Caller&) const;
+
+ private:
+  bool local_;
+  security::TokensPtr tokens_;
+};
+
+class WebGuard;
+
+enum class Listener : std::uint8_t {
+  api,        // listen.api: the API, and requests for the apps
+  ingress,    // listen.ingress: only requests for the apps
+  telemetry,  // listen.telemetry: only health pages and metrics
+  adapter,    // config::adapter_option: the API of the adapter
+};
+
+struct Client {
+  Listener listener = Listener::api;
+  config::ForwardedFields forwarded =
+      config::ForwardedFields::replace;  // how its X-Forwarded-* fields are treated
+  std::string address;                   // "unix" for a unix socket, "unknown" if a PROXY header has none
+  bool announced = false;                // the connection begins with a PROXY header
+  bool secured = false;                  // it uses TLS
+  const WebGuard* guard = nullptr;       // the listener's guard; null: every request is allowed
+  const ApiAccess* access = nullptr;     // the listener's roles; null: every request has all rights
+  ApiAccess::Caller caller{};
+  std::uint64_t number = 0;  // random id of this connection
+};
+
+// Applies the options of `ingress` to a client with this address.
+Client client_of_ingress(const config::Config&, std::string address);
+
+// The request's client address. If the connection comes from a trusted proxy, this is the last address in
+// X-Forwarded-For that is not in `ingress.trusted`. Otherwise it is the connection's address.
+std::string address_of_client(const http::RequestHead&, const Client&, const config::Config&);
+
+// The limits that a worker applies to its clients, by default from limits.hpp. Tests use shorter times.
+struct ClientLimits {
+  Duration head_time = limits::head_time;
+  Duration idle_time = limits::idle_time;
+  Duration body_grace = limits::body_grace;
+  std::size_t connections = limits::client_connections;
+};
+
+}  // namespace ringside::worker

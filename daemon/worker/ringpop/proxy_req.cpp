@@ -1,0 +1,308 @@
+#include "daemon/worker/ringpop/proxy_req.hpp"
+
+#include <boost/asio/post.hpp>
+#include <charconv>
+#include <utility>
+#include <vector>
+
+#include "daemon/api/api.hpp"
+#include "daemon/api/reads.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/base/utf8.hpp"
+#include "daemon/worker/request/fields.hpp"
+#include "proto/http/syntax.hpp"
+#include "proto/ringpop/codec.hpp"
+
+namespace ringside::worker {
+namespace {
+
+constexpr int too_many_status = 429;
+
+ringpop::Rejection rejection_of(std::string_view body) {
+  auto decoded = ringpop::decode_response({}, true, body);
+  return decoded ? std::get<ringpop::Rejection>(std::move(*decoded)) : ringpop::Rejection{};
+}
+
+constexpr std::uint8_t ok = 0;
+
+}  // namespace
+
+// --- one call
+
+void RingpopClientStream::send_body(std::string_view data) {
+  if (over_cap_ || exchange() == nullptr) return;
+  if (body_.size() + data.size() > limits::proxy_body_bytes) {
+    over_cap_ = true;
+    return calls_.later(id_, [](RingpopClientStream& stream) {
+      stream.done().answer({api::Code::body_too_large, "towards a ringpop-node a body has at most " +
+                                                           std::to_string(limits::proxy_body_bytes) +
+                                                           " bytes"});
+    });
+  }
+  held_ += data.size();
+  calls_.held_bytes_ += data.size();
+  body_.append(data);
+}
+
+void RingpopClientStream::send_end(const http::Trailers&) {  // /proxy/req has no place for trailers
+  if (!over_cap_ && exchange() != nullptr) post_call();
+}
+
+void RingpopClientStream::post_call() {
+  const http::RequestHead& from = exchange()->head();
+  ringpop::ProxyRequest head;
+  head.method = from.method;
+  head.url = from.target;
+  head.fields.emplace_back("host", from.authority);
+  for (const auto& field : from.fields) head.fields.emplace_back(field.name, field.value);
+  if (from.framing.kind != http::BodyKind::none)
+    head.fields.emplace_back("content-length", std::to_string(body_.size()));
+  head.checksum = calls_.context_.view->ring->checksum();
+  if (is_utf8(exchange()->request().key)) head.keys.push_back(exchange()->request().key);
+  calls_.context_.metrics.proxy_egress.add();
+  auto post_back = [&io = calls_.context_.io, &calls = calls_, id = id_](net::CallResult result) {
+    boost::asio::post(io, [&calls, id, result = std::move(result)]() mutable {
+      const auto found = calls.open_.find(id);
+      if (found != calls.open_.end()) found->second->take_answer(std::move(result));
+    });
+  };
+  calls_.context_.control->proxy({.address = address_,
+                                  .head = ringpop::encode(head),
+                                  .body = std::move(body_),
+                                  .deadline = exchange()->forwarding().deadline(),
+                                  .done = post_back});
+}
+
+void RingpopClientStream::take_answer(net::CallResult result) {
+  auto& metrics = calls_.context_.metrics;
+  if (result && result->code == 0) {
+    metrics.proxy_send_success.add();
+    return take_reply(std::move(*result));
+  }
+  metrics.proxy_send_error.add();
+  using forward::Outcome;
+  if (!result)
+    return done().failed(result.error().maybe_executed ? Outcome::maybe_executed : Outcome::not_executed,
+                         result.error().message);
+  // The response has TChannel code 1: the peer's own checks refused the request, or its app failed.
+  const auto rejection = rejection_of(result->arg3);
+  const std::string why = rejection.message.empty() ? "it answered with an error" : rejection.message;
+  const bool differs = rejection.type == ringpop::invalid_checksum || rejection.type == ringpop::invalid_key;
+  done().failed(differs ? Outcome::ring_differs : Outcome::maybe_executed, why);
+}
+
+void RingpopClientStream::take_reply(tchannel::CallResponse&& answer) {
+  auto decoded = ringpop::decode_proxy_response(answer.arg2);
+  if (!decoded) return done().answer({api::Code::app_error, "the ringpop-node's reply has a malformed head"});
+  const bool refusal = decoded->status == too_many_status && decoded->fields.empty();
+  if (refusal && rejection_of(answer.arg3).type == ringpop::too_many_requests)
+    return done().answer(
+        {api::Code::overloaded, "the owner, a ringpop-node, has too many requests under way"});
+  reply_ = std::move(*decoded);
+  reply_body_ = std::move(answer.arg3);
+  std::erase_if(reply_.fields, [](const auto& field) { return is_ringside_field(field.first); });
+
+  http::ResponseHead head;
+  head.status = reply_.status;
+  for (const auto& [name, value] : reply_.fields) head.fields.push_back({name, value});
+  if (exchange()->request().to_head()) {
+    head.framing.length = http::length_unknown;
+    if (const auto length = http::find(head.fields, http::Name::content_length))
+      std::from_chars(length->data(), length->data() + length->size(), head.framing.length);
+  } else if (!http::has_no_body(reply_.status)) {
+    head.framing = {http::BodyKind::length, reply_body_.size()};
+  }
+  const bool end = head.framing.kind == http::BodyKind::none || reply_body_.empty();
+  if (end) return done().reply(head, true);
+  replying_ = true;
+  exchange()->reply(head, false);
+  more_reply();
+}
+
+void RingpopClientStream::more_reply() {
+  while (exchange() != nullptr && replying_) {
+    const std::string_view piece = std::string_view(reply_body_).substr(given_, exchange()->reply_room());
+    if (piece.empty()) return;
+    given_ += piece.size();
+    exchange()->reply_body(piece);
+    if (exchange() != nullptr && given_ == reply_body_.size()) done().reply_end({});
+  }
+}
+
+void RingpopClientStream::cancel() {
+  calls_.discard(*this);
+}
+
+HttpExchange& RingpopClientStream::done() {
+  calls_.discard(*this);
+  return detach();
+}
+
+// --- all calls of a worker
+
+void RingpopClient::start(HttpExchange& exchange, std::string_view address, bool end) {
+  const std::uint64_t id = next_id_++;
+  auto& stream = open_[id];
+  stream = std::make_unique<RingpopClientStream>(*this, id, exchange, std::string(address));
+  if (held_bytes_ > limits::proxy_held_bytes) {
+    stream->over_cap_ = true;
+    later(id, [](RingpopClientStream& refused) {
+      refused.done().answer(
+          {api::Code::overloaded, "too many bodies are held for members that run ringpop-node"});
+    });
+  } else if (end) {
+    stream->post_call();
+  } else {  // the whole body is needed before the head can be sent
+    later(id, [](RingpopClientStream& waiting) { waiting.exchange()->accepted(); });
+  }
+}
+
+void RingpopClient::on_view() {
+  std::vector<std::uint64_t> dead;  // collected first: a failing call may start another
+  for (const auto& [id, stream] : open_) {
+    if (stream->replying_) continue;  // its response has arrived
+    const api::MemberView* member = api::member_at(*context_.view, stream->address_);
+    if (member == nullptr || member->status == ringpop::Status::faulty ||
+        member->status == ringpop::Status::tombstone)
+      dead.push_back(id);
+  }
+  for (const std::uint64_t id : dead) {
+    const auto found = open_.find(id);
+    if (found != open_.end() && found->second->exchange() != nullptr)
+      found->second->done().failed(forward::Outcome::maybe_executed, "the members have given it up");
+  }
+}
+
+void RingpopClient::later(std::uint64_t id, void (*what)(RingpopClientStream&)) {
+  boost::asio::post(context_.io, [this, id, what] {
+    const auto found = open_.find(id);
+    if (found != open_.end()) what(*found->second);
+  });
+}
+
+void RingpopClient::discard(RingpopClientStream& stream) {
+  const auto found = open_.find(stream.id_);
+  if (found == open_.end()) return;
+  held_bytes_ -= stream.held_;
+  context_.batch.delete_later(std::move(found->second), nullptr);
+  open_.erase(found);
+}
+
+RingpopServerRequest::RingpopServerRequest(RingpopServer& server, std::uint64_t id,
+                                           net::ProxiedRequest request)
+    : server_(server),
+      id_(id),
+      request_(std::move(request)),
+      timer_(server.context_.timers,
+             [this] {
+               exchange_.leave();
+               fail_executed("the reply did not end within the call's ttl");
+             }),
+      exchange_(server.context_, *this) {}
+
+void RingpopServerRequest::start() {
+  http::RequestHead head;
+  head.method = request_.head.method;
+  head.target = request_.head.url;
+  for (const auto& [name, value] : request_.head.fields) {
+    if (name == "host") {
+      head.authority = value;
+    } else {
+      head.fields.push_back({name, value});
+    }
+  }
+  if (!head.authority.empty() && !http::is_authority(head.authority))
+    return answer(net::proxy_refusal("ringside.bad-request", "the host field is malformed"));
+  const bool with_body = !request_.body.empty() || http::find(head.fields, http::Name::content_length) ||
+                         http::find(head.fields, http::Name::transfer_encoding);
+  if (with_body) head.framing = {http::BodyKind::length, request_.body.size()};
+  timer_.at(request_.deadline);
+  // With several keys there is still one request to the app, so it gets no key.
+  const auto& keys = request_.head.keys;
+  exchange_->start_from_ringpop(head, keys.size() == 1 ? keys.front() : std::string(), request_.peer,
+                                request_.deadline, request_.body.empty());
+  more_body();
+}
+
+void RingpopServerRequest::more_body() {
+  while (exchange_->active() && given_ < request_.body.size()) {
+    const auto piece = std::string_view(request_.body).substr(given_, exchange_->body_room());
+    if (piece.empty()) return;
+    given_ += piece.size();
+    exchange_->body(piece);
+  }
+  if (exchange_->active() && !exchange_->body_finished()) exchange_->body_end({});
+}
+
+void RingpopServerRequest::send_reply(const http::ResponseHead& head, bool end) {
+  reply_.status = head.status;
+  refused_ = http::find(head.fields, http::Name::ringside_error).value_or("");
+  for (const auto& field : head.fields) reply_.fields.emplace_back(field.name, field.value);
+  const bool announced = head.framing.kind == http::BodyKind::none && request_.head.method == "HEAD" &&
+                         head.framing.length != http::length_unknown;
+  if (announced) reply_.fields.emplace_back("content-length", std::to_string(head.framing.length));
+  if (end) send_reply_end({});
+}
+
+void RingpopServerRequest::send_reply_body(std::string_view data) {
+  if (over_cap_) return;
+  if (reply_body_.size() + data.size() <= limits::proxy_body_bytes) {
+    reply_body_.append(data);
+    return;
+  }
+  over_cap_ = true;  // ending is deferred: the exchange must not end inside its own callback
+  boost::asio::post(server_.context_.io, [&server = server_, id = id_] {
+    const auto found = server.open_.find(id);
+    if (found == server.open_.end()) return;
+    found->second->exchange_.leave();
+    found->second->send_reply_end({});
+  });
+}
+
+void RingpopServerRequest::send_reply_end(const http::Trailers&) {  // /proxy/req has no trailers
+  if (over_cap_)
+    return fail_executed("towards a ringpop-node a reply has at most " +
+                         std::to_string(limits::proxy_body_bytes) + " bytes");
+  // ringside's own response may take the place of the app's. ringpop-node repeats every call that returns
+  // code 1, whatever its method. So that code is used only if the request surely reached no app.
+  const auto* row = refused_.empty() ? nullptr : api::find_row(refused_);
+  if (row == nullptr || row->executed_maybe)
+    return answer({ok, ringpop::encode(reply_), std::move(reply_body_)});
+  if (row->code == api::Code::overloaded || row->code == api::Code::key_queue_full)
+    return answer(net::proxy_overload("this node has too many requests under way"));
+  answer(net::proxy_refusal("ringside." + std::string(row->name),
+                            std::string(row->title) + ". " + std::string(row->remedy)));
+}
+
+// The app has received the request. The error is sent as a normal response, so that it is not repeated.
+void RingpopServerRequest::fail_executed(const std::string& detail) {
+  const auto& view = *server_.context_.view;
+  const api::Response response =
+      api::render({.code = api::Code::app_error, .detail = detail, .owner = view.name});
+  ringpop::ProxyResponse head{response.status, {{"content-type", std::string(response.content_type)}}};
+  for (const auto& [name, value] : response.headers) head.fields.emplace_back(name, value);
+  answer({ok, ringpop::encode(head), response.body});
+}
+
+void RingpopServerRequest::answer(net::ProxyAnswer answer) {
+  if (std::exchange(answered_, true)) return;
+  timer_.cancel();
+  request_.done(std::move(answer));
+  server_.discard(*this);
+}
+
+void RingpopServer::serve(net::ProxiedRequest request) {
+  const std::uint64_t id = next_id_++;
+  auto& served = open_[id];
+  served = std::make_unique<RingpopServerRequest>(*this, id, std::move(request));
+  served->start();
+}
+
+void RingpopServer::discard(RingpopServerRequest& served) {
+  const auto found = open_.find(served.id_);
+  context_.batch.delete_later(std::move(found->second), nullptr);
+  open_.erase(found);
+  on_idle_();
+}
+
+}  // namespace ringside::worker

@@ -1,0 +1,127 @@
+// Requests for keys whose owner is a ringpop-node: HTTP inside a TChannel call (proto/spec/forwarding.md,
+// "Owners that are ringpop-node"). Such a call is one message, so the body is buffered, up to a limit, and
+// sent when it is complete. The response also arrives whole, and is passed on as fast as the client reads it.
+// The control thread owns the connections: calls are posted to it, and it posts the responses back.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+
+#include "daemon/net/proxy.hpp"
+#include "daemon/net/timers.hpp"
+#include "daemon/worker/exchange/exchange_handle.hpp"
+#include "daemon/worker/exchange/http_exchange.hpp"
+
+namespace ringside::worker {
+
+class RingpopClient;
+
+class RingpopClientStream final : public Upstream, public net::Deletable {
+ public:
+  RingpopClientStream(RingpopClient& calls, std::uint64_t id, HttpExchange& exchange, std::string address)
+      : calls_(calls), id_(id), address_(std::move(address)) {
+    attach(exchange.attempt());
+  }
+  void send_body(std::string_view) override;
+  void send_end(const http::Trailers&) override;
+  [[nodiscard]] std::size_t body_backlog() const override { return 0; }  // the body is buffered
+  [[nodiscard]] bool sent() const override { return true; }
+  void more_reply() override;
+  void cancel() override;
+
+ private:
+  friend class RingpopClient;
+  void post_call();
+  void take_answer(net::CallResult);
+  void take_reply(tchannel::CallResponse&&);
+  HttpExchange& done();  // detaches the exchange; the caller then reports its final event
+
+  RingpopClient& calls_;
+  std::uint64_t id_;
+  std::string address_;
+  std::string body_;
+  std::size_t held_ = 0;  // body bytes, buffered or in flight
+  bool over_cap_ = false;
+  bool replying_ = false;
+  ringpop::ProxyResponse reply_;
+  std::string reply_body_;
+  std::size_t given_ = 0;  // bytes of reply_body_ already given to the exchange
+};
+
+class RingpopClient {
+ public:
+  explicit RingpopClient(Context& context) : context_(context) {}
+
+  // Starts the exchange's current attempt at that ringpop-node.
+  void start(HttpExchange&, std::string_view address, bool end);
+  void on_view();  // ends the calls in flight at members that have been declared dead
+
+ private:
+  friend class RingpopClientStream;
+  // Posts `what` to the event loop, where it runs if the stream still exists. An HttpExchange must not be
+  // answered while it hands over its body.
+  void later(std::uint64_t id, void (*what)(RingpopClientStream&));
+  void discard(RingpopClientStream&);
+
+  Context& context_;
+  std::unordered_map<std::uint64_t, std::unique_ptr<RingpopClientStream>> open_;
+  std::uint64_t next_id_ = 1;
+  std::size_t held_bytes_ = 0;  // total size of the request bodies that wait for a response
+};
+
+class RingpopServer;
+
+// Requests that a ringpop-node forwarded to this host as /proxy/req. The control thread has checked them
+// (ring checksum, keys, caps) and posted them here. Each runs an HttpExchange to this host's app only, since
+// it has already been forwarded once. The response is buffered, up to a limit, and sent in one piece.
+class RingpopServerRequest final : public Downstream, public net::Deletable {
+ public:
+  RingpopServerRequest(RingpopServer& server, std::uint64_t id, net::ProxiedRequest request);
+  void start();
+  void send_reply(const http::ResponseHead&, bool end) override;
+  void send_reply_body(std::string_view) override;
+  void send_reply_end(const http::Trailers&) override;
+  void abort_reply() override { fail_executed("the app's reply broke off"); }
+  void more_body() override;
+
+ private:
+  friend class RingpopServer;
+  void answer(net::ProxyAnswer);
+  void fail_executed(const std::string& detail);
+
+  RingpopServer& server_;
+  std::uint64_t id_;
+  net::ProxiedRequest request_;
+  std::size_t given_ = 0;  // bytes of request_.body already given to the exchange
+  ringpop::ProxyResponse reply_;
+  std::string reply_body_;
+  std::string refused_;  // Ringside-Error of a reply that is not the app's
+  bool over_cap_ = false;
+  bool answered_ = false;
+  net::Timer timer_;  // the caller's timeout
+  ExchangeHandle exchange_;
+};
+
+class RingpopServer {
+ public:
+  RingpopServer(Context& context, std::function<void()> on_idle)
+      : context_(context), on_idle_(std::move(on_idle)) {}
+
+  void serve(net::ProxiedRequest);
+  [[nodiscard]] bool idle() const { return open_.empty(); }
+
+ private:
+  friend class RingpopServerRequest;
+  void discard(RingpopServerRequest&);
+
+  Context& context_;
+  std::function<void()> on_idle_;
+  std::unordered_map<std::uint64_t, std::unique_ptr<RingpopServerRequest>> open_;
+  std::uint64_t next_id_ = 1;
+};
+
+}  // namespace ringside::worker

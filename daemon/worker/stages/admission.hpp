@@ -1,0 +1,144 @@
+// Decides whether a request is served at all, and counts it for the worker's limits and for a drain.
+//
+//   in flight  from the request head to the end of the response, or to one second after the response head
+//   stream     a response that lasts beyond that second, a held request, or one that waits long for its key's turn;
+//              if there are too many streams, it stays in flight
+//   waiting    for an owner or for the app. It is neither of the above; Context::waiting_limit bounds it
+#pragma once
+
+#include "daemon/routes/decide.hpp"
+#include "daemon/worker/stages/app_slot.hpp"
+
+namespace ringside::worker {
+
+class AdmissionStage final : public Stage, RingWaiter {
+ public:
+  AdmissionStage(HttpExchange& exchange, AppSlotStage& slot) : Stage(exchange), slot_(slot) {}
+
+  Next on_start() override {
+    const api::View& view = *context_.view;
+    if (!admit())
+      return refuse(context_.metrics.full_in_flight,
+                    std::to_string(context_.config.forward.in_flight) +
+                        " requests are under way on this worker (forward.in_flight)");
+    if (!take_route_slot())
+      return refuse(context_.metrics.full_route, routes::name_of(*request_.route) + " has " +
+                                                     std::to_string(*request_.route->rule.concurrency) +
+                                                     " requests under way (its concurrency)");
+    if (request_.runs_in_circle(view.name))
+      return answer({api::Code::loop,
+                     "its Via names " + view.name + " " + std::to_string(limits::via_same) + " times"});
+    if (auto objection = request_.objection(view)) return answer(std::move(*objection));
+    return Next::go;
+  }
+
+  Next on_action(const forward::Action& action) override {
+    count_for_drain();
+    if (std::holds_alternative<forward::BecomeStream>(action)) return lasts_long();
+    if (std::holds_alternative<forward::CountAsQueued>(action)) (void)become_stream();
+    if (std::holds_alternative<forward::Wait>(action)) return wait_for_owner();
+    if (std::holds_alternative<forward::AwaitApp>(action)) count_as(Count::waiting);
+    if (count_ == Count::waiting && forwarding_.is<forward::Attempting>()) {
+      context_.ring_waiters.leave(*this);
+      count_as(Count::nothing);
+      // The result is ignored: a request that was admitted before its wait is not refused now.
+      (void)admit();
+    }
+    return Next::go;
+  }
+
+  void on_end() override {
+    count_for_drain();
+    context_.ring_waiters.leave(*this);
+    count_as(Count::nothing);
+    if (std::exchange(has_route_slot_, false))
+      context_.metrics.route_requests[request_.route->number - 1].add(-1);
+  }
+
+ private:
+  enum class Count : std::uint8_t { nothing, in_flight, stream, waiting };
+
+  Next refuse(obs::Counter& limit, std::string why) {
+    exchange_.refuse(api::Code::overloaded, limit, std::move(why));
+    return Next::stop;
+  }
+
+  void count_as(Count count) {
+    const Count before = std::exchange(count_, count);
+    context_.metrics.in_flight.add((count == Count::in_flight) - (before == Count::in_flight));
+    context_.metrics.streams.add((count == Count::stream) - (before == Count::stream));
+  }
+
+  // Returns false at forward.in_flight. A held request (long poll) is mostly idle, so it counts as a stream.
+  [[nodiscard]] bool admit() {
+    if (request_.metadata.held && become_stream()) return true;
+    if (context_.metrics.in_flight.value() >= context_.config.forward.in_flight) return false;
+    count_as(Count::in_flight);
+    return true;
+  }
+
+  // Returns false if forward.streams is reached.
+  [[nodiscard]] bool become_stream() {
+    if (count_ != Count::stream && context_.metrics.streams.value() >= context_.config.forward.streams)
+      return false;
+    count_as(Count::stream);
+    slot_.release();
+    return true;
+  }
+
+  // The response to this node's own request has no reader, so it must not become a stream that could last forever.
+  Next lasts_long() {
+    const Instant now = Clock::now();
+    if (request_.is_own() && now >= forwarding_.deadline()) return act(forward::Abort{});
+    forwarding_.became_stream(now, !request_.is_own() && become_stream(),
+                              exchange_.downstream().reply_backlog());
+    exchange_.set_timer();
+    count_for_drain();
+    return Next::go;
+  }
+
+  // Returns false if the route has reached its concurrency limit. Each worker has its own counter, and the
+  // values read here may be slightly stale. So the limit can be exceeded by one request per worker.
+  [[nodiscard]] bool take_route_slot() {
+    const routes::Entry* route = request_.route;
+    if (route == nullptr || !route->rule.concurrency) return true;
+    const std::size_t index = route->number - 1;
+    std::int64_t in_flight = 0;
+    for (const auto& worker : context_.all_metrics.workers)
+      in_flight += worker->route_requests[index].value();
+    if (in_flight >= *route->rule.concurrency) return false;
+    context_.metrics.route_requests[index].add(1);
+    has_route_slot_ = true;
+    return true;
+  }
+
+  // A drain waits for requests that are at this node's app or wait for it, and for nothing else.
+  void count_for_drain() {
+    const bool at_app = forwarding_.at_app(), streams = at_app && forwarding_.is_stream();
+    if (std::exchange(is_at_app_, at_app) != at_app) context_.metrics.app_open.add(at_app ? 1 : -1);
+    if (std::exchange(streams_at_app_, streams) != streams)
+      context_.metrics.app_streams.add(streams ? 1 : -1);
+  }
+
+  Next wait_for_owner() {
+    assert(!exchange_.attempt().active());
+    count_as(Count::waiting);
+    if (RingWaiters::contains(*this) || context_.ring_waiters.enter(*this, bytes_held_by(exchange_)))
+      return Next::go;
+    return answer({api::Code::overloaded, "too many requests wait for an owner of their key"});
+  }
+
+  void ring_changed() override {
+    if (!request_.find_session_host_again(*context_.view))
+      return exchange_.act(forwarding_.ring_changed(exchange_.facts()));
+    exchange_.renew_routing();
+    exchange_.act(forwarding_.start(exchange_.facts()));
+  }
+
+  AppSlotStage& slot_;
+  Count count_ = Count::nothing;
+  bool has_route_slot_ = false;
+  bool is_at_app_ = false, streams_at_app_ = false;
+};
+
+}  // namespace ringside::worker

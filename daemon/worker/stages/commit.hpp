@@ -1,0 +1,245 @@
+// The end of a turn. The change in the app's response is committed, and the response is held back until the store has
+// everything that the request has seen and changed.
+//
+// Usually the head is enough for the commit. The whole response is gathered first if a repeat needs it (replay.hpp),
+// or if its gRPC status is still to come. One that turns out to be too large or a stream is committed at that point.
+#pragma once
+
+#include "daemon/worker/stages/state.hpp"
+
+namespace ringside::worker {
+
+class CommitStage final : public Stage {
+ public:
+  // Makes the response that is stored for repeats. It may turn Replayable::yes into another value.
+  using Record = std::function<keys::StoredResponsePtr(WholeResponse&, Replayable&)>;
+
+  CommitStage(HttpExchange& exchange, GateStage& gate, StateStage& state, Record record)
+      : Stage(exchange),
+        gate_(gate),
+        state_(state),
+        record_(std::move(record)),
+        timer_(context_.timers,
+               [this] { end_gathering(held_->has_ended() ? Replayable::yes : Replayable::stream); }) {}
+
+  // Sends a stored response in place of the app's.
+  void replay(WholeResponse response) {
+    const bool is_bodyless = !response.trailers;
+    hold(std::move(response), is_bodyless);
+    held_->repeat = "replayed";
+    commit_held(std::nullopt);
+  }
+
+  Next on_response(Response& response) override {
+    if (!gate_.lease().is_active()) return Next::go;
+    if (!exchange_.has_client() && !exchange_.body_finished())
+      return Next::go;  // an incomplete request stores nothing
+    http::ResponseHead& head = response.head;
+    const bool awaits_status = !response.end && !request_.metadata.held && is_grpc(head.fields);
+    if (head.status < 500 && (gate_.turn.repeat || awaits_status)) return gather(head, response.end);
+
+    http::Trailers none;
+    const auto change = state_.take_change(head, none, is_failure(head, response.end ? &none : nullptr));
+    if (!change) return answer(change.error());
+    const keys::Committed committed = commit(*change);
+    if (committed == keys::Committed::waits) hold({OwnedReply(head)}, response.end);
+    return committed == keys::Committed::stored ? Next::go : Next::stop;
+  }
+
+  [[nodiscard]] std::optional<std::size_t> backlog() const override {
+    return gathers() ? 0 : held_->body.size();
+  }
+
+  Next on_response_body(std::string_view data) override {
+    held_->body.append(data);
+    if (!gathers()) return Next::stop;
+    auto most = static_cast<std::size_t>(context_.config.state.answer_max);
+    if (is_grpc(held_->head.get().fields)) {
+      most = limits::rpc_message_bytes + empty_grpc_message.size();
+      const Instant latest = Clock::now() + limits::answer_gather_time;  // the first message has begun
+      if (timer_.pending() && timer_.due() > latest) timer_.at(latest);
+    }
+    if (held_->body.size() > most) end_gathering(Replayable::too_large);
+    return Next::stop;
+  }
+
+  Next on_response_end(const http::Trailers& trailers) override {
+    held_->trailers.emplace().assign(trailers);
+    return gathers() ? gathered_all() : Next::stop;
+  }
+
+  Next on_response_broken() override {
+    held_->is_broken = true;
+    if (!gathers()) return Next::stop;
+    drop_held();  // an incomplete response stores nothing
+    exchange_.failed(forward::Outcome::maybe_executed, "the app's answer broke off");
+    return Next::stop;
+  }
+
+  Next on_body_end() override {
+    if (!gathers()) return Next::go;
+    if (held_->has_ended()) return gathered_all();
+    time_gathering();
+    return Next::go;
+  }
+
+  void on_failure(forward::Failure why, api::Problem& problem) override {
+    if (why == forward::Failure::not_stored && gathers())
+      problem.detail = "the app's answer was not complete within the request's time";
+    if (why == forward::Failure::maybe_executed && was_stale_)
+      problem = {api::Code::state_changed,
+                 "the app of " + context_.view->name +
+                     " has answered, and the key's state had changed since it was asked"};
+  }
+
+  void on_end() override {
+    timer_.cancel();
+    held_.reset();
+    was_stale_ = false;
+  }
+
+ private:
+  struct Held : WholeResponse {
+    bool is_bodyless = false;
+    bool is_broken = false;
+    std::string_view repeat{};  // Response::repeat
+    [[nodiscard]] bool has_ended() const { return is_bodyless || trailers; }
+  };
+
+  [[nodiscard]] bool gathers() const { return gate_.turn.lasts_for_body; }
+
+  void hold(WholeResponse response, bool is_bodyless) {
+    held_.reset(new Held{std::move(response), is_bodyless});
+    exchange_.divert(this);
+    forwarding_.response_waits();
+    exchange_.set_timer();
+  }
+
+  std::unique_ptr<Held> drop_held() {
+    if (held_) forwarding_.response_settled();
+    gate_.turn.lasts_for_body = false;
+    timer_.cancel();
+    exchange_.divert(nullptr);
+    return std::move(held_);
+  }
+
+  // --- responses that are committed as a whole
+
+  Next gather(const http::ResponseHead& head, bool end) {
+    hold({OwnedReply(head)}, end);
+    gate_.turn.lasts_for_body = true;
+    if (end) return gathered_all();
+    const auto type = http::find(head.fields, http::Name::content_type).value_or("");
+    if (type.starts_with("text/event-stream") || head.status == 101) return end_gathering(Replayable::stream);
+    const auto most = static_cast<std::uint64_t>(context_.config.state.answer_max);
+    if (head.framing.kind == http::BodyKind::length && head.framing.length > most && !is_grpc_type(type))
+      return end_gathering(Replayable::too_large);
+    return time_gathering();
+  }
+
+  // The response to an alarm is never treated as a stream, because only its status says whether the alarm ends.
+  Next time_gathering() {
+    if (request_.alarm) return Next::stop;
+    const Instant now = Clock::now();
+    Duration time = (gate_.end_of_turn(now) - now) / 2;  // leaves time for the commit
+    if (!exchange_.body_finished() && !held_->has_ended() && gate_.is_grpc_call())
+      time = std::min<Duration>(time, limits::duplex_gather_time);
+    else if (!awaits_first_message(held_->head.get(), held_->body, bool(gate_.turn.repeat)))
+      time = std::min<Duration>(time, limits::answer_gather_time);
+    timer_.at(now + time);
+    return Next::stop;
+  }
+
+  // HTTP/2 may end the request stream in a separate frame. The app can respond before that frame, once it has a
+  // unary call's message or all Content-Length bytes. A repeat is recognised by the whole body, so this waits
+  // for its end.
+  Next gathered_all() {
+    const auto& framing = request_.http().framing;
+    const bool has_all =
+        framing.kind == http::BodyKind::length && framing.length == exchange_.request_body().received();
+    if (gate_.turn.repeat && !exchange_.body_finished() && (has_all || gate_.is_grpc_call()))
+      return time_gathering();
+    return end_gathering(Replayable::yes);
+  }
+
+  Next end_gathering(Replayable replayable) {
+    gate_.turn.lasts_for_body = false;
+    timer_.cancel();
+    http::ResponseHead& head = held_->head.get();
+    // An Idempotency-Key does not change what a response means: only gRPC has state in its trailers.
+    const bool takes_trailers = held_->trailers && is_grpc(head.fields);
+    http::Trailers trailers = takes_trailers ? held_->trailers->get() : http::Trailers();
+    const bool failed = is_failure(head, replayable == Replayable::yes ? &trailers : nullptr);
+    auto change = state_.take_change(head, trailers, failed);
+    if (!change) return answer(change.error());
+    if (takes_trailers) {
+      http::OwnedTrailers rest;
+      rest.assign(trailers);
+      held_->trailers = std::move(rest);
+    }
+    // A response that changes the state is always stored, because a second run would change the state again.
+    if (gate_.turn.repeat && !failed && (*change || is_final(head.status))) {
+      if (!*change) change->emplace();
+      (*change)->response = record_(*held_, replayable);
+      held_->repeat = repeat_note(replayable);
+    }
+    commit_held(*change);
+    return Next::stop;
+  }
+
+  // --- the commit result
+
+  // Commits the change. Unless the result is `stored` or `waits`, the request has been retried or failed.
+  keys::Committed commit(const std::optional<keys::Change>& change) {
+    const keys::Committed committed =
+        gate_.commit(change, [this](const keys::Settled& settled) { on_settled(settled); });
+    if (committed == keys::Committed::changed) run_again();
+    // A conflict with the request's own call is not retried, because it would probably recur.
+    if (committed == keys::Committed::changed_by_own_call)
+      answer({.code = api::Code::state_changed,
+              .detail = "the response sets the value, which a call of the same request has changed",
+              .remedy = "Let the app change the value either by its call or by Ringside-State."});
+    return committed;
+  }
+
+  void commit_held(const std::optional<keys::Change>& change) {
+    if (commit(change) == keys::Committed::stored) pass_on();
+  }
+
+  void on_settled(const keys::Settled& settled) {
+    using Result = keys::CommitResult;
+    // If an unsure commit has succeeded, another attempt finds the stored response.
+    if (settled.result == Result::refused || (settled.result == Result::unsure && gate_.turn.repeat))
+      return run_again();
+    if (settled.result != Result::stored)
+      return exchange_.answer(not_committed(context_, request_.key, settled));
+    pass_on();
+    exchange_.attempt().more_reply();  // not in pass_on(), whose other callers may be inside the Upstream
+  }
+
+  void pass_on() {
+    const auto held = drop_held();
+    Response response{.head = held->head.get(), .end = held->is_bodyless, .repeat = held->repeat};
+    exchange_.resume(*this, response);
+    if (exchange_.active() && !held->body.empty()) exchange_.reply_body(held->body);
+    if (!exchange_.active()) return;
+    if (held->is_broken) return exchange_.reply_broken();
+    if (held->trailers) exchange_.reply_end(held->trailers->get());
+  }
+
+  // The app's response is stale. The request runs again if that is harmless.
+  void run_again() {
+    drop_held();
+    was_stale_ = true;
+    exchange_.failed(forward::Outcome::maybe_executed, "the key's state had changed");
+  }
+
+  GateStage& gate_;
+  StateStage& state_;
+  Record record_;
+  std::unique_ptr<Held> held_;  // null: no response is held back
+  net::Timer timer_;            // limits the gathering; when it fires, the response counts as a stream
+  bool was_stale_ = false;      // the state has changed during an attempt
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,248 @@
+// The turn of the request's key, on the node whose app serves it. The request waits for its body if that is
+// small, for its turn and for the value. The turn ends with the app's response (commit.hpp), with the app's
+// connection, or with forward.timeout. It does not end when the client leaves (decisions/0078).
+#pragma once
+
+#include "daemon/base/hex.hpp"
+#include "daemon/worker/request/grpc.hpp"
+#include "daemon/worker/stages/waits.hpp"
+#include "daemon/worker/state/key_call.hpp"
+#include "daemon/worker/state/row_edit.hpp"
+#include "daemon/worker/state/stored_response.hpp"
+
+namespace ringside::worker {
+
+class GateStage final : public Stage, keys::Lease::Listener {
+ public:
+  // What the later stages need of the turn.
+  struct Turn {
+    // An adapter's stage may set these three before GateStage runs.
+    bool has_state_fields = true;    // with a store, the app gets the value and its response may change it
+    std::uint64_t chain_ticket = 0;  // the ticket that all calls of the request's chain share; 0: none
+    int length_factor = 1;           // the turn may last this many times forward.timeout
+
+    std::optional<keys::Seen> seen{};  // the key's state when the turn began; nullopt: there is no store
+    keys::RepeatId repeat{};           // zero: the response is not stored
+    bool lasts_for_body = false;       // the turn ends with the end of the response, not with its head
+  };
+
+  GateStage(HttpExchange& exchange, WaitsStage& waits)
+      : Stage(exchange),
+        waits_(waits),
+        timer_(context_.timers, [this] { on_timer(); }),
+        lease_(*context_.leases, *this) {}
+
+  Turn turn;
+  [[nodiscard]] const keys::Lease& lease() const { return lease_; }
+
+  // Ends the turn. After Committed::waits, `on_settled` gets the result unless the request ends first.
+  [[nodiscard]] keys::Committed commit(const std::optional<keys::Change>& change,
+                                       std::function<void(const keys::Settled&)> on_settled) {
+    waits_.stop_watching();
+    on_settled_ = std::move(on_settled);
+    return lease_.commit(change ? &*change : nullptr);
+  }
+
+  void release() {
+    timer_.cancel();
+    lease_.release();
+  }
+
+  // Also checks the app's protocol, because any client can send gRPC's content type.
+  [[nodiscard]] bool is_grpc_call() const {
+    return context_.view->app_settings.protocol == config::AppProtocol::h2c &&
+           is_grpc(request_.http().fields);
+  }
+
+  // Returns when the turn would end if the client left now. Its length is forward.timeout, or the route's
+  // timeout if that is longer, counted from sending. A later deadline of the request extends the turn, but to
+  // no more than that length from now.
+  [[nodiscard]] Instant end_of_turn(Instant now) const {
+    const Millis usual = context_.config.forward.timeout, own = request_.response_time(context_);
+    const Millis length = own < limits::timeout_max ? std::max(own, usual) : usual;
+    return std::max<Instant>(sent_at_ + std::max(length, turn.length_factor * usual),
+                             std::min<Instant>(forwarding_.deadline(), now + length));
+  }
+
+  Next on_app() override {
+    if (!lease_.is_active() && acquire() == Next::stop) return Next::stop;
+    if (!request_.alarm || *request_.alarm == turn.seen->alarm) return Next::go;
+    // If the store still has the alarm, the cached row is stale, and the alarm's next attempt must reread it.
+    context_.key_service->with_key(request_.key,
+                                   [this](keys::Table& table) { table.find(request_.key)->doubt(); });
+    return answer({api::Code::state_differs, "the key's alarm has been cancelled, or set to another time"});
+  }
+
+  void on_send(UpstreamHead& head) override {
+    sent_at_ = Clock::now();
+    chain_ = request_.metadata.callers;
+    if (!chain_.empty()) chain_ += ' ';
+    append_hex(chain_, ticket_, 16);
+    head.add("Ringside-Call-Chain", chain_);
+    // With grpc-timeout the app's server would end the stream, and so the turn, while the handler still runs.
+    head.remove(http::Name::grpc_timeout);
+    // The response timeout counts from the last piece of the body, and a caller may set a long one. Without a limit
+    // for the upload a client could hold its key indefinitely.
+    if (!exchange_.body_finished())
+      timer_.after(std::max(request_.response_time(context_), context_.config.forward.timeout));
+  }
+
+  // Resumes from the timer, not at once: the Downstream must not be asked for more while it delivers a piece.
+  Next on_body(std::string_view) override {
+    if (!forwarding_.is<forward::AwaitingBody>() || !body_is_ready(Clock::now())) return Next::go;
+    if (exchange_.request_body().room() == 0)
+      timer_.after({});
+    else if (!timer_.pending())
+      timer_.after(limits::grpc_end_time);
+    return Next::go;
+  }
+
+  Next on_body_end() override {
+    return forwarding_.is<forward::AwaitingBody>() ? stop_awaiting_body() : Next::go;
+  }
+
+  Next on_timeout(const forward::Facts& facts) override {
+    if (forwarding_.is<forward::AwaitingBody>() && body_is_ready(facts.now)) return stop_awaiting_body();
+    // If only the client's deadline has passed, the client gets an error and the turn continues.
+    const bool is_uploading = exchange_.body_room() > 0 && !request_.is_limited();
+    if (!exchange_.has_client() || is_uploading || facts.now < forwarding_.deadline() || !is_running() ||
+        end_of_turn(facts.now) <= facts.now + limits::wait_margin)
+      return Next::go;
+    exchange_.fail_client(forward::Failure::no_answer);
+    return Next::stop;
+  }
+
+  void on_client_left(std::optional<Instant>& until) override {
+    if (is_running() &&
+        (exchange_.body_finished() || (!turn.lasts_for_body && exchange_.attempt().break_off_body())))
+      until = end_of_turn(Clock::now());
+  }
+
+  Next on_action(const forward::Action& action) override {
+    if (leaves_app(action)) release();
+    return Next::go;
+  }
+
+  // The turn is over, and a request without a client has nothing more to do.
+  Next on_response(Response&) override {
+    if (exchange_.has_client()) return Next::go;
+    exchange_.finish();
+    return Next::stop;
+  }
+
+  void on_end() override {
+    release();
+    turn = {};
+  }
+
+ private:
+  Next acquire() {
+    const bool has_store = context_.store != nullptr, is_held = request_.metadata.held;
+    if (auto objection = has_store ? objection_to_key(exchange_) : std::nullopt)
+      return answer(std::move(*objection));
+    if (!exchange_.body_finished() && !body_is_ready(Clock::now())) return await_body();
+
+    ticket_ = turn.chain_ticket != 0 ? turn.chain_ticket : context_.rng.next();
+    if (has_store && turn.has_state_fields && !is_held && context_.config.state.answer_ttl > Millis::zero())
+      turn.repeat = repeat_id(request_.http(), request_.key);
+    const keys::Access access{.takes_turn = !is_held,
+                              .reads_only = request_.is_read(),
+                              .ticket = ticket_,
+                              .callers = request_.metadata.callers,
+                              .repeat = turn.repeat};
+    keys::Seen seen;
+    switch (lease_.acquire(request_.key, access, false, seen)) {
+      case keys::Begun::runs: begin_turn(std::move(seen)); return Next::go;
+      case keys::Begun::waits:
+        forwarding_.key_awaited(Clock::now());
+        exchange_.set_timer();
+        waits_.watch(ticket_);
+        break;
+      case keys::Begun::queue_full:
+        exchange_.limit_reached(api::Code::key_queue_full, context_.metrics.full_key,
+                                "too many requests wait for the key's turn (forward.queue_per_key)");
+        break;
+      case keys::Begun::store_unavailable: on_store_unavailable(); break;
+    }
+    return Next::stop;
+  }
+
+  // If all calls of a chain share one ticket, a running call adds no wait path, so it is not watched.
+  void begin_turn(keys::Seen&& seen) {
+    if (context_.store != nullptr) turn.seen = std::move(seen);
+    if (turn.chain_ticket != 0) return waits_.stop_watching();
+    waits_.watch(ticket_);
+  }
+
+  void on_granted(keys::Seen&& seen) override {
+    const forward::Action next = forwarding_.key_free(exchange_.facts());
+    begin_turn(std::move(seen));
+    if (!std::holds_alternative<forward::Proceed>(next)) release();
+    act(next);
+  }
+
+  void on_store_unavailable() override { answer(store_unavailable(context_, request_.key)); }
+  void on_settled(const keys::Settled& end) override { std::exchange(on_settled_, nullptr)(end); }
+
+  // A request whose key has not moved keeps its place in the queue.
+  void on_ring_change(bool has_new_tenure) override {
+    if (!forwarding_.is<forward::AwaitingKey>()) return;
+    const forward::Facts facts = exchange_.facts();
+    if (!has_new_tenure && forwarding_.routing().is_ours(facts.cluster)) return;
+    release();
+    act(forwarding_.key_free(facts));
+  }
+
+  // Whether the turn can begin although the body is incomplete. A large body is awaited only until the buffer
+  // is full, and the app may refuse it before it is sent (Expect). A gRPC stream may wait for the response
+  // after its first message, or before it.
+  [[nodiscard]] bool body_is_ready(Instant now) const {
+    const RequestBody& body = exchange_.request_body();
+    if (request_.metadata.held || body.room() == 0) return true;
+    if (is_grpc_call())
+      return has_grpc_message(body.kept()) ||
+             (body.kept().empty() && now >= exchange_.started() + limits::continue_time);
+    const http::Framing& framing = request_.http().framing;
+    return forwarding_.awaits_continue() && framing.kind == http::BodyKind::length &&
+           framing.length > body.room();
+  }
+
+  Next await_body() {
+    forwarding_.body_awaited(Clock::now());
+    exchange_.set_timer();
+    if (forwarding_.awaits_continue()) exchange_.send_continue();
+    return Next::stop;
+  }
+
+  Next stop_awaiting_body() {
+    timer_.cancel();
+    return act(forwarding_.body_ready(exchange_.facts()));
+  }
+
+  // A long upload continues as long as no other request waits for the key.
+  void on_timer() {
+    if (forwarding_.is<forward::AwaitingBody>()) return static_cast<void>(stop_awaiting_body());
+    if (exchange_.body_finished() || !is_running()) return;
+    if (!lease_.has_waiting()) return timer_.after(limits::upload_check_pause);
+    answer(
+        {.code = api::Code::timeout,
+         .detail = "the body was not complete within the time of a turn, and other requests wait for the key",
+         .remedy = "Send the body faster, or give its route a longer timeout."});
+  }
+
+  // Whether the app may be working on the request in its turn.
+  [[nodiscard]] bool is_running() const {
+    if (!lease_.is_active() || request_.metadata.held) return false;
+    return turn.lasts_for_body || (forwarding_.is<forward::Attempting>() && exchange_.attempt().sent());
+  }
+
+  WaitsStage& waits_;
+  std::uint64_t ticket_ = 0;  // keys::Access::ticket
+  std::string chain_;         // the value of Ringside-Call-Chain
+  Instant sent_at_{};         // when the request was sent to the app
+  net::Timer timer_;          // times the wait for the request body, before or during the turn
+  std::function<void(const keys::Settled&)> on_settled_;
+  keys::Lease lease_;
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,106 @@
+// Requests without an end of their own: tunnels, event streams and long polls. They end when their key moves. The
+// client reconnects and reaches the new owner. This stage also ends any response early when this node has to leave.
+#pragma once
+
+#include "daemon/worker/request/grpc.hpp"
+#include "daemon/worker/stages/affinity.hpp"
+#include "daemon/worker/stages/tunnel.hpp"
+
+namespace ringside::worker {
+
+class OpenEndedStage final : public Stage {
+ public:
+  OpenEndedStage(HttpExchange& exchange, const AffinityStage& affinity, TunnelStage& tunnel)
+      : Stage(exchange), affinity_(affinity), tunnel_(tunnel) {}
+
+  // The worker calls close_tunnel() and end_if_moved() for the stages in Context::open_ended.
+  void close_tunnel() { tunnel_.close(TunnelStage::Why::draining); }
+
+  void end_if_moved() {
+    // A request for a specific app does not depend on the ring, and a generated key has no owner.
+    if (!request_.follows_ring() || request_.metadata.keyless) return;
+    const bool has_lost_key = affinity_.has_lost_key();
+    if (request_.stays() && !has_lost_key) return;
+    const forward::Facts facts = exchange_.facts();
+    const forward::Peer owner = facts.cluster.owner;
+    const bool has_owner = !owner.address.empty();
+    if (!has_lost_key && has_owner && owner.address == forwarding_.routing().owner_address()) return;
+    // Without an owner the app goes on serving the key, unless this is the last member, and it leaves.
+    if (!has_owner && context_.view->drain.state == api::DrainState::none) return;
+
+    if (forwarding_.is<forward::Tunnel>())
+      return has_owner ? tunnel_.close(TunnelStage::Why::moved) : close_tunnel();
+    if (forwarding_.has_response()) return exchange_.act(forwarding_.cut());
+    if (!forwarding_.is<forward::Attempting>()) return;  // a waiting request goes to the new owner
+    exchange_.attempt().cancel();
+    if (!has_owner)  // key_moved, because `draining` would promise that no app has got the request
+      return exchange_.answer({.code = api::Code::key_moved,
+                               .detail = context_.view->name + " is the last member, and it leaves",
+                               .remedy = "Send it again when a member has returned."});
+    // A browser never reconnects an event stream after an error response. This stream has sent nothing yet, so
+    // it can start again.
+    if (request_.is_event_stream() && facts.replayable) return exchange_.act(forwarding_.begin_anew(facts));
+    exchange_.answer({api::Code::key_moved,
+                      "the key has moved to " + std::string(has_lost_key ? "another member" : owner.name)});
+  }
+
+  Next on_start() override {
+    if (request_.metadata.held) enlist();
+    return Next::go;
+  }
+
+  Next on_response(Response& response) override {
+    if (response.end) return Next::go;
+    const std::string_view type = response.notes.content_type;
+    const bool events = type.starts_with("text/event-stream"), grpc = is_grpc_type(type);
+    const bool measured = response.head.framing.kind == http::BodyKind::length;
+    response.is_endless = events || grpc;
+    ending_ = grpc ? Ending::grpc_status : events && !measured ? Ending::anywhere : Ending::abort;
+    if (response.head.status == 101 || ending_ == Ending::anywhere) enlist();
+    return Next::go;
+  }
+
+  Next on_action(const forward::Action& action) override {
+    if (!std::holds_alternative<forward::EndEarly>(action)) return Next::go;
+    if (forwarding_.is<forward::Tunnel>()) {
+      close_tunnel();
+    } else if (ending_ == Ending::abort) {
+      act(forward::Abort{});
+    } else {
+      exchange_.finish();
+      const http::Trailers status{{"grpc-status", "14"}, {"grpc-message", "this member is leaving"}};
+      exchange_.downstream().send_reply_end(ending_ == Ending::grpc_status ? status : http::Trailers());
+    }
+    return Next::stop;
+  }
+
+  void on_end() override {
+    if (!index_) return;
+    auto& all = context_.open_ended;
+    all[*index_] = all.back();
+    all[*index_]->index_ = index_;
+    all.pop_back();
+    index_.reset();
+  }
+
+ private:
+  // How this node may end a response that is not complete.
+  enum class Ending : std::uint8_t {
+    abort,        // abort it, so that the client does not take it for complete
+    anywhere,     // an event stream: its client drops a partial event and reconnects
+    grpc_status,  // a gRPC call: it ends with an error status in the trailers
+  };
+
+  void enlist() {
+    if (index_) return;
+    index_ = context_.open_ended.size();
+    context_.open_ended.push_back(this);
+  }
+
+  const AffinityStage& affinity_;
+  TunnelStage& tunnel_;
+  std::optional<std::size_t> index_;  // this stage's position in Context::open_ended
+  Ending ending_ = Ending::abort;
+};
+
+}  // namespace ringside::worker

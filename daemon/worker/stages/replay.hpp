@@ -1,0 +1,127 @@
+// Requests with an Idempotency-Key. The first one's response is stored with its change (commit.hpp), and a repeat
+// receives it instead of running. The app cannot check a repeat, so this stage compares its fingerprint.
+#pragma once
+
+#include "daemon/worker/stages/commit.hpp"
+
+namespace ringside::worker {
+
+// While a repeat's body arrives, this stage acts as the Upstream and discards it; only the digest is needed.
+class ReplayStage final : public Stage, Upstream {
+ public:
+  ReplayStage(HttpExchange& exchange, const GateStage& gate, CommitStage& commit)
+      : Stage(exchange), gate_(gate), commit_(commit) {}
+
+  // Builds the response to store (CommitStage::Record). A response that came before the end of the request's
+  // body cannot be replayed, because the body of a repeat could not be compared.
+  [[nodiscard]] keys::StoredResponsePtr record(WholeResponse& response, Replayable& replayable) const {
+    if (!exchange_.body_finished()) replayable = Replayable::stream;
+    if (replayable == Replayable::yes &&
+        std::cmp_greater(response.body.size(), context_.config.state.answer_max))
+      replayable = Replayable::too_large;
+
+    http::ResponseHead head;
+    std::string_view body;
+    http::Trailers trailers;
+    if (replayable == Replayable::yes) {
+      head = response.head.get();
+      take_reply(head);
+      body = response.body;
+      if (response.trailers) trailers = without_own_fields(response.trailers->get());
+    } else {
+      head.status = 204;
+      head.fields.push_back({repeat_field, repeat_note(replayable), http::Name::ringside});
+    }
+    const std::string body_digest = fingerprint_->body();
+    head.fields.push_back(
+        {Fingerprint::credentials_field, fingerprint_->credentials(), http::Name::ringside});
+    if (exchange_.body_finished())
+      head.fields.push_back({Fingerprint::body_field, body_digest, http::Name::ringside});
+    return std::make_shared<const keys::StoredResponse>(
+        keys::StoredResponse{gate_.turn.repeat, to_bytes(std::move(head), body, trailers),
+                             net::wall_now() + context_.config.state.answer_ttl});
+  }
+
+  // Before the first attempt, all of the body that has arrived is still in the buffer.
+  Next on_app() override {
+    if (!gate_.turn.repeat) return Next::go;
+    if (!fingerprint_) {
+      fingerprint_ = std::make_unique<Fingerprint>(request_.http(), gate_.turn.repeat);
+      fingerprint_->add_body(exchange_.request_body().kept());
+    }
+    if (!gate_.turn.seen->response) return Next::go;
+    replay();
+    return Next::stop;
+  }
+
+  Next on_body(std::string_view data) override {
+    if (fingerprint_) fingerprint_->add_body(data);
+    return Next::go;
+  }
+
+  void on_end() override { fingerprint_.reset(); }
+
+ private:
+  // Sends the stored response or a refusal, normally after the body: many clients read nothing until they
+  // have sent it. A gRPC stream without a stored body digest is served at once, as it may wait for the
+  // response.
+  void replay() {
+    auto response = parse_response(gate_.turn.seen->response->response);
+    const bool has_digest = response && http::find(response->head.get().fields, Fingerprint::body_field);
+    if (!exchange_.body_finished() && (has_digest || !gate_.is_grpc_call())) {
+      attach(exchange_.attempt());
+      forwarding_.allow_body();
+      return exchange_.accepted();
+    }
+    context_.metrics.replays.add();
+    if (auto refusal = objection_to(response ? response->head.get() : http::ResponseHead()))
+      return exchange_.answer(std::move(*refusal));
+    take_reply(response->head.get());
+    commit_.replay(std::move(*response));
+  }
+
+  [[nodiscard]] std::optional<api::Problem> objection_to(const http::ResponseHead& stored) const {
+    const auto not_kept = [](std::string detail, std::string_view remedy = {}) {
+      return api::Problem{.code = api::Code::answer_not_kept, .detail = std::move(detail), .remedy = remedy};
+    };
+    if (gate_.turn.seen->response->response == keys::erased_response)
+      return not_kept("the answer has been erased with the key's state",
+                      "Send a new request with a new Idempotency-Key if it is to run again.");
+    const auto body = http::find(stored.fields, Fingerprint::body_field),
+               why = http::find(stored.fields, repeat_field);
+    if (!body && !why)
+      return not_kept(
+          "an earlier version of ringside has stored the answer, without what recognises a repeat",
+          "Read what the request has changed with another request.");
+    if (http::find(stored.fields, Fingerprint::credentials_field) != fingerprint_->credentials())
+      return not_kept(
+          "a request with this Idempotency-Key and other headers, which may be credentials, has been "
+          "answered",
+          "Send a repeat with the headers of the first request, and a new request with a new "
+          "Idempotency-Key.");
+    if (body && *body != fingerprint_->body())
+      return api::Problem{api::Code::idempotency_mismatch,
+                          "a request with this Idempotency-Key and another body has been answered"};
+    if (!why) return std::nullopt;
+    return not_kept(*why == repeat_note(Replayable::stream)
+                        ? "the answer was a stream, or came before the end of the request's body"
+                        : "the answer had more than " + std::to_string(context_.config.state.answer_max) +
+                              " bytes (state.answer_max)");
+  }
+
+  void send_body(std::string_view) override {}
+  void send_end(const http::Trailers&) override {
+    release();
+    replay();
+  }
+  [[nodiscard]] std::size_t body_backlog() const override { return 0; }
+  [[nodiscard]] bool sent() const override { return true; }
+  void more_reply() override {}
+  void cancel() override {}
+
+  const GateStage& gate_;
+  CommitStage& commit_;
+  std::unique_ptr<Fingerprint> fingerprint_;  // null: the response is not stored
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,127 @@
+// Replaces the Ringside-* fields of a response by those that tell the client how the request was routed, and rewrites
+// its links. A field of the app that no earlier stage has used is logged, so that none is ignored silently.
+#pragma once
+
+#include "daemon/obs/log.hpp"
+#include "daemon/worker/exchange/http_exchange.hpp"
+#include "daemon/worker/exchange/own_response.hpp"
+#include "daemon/worker/state/state_fields.hpp"
+
+namespace ringside::worker {
+
+// Logs a field of the app's response that has no effect. The key is not logged: it may be a session's secret.
+inline void warn_of_field(HttpExchange& exchange, std::string_view name, std::string_view cause) {
+  const std::hash<std::string_view> hash;
+  const auto kind = cause.substr(0, cause.find(':'));  // sizes and times follow, which differ each time
+  auto& paces = exchange.context().response_fields;
+  if (!paces[(hash(name) ^ hash(kind)) % paces.size()].due(Clock::now())) return;
+  obs::log(obs::Level::warn, "response_field_ignored",
+           {{"field", name}, {"cause", cause}, {"request_id", exchange.request().metadata.request_id}});
+}
+
+// Removes the fields that would change the key's state. Unless `why_not` is empty, it is logged for each.
+inline void remove_state_fields(HttpExchange& exchange, std::vector<http::Field>& fields,
+                                std::string_view why_not) {
+  std::erase_if(fields, [&](const http::Field& field) {
+    if (is_state_field(field.known) && !why_not.empty()) warn_of_field(exchange, field.name, why_not);
+    return is_state_field(field.known);
+  });
+}
+
+class ReportStage final : public Stage {
+ public:
+  using Stage::Stage;
+
+  void on_send(UpstreamHead&) override {
+    if (context_.config.observability.server_timing) sent_at_ = Clock::now();
+  }
+
+  Next on_interim(http::ResponseHead& head) override {
+    warn_of_unused(head.fields, "it is in an interim response");
+    take_reply(head);
+    return Next::go;
+  }
+
+  Next on_response(Response& response) override {
+    warn_of_unused(response.head.fields, why_no_state());
+    response.notes = take_reply(response.head);
+    const bool at_app = forwarding_.at_app();
+    const std::string_view named = at_app ? context_.view->name : response.notes.served_by;
+    response.served_by = named.empty() ? forwarding_.routing().owner() : named;
+    add_fields(response, at_app);
+
+    // Rewrites links to the app itself, such as redirects, to use the route that the client came by.
+    if (at_app) hide_app_address(response.head, context_.view->app_settings.address, response.values);
+    if (!request_.path_prefix.empty()) {
+      const std::string_view authority = request_.http().authority;
+      add_path_prefix(response.head, request_.path_prefix,
+                      authority.empty() ? context_.view->name : authority, response.values);
+    }
+    return Next::go;
+  }
+
+  void on_trailers(http::Trailers& trailers) override {
+    warn_of_unused(trailers, why_no_state());
+    trailers = without_own_fields(std::move(trailers));
+  }
+
+  void on_end() override { sent_at_.reset(); }
+
+ private:
+  [[nodiscard]] std::string_view why_no_state() const {
+    if (context_.config.state.store.empty()) return "no state is kept (state.store is not set)";
+    return "the request has no key, or its route has `session`";
+  }
+
+  void warn_of_unused(const std::vector<http::Field>& fields, std::string_view why_not_state) {
+    if (!forwarding_.at_app() || request_.metadata.of_state || !request_.other_app.empty()) return;
+    for (const auto& field : fields)
+      if (http::is_ringside(field.known))
+        warn_of_field(exchange_, field.name,
+                      is_state_field(field.known)
+                          ? why_not_state
+                          : "a response can have Ringside-State, Ringside-State-TTL and Ringside-Alarm");
+  }
+
+  void add_fields(Response& response, bool at_app) {
+    auto& fields = response.head.fields;
+    const ReplyNotes& notes = response.notes;
+    // A forwarding ringside assumes that this node served the request, at the hop count that it sent. It gets
+    // these fields only if that is not the case.
+    if (!request_.from_member || !at_app) {
+      hops_ = std::to_string(request_.metadata.hops + (at_app ? 0 : 1));
+      fields.push_back({"Ringside-Served-By", response.served_by, http::Name::ringside_served_by});
+      fields.push_back(
+          {"Ringside-Hops", at_app || notes.hops.empty() ? hops_ : notes.hops, http::Name::ringside_hops});
+    }
+    if (const auto note = at_app ? response.repeat : notes.repeat; !note.empty())
+      fields.push_back({"Ringside-Repeat", note, http::Name::ringside});
+    if (notes.is_unchecked && request_.metadata.of_state)
+      fields.push_back({"Ringside-State-Unchecked", "1", http::Name::ringside});
+    if (!at_app && !notes.error.empty()) {
+      fields.push_back({"Ringside-Error", notes.error});
+      fields.push_back({"Ringside-Executed", notes.executed.empty() ? "maybe" : notes.executed});
+    }
+    add_routing_fields(fields, *context_.view, request_, forwarding_.routing(), attempts_);
+    if (!request_.from_member && !notes.has_request_id)
+      fields.push_back({"X-Request-Id", request_.metadata.request_id, http::Name::x_request_id});
+    if (context_.config.observability.server_timing)
+      fields.push_back({"Server-Timing", response.values.emplace_front(server_timing(at_app))});
+  }
+
+  // Server-Timing (W3C): the app's time as measured by its node, and each node's time including the app's.
+  [[nodiscard]] std::string server_timing(bool at_app) const {
+    const Instant now = Clock::now();
+    const auto millis_since = [now](Instant since) {
+      const auto took = std::chrono::duration_cast<std::chrono::microseconds>(now - since).count();
+      return std::to_string(took / 1000) + "." + std::to_string(1000 + took % 1000).substr(1);
+    };
+    return (at_app ? "app;dur=" + millis_since(sent_at_.value_or(now)) + ", " : "") + "ringside;desc=\"" +
+           context_.view->name + "\";dur=" + millis_since(exchange_.started());
+  }
+
+  std::optional<Instant> sent_at_;  // when the request was sent to the app
+  std::string hops_, attempts_;     // memory for the values of added fields
+};
+
+}  // namespace ringside::worker

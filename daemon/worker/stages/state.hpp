@@ -1,0 +1,156 @@
+// The key's state in header fields: it gives the value to the app, and reads the change from the app's response.
+// StateApiStage serves /v1/state instead.
+#pragma once
+
+#include "daemon/net/clock.hpp"
+#include "daemon/worker/stages/gate.hpp"
+#include "daemon/worker/stages/report.hpp"
+#include "daemon/worker/state/state_call.hpp"
+
+namespace ringside::worker {
+
+class StateStage final : public Stage {
+ public:
+  using MaybeChange = Result<std::optional<keys::Change>, api::Problem>;
+
+  StateStage(HttpExchange& exchange, const GateStage& gate) : Stage(exchange), gate_(gate) {}
+
+  // For CommitStage: removes the state fields of a response, and returns the change that they ask for. A response
+  // that has `failed` changes nothing. An alarm ends when the app has handled it successfully.
+  [[nodiscard]] MaybeChange take_change(http::ResponseHead& head, http::Trailers& trailers, bool failed) {
+    if (!has_state()) return std::optional<keys::Change>();
+    const std::string_view why_not = failed ? "the response is an error, so the key's state stays as it was"
+                                     : request_.alarm && head.status / 100 != 2
+                                         ? "the alarm has failed, so the key's state stays as it was"
+                                         : "";
+    StateFields fields;
+    fields.read(head.fields);
+    fields.read(trailers);
+    remove_state_fields(exchange_, head.fields, why_not);
+    remove_state_fields(exchange_, trailers, why_not);
+    if (!why_not.empty() || !(fields.any() || request_.alarm)) return std::optional<keys::Change>();
+
+    auto change = change_of(fields, seen(), context_.config.state.ttl, net::wall_now());
+    if (const auto refused = change ? objection_to(*change) : change.error()) {
+      warn_of_field(exchange_, refused->name, "the response is refused: it " + refused->cause);
+      return api::Problem{.code = api::Code::app_error,
+                          .detail = std::string(refused->name) + " of the app's response " + refused->cause +
+                                    "; nothing was stored",
+                          .remedy = refused->remedy};
+    }
+    if (fields.ttl && !fields.value && seen().value == nullptr)
+      warn_of_field(exchange_, "Ringside-State-TTL", "the key had no value, and the response sets none");
+    change->ends_alarm = request_.alarm;
+    change->callers = request_.metadata.callers;
+    return std::optional(std::move(*change));
+  }
+
+  // If the value is too long or not valid for a field, the app has to read it with GET /v1/state/{key}.
+  void on_send(UpstreamHead& head) override {
+    if (!has_state()) return;
+    head.is_harmless = context_.config.state.only;  // a lost attempt cannot have changed the state
+    version_ = to_string(seen().version);
+    head.add("Ringside-State-Version", version_);
+    if (!seen().value) return;
+    const std::string& text = seen().value->bytes;
+    if (fits_header(text, head.get())) return head.add("Ringside-State", text, http::Name::ringside_state);
+    length_ = std::to_string(text.size());
+    head.add("Ringside-State-Length", length_);
+  }
+
+  // The app may refuse a head that the value has made too large. A 400 or 413 may have any cause, so it is passed on
+  // to the client and the note is only logged.
+  Next on_response(Response& response) override {
+    const int status = response.head.status;
+    if (status != 431 && status != 400 && status != 413) return Next::go;
+    const std::string note = note_on_size(status == 431);
+    if (note.empty()) return Next::go;
+    const std::string detail = "the app has refused the request with " + std::to_string(status) + note;
+    if (status == 431)
+      return answer(
+          {.code = api::Code::app_error,
+           .detail = detail,
+           .remedy = "Raise the limit for headers of the app's server, or keep the value smaller."});
+    if (context_.large_heads.due(Clock::now()))
+      obs::log(obs::Level::warn, "head_too_large",
+               {{"cause", detail}, {"request_id", request_.metadata.request_id}});
+    return Next::go;
+  }
+
+  void on_failure(forward::Failure why, api::Problem& problem) override {
+    if (why == forward::Failure::maybe_executed && problem.code == api::Code::app_error)
+      problem.detail += note_on_size(false);
+  }
+
+  // A gRPC call whose change comes too late must fail, or its client would assume that the change was stored.
+  void on_trailers(http::Trailers& trailers) override {
+    if (!has_state() || std::ranges::none_of(trailers, is_state_field, &http::Field::known)) return;
+    remove_state_fields(exchange_, trailers, "it is a trailer, and the key's turn had ended before");
+    if (grpc_status_of({}, trailers) == "0")
+      trailers = {
+          {"grpc-status", "2"},
+          {"grpc-message",
+           "ringside: the state in the app's trailers was not stored, because the call had become a stream; "
+           "let the app send the state in its head"}};
+  }
+
+ private:
+  [[nodiscard]] bool has_state() const {
+    return gate_.turn.seen && gate_.turn.has_state_fields && forwarding_.routing().local();
+  }
+  [[nodiscard]] const keys::Seen& seen() const { return *gate_.turn.seen; }
+
+  // Returns the reason to refuse a well-formed change, if there is one.
+  [[nodiscard]] std::optional<RefusedField> objection_to(const keys::Change& change) const {
+    const keys::ValuePtr& former = seen().value;
+    const bool was_withheld =
+        change.value && former && !former->bytes.empty() && !fits_header(former->bytes, request_.http());
+    if (was_withheld && !gate_.lease().was_shown())
+      return RefusedField{
+          "Ringside-State",
+          "would replace a value of " + std::to_string(former->bytes.size()) +
+              " bytes that the app has not seen, because it fits no header (Ringside-State-Length)",
+          "Let the app read the value first, by GET /v1/state/{key} with the Ringside-Call-Chain of its "
+          "request, or change it by PUT or DELETE."};
+    const std::string& path = context_.view->app_settings.alarm_path;
+    if (change.alarm.value_or(WallTime{}) != WallTime{} && !is_grpc_method(path) && gate_.is_grpc_call())
+      return RefusedField{"Ringside-Alarm",
+                          "cannot be delivered, because app.alarm_path (" + path + ") is no method of gRPC",
+                          "Set app.alarm_path to a method of the app, such as /shop.Cart/Alarm."};
+    return std::nullopt;
+  }
+
+  // Returns a note for a failure that the key's value may have caused by making the head too large for the
+  // app's server. The note is empty unless the value pushes the head over a usual limit. `was_named`: the app
+  // has reported that the head is too large, so a value of an eighth of the head is also enough.
+  [[nodiscard]] std::string note_on_size(bool was_named) const {
+    if (!has_state()) return {};
+    const http::RequestHead& head = exchange_.upstream_head().get();
+    std::size_t all = head.method.size() + head.target.size() + head.authority.size() + 24;
+    for (const auto& field : head.fields) all += field.name.size() + field.value.size() + 4;
+    const std::size_t value = http::find(head.fields, http::Name::ringside_state).value_or("").size();
+    const bool crosses = std::ranges::any_of(
+        usual_head_limits, [&](std::size_t limit) { return all - value <= limit && all > limit; });
+    if (!crosses && !(was_named && value >= all / 8)) return {};
+    return "; its head had about " + std::to_string(all) + " bytes, " + std::to_string(value) +
+           " of them in Ringside-State, which may be more than the app's server takes";
+  }
+
+  const GateStage& gate_;
+  std::string version_, length_;  // memory for the values of added fields
+};
+
+class StateApiStage final : public Stage {
+ public:
+  explicit StateApiStage(HttpExchange& exchange) : Stage(exchange), call_(exchange) {}
+
+  Next on_app() override {
+    call_.serve();
+    return Next::stop;
+  }
+
+ private:
+  StateCall call_;
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,128 @@
+// A connection that has switched to another protocol. The tunnel begins with the app's 101, and never moves. Bytes
+// then flow both ways, with the same back-pressure as bodies, until both sides have closed. A tunnel has no idle
+// timeout until one side half-closes; forward.idle_timeout then applies to the other side.
+//
+// This node closes a tunnel when the key moves or the node leaves. In each direction of a WebSocket it completes
+// the current frame, sends a Close frame and ends the stream. Both sides have limits::upgrade_close_time to
+// disconnect. Any other protocol can only be aborted.
+#pragma once
+
+#include "daemon/worker/exchange/http_exchange.hpp"
+#include "proto/websocket/frames.hpp"
+
+namespace ringside::worker {
+
+class TunnelStage final : public Stage {
+ public:
+  enum class Why : std::uint8_t { moved, draining };
+
+  using Stage::Stage;
+
+  void close(Why why) {
+    if (!open_ || open_->closing) return;
+    (why == Why::moved ? context_.metrics.upgrades_moved : context_.metrics.upgrades_drained).add();
+    if (!open_->is_websocket || open_->to_app.frames.lost() || open_->to_client.frames.lost())
+      return exchange_.act(forward::Abort{});
+    open_->closing = why;
+    forwarding_.close_tunnel(Clock::now() + limits::upgrade_close_time);
+    exchange_.set_timer();
+    send_close(open_->to_client);
+    send_close(open_->to_app);
+  }
+
+  Next on_response(Response& response) override {
+    if (response.head.status != 101 || response.end) return Next::go;
+    open_ = std::make_unique<Open>();
+    open_->is_websocket = http::equals_ignore_case(response.head.upgrade, "websocket");
+    context_.metrics.upgrades.add();
+    context_.metrics.upgrades_open.add(1);
+    exchange_.request_body().become_tunnel();
+    exchange_.divert(this);
+    return Next::go;
+  }
+
+  Next on_body(std::string_view data) override {
+    if (!open_) return Next::go;
+    if (passes(open_->to_app, data) == Next::stop) return Next::stop;
+    if (!forwarding_.flow()->endless) (void)forwarding_.piece_passed(Clock::now(), data.size());
+    return Next::go;
+  }
+
+  Next on_response_body(std::string_view data) override { return passes(open_->to_client, data); }
+
+  Next on_body_end() override { return open_ ? half_ended(open_->to_app) : Next::go; }
+
+  Next on_response_end(const http::Trailers&) override {
+    open_->app_ended = true;
+    return half_ended(open_->to_client);
+  }
+
+  void on_end() override {
+    if (std::exchange(open_, nullptr)) context_.metrics.upgrades_open.add(-1);
+  }
+
+ private:
+  struct Direction {
+    websocket::FrameTracker frames;  // only for a WebSocket, to insert a Close frame between two frames
+    bool ended = false;              // this node has signalled the end of the data
+  };
+  struct Open {
+    Direction to_app, to_client;
+    bool is_websocket = false;
+    bool app_ended = false;      // the app has signalled the end of its data
+    std::optional<Why> closing;  // this node is closing the tunnel
+  };
+
+  // Returns Next::go if all of `data` is to be passed on.
+  Next passes(Direction& direction, std::string_view data) {
+    if (direction.ended) return Next::stop;  // closed by this node: the data is dropped
+    if (open_->closing) {
+      send(direction, data.substr(0, direction.frames.next(data)));
+      send_close(direction);
+      return Next::stop;
+    }
+    if (open_->is_websocket) direction.frames.pass(data);
+    return Next::go;
+  }
+
+  void send(const Direction& direction, std::string_view data) {
+    if (&direction == &open_->to_app)
+      exchange_.attempt().send_body(data);
+    else
+      exchange_.downstream().send_reply_body(data);
+  }
+
+  void send_end(Direction& direction) {
+    if (std::exchange(direction.ended, true)) return;
+    if (&direction == &open_->to_app)
+      exchange_.attempt().send_end({});
+    else
+      exchange_.downstream().send_reply_end({});
+  }
+
+  // Sends the Close frame after the current frame. It is omitted if the sender has already sent its own Close.
+  void send_close(Direction& direction) {
+    if (direction.ended || !(direction.frames.open() || direction.frames.closed())) return;
+    const auto reason =
+        open_->closing == Why::moved ? "the key has moved to another member" : "this member is leaving";
+    if (direction.frames.open())
+      send(direction,
+           websocket::close_frame(websocket::service_restart, reason, &direction == &open_->to_app));
+    send_end(direction);
+  }
+
+  Next half_ended(Direction& direction) {
+    send_end(direction);
+    if (exchange_.body_finished() && open_->app_ended) {
+      exchange_.finish();
+      exchange_.downstream().send_reply_end({});
+    } else if (!open_->closing) {
+      act(forwarding_.tunnel_half_closed(Clock::now(), exchange_.downstream().reply_backlog()));
+    }
+    return Next::stop;
+  }
+
+  std::unique_ptr<Open> open_;  // null: there is no tunnel
+};
+
+}  // namespace ringside::worker

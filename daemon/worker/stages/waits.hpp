@@ -1,0 +1,125 @@
+// Tells the member that has forwarded a request what the request waits for, by interim responses (Ringside-Waits).
+//
+// Any such response says that the request waits long for its key. Requests for a few slow keys would otherwise exhaust
+// forward.in_flight and forward.in_flight_per_owner at that member, and so block all other keys.
+//
+// The field's value detects deadlocks (keys/deadlock.hpp). A call that an app sends while it serves another key's
+// request (Ringside-Call-Chain) may wait for that request. A queued call waits for the request that has its key. A
+// running call waits for everything that its own calls wait for.
+#pragma once
+
+#include <charconv>
+
+#include "daemon/base/text.hpp"
+#include "daemon/key_service/key_service.hpp"
+#include "daemon/worker/stages/app_slot.hpp"
+#include "daemon/worker/state/state_fields.hpp"
+
+namespace ringside::worker {
+
+class WaitsStage final : public Stage {
+ public:
+  using Stage::Stage;
+
+  // Starts the deadlock checks. GateStage calls it when the request begins to wait for its key, or to run.
+  void watch(std::uint64_t ticket) {
+    if (request_.metadata.callers.empty()) return stop_watching();
+    report({});
+    call_->ticket = ticket;
+    call_->pause = limits::deadlock_check;
+    call_->is_in_deadlock = false;
+    call_->next_check.after(limits::deadlock_check);
+  }
+
+  void stop_watching() {
+    if (!call_) return;
+    report({});
+    call_.reset();
+  }
+
+  // Only another ringside reports what a call waits for. The same field from the app is ignored.
+  Next on_interim(http::ResponseHead& head) override {
+    const auto waits = forwarding_.at_app() ? std::nullopt : http::find(head.fields, "ringside-waits");
+    if (!waits) return Next::go;
+    act(forward::CountAsQueued{});
+    if (context_.key_service->gives_turns() && !request_.metadata.callers.empty())
+      report(std::string(*waits));
+    return Next::stop;
+  }
+
+  Next on_action(const forward::Action& action) override {
+    if (leaves_app(action)) stop_watching();
+    if (!std::holds_alternative<forward::CountAsQueued>(action)) return Next::go;
+    exchange_.attempt().is_queued();
+    if (request_.from_member && !std::exchange(has_reported_queue_, true)) send_waits();
+    return Next::go;
+  }
+
+  void on_end() override {
+    stop_watching();
+    has_reported_queue_ = false;
+  }
+
+ private:
+  // The deadlock checks of a call from one key's handler to another key. Kept until the call has a response.
+  struct Call {
+    net::Timer next_check;
+    std::uint64_t ticket = 0;
+    std::string reported{};  // the Ringside-Waits value last reported to the caller's node
+    int changes = 0;         // how often `reported` has changed
+    Duration pause{};
+    bool is_in_deadlock = false;  // the result of the last check
+  };
+
+  void check() {
+    keys::KeyService& service = *context_.key_service;
+    const bool waits = forwarding_.is<forward::AwaitingKey>();
+    const auto paths = waits ? service.waits_for(request_.key) : service.waits_of(call_->ticket);
+    if (waits && refuse_if_deadlocked(paths) == Next::stop) return;
+    report(write_waits(paths));
+    // A call may send only limits::deadlock_changes updates. After half of them, it checks less often.
+    const bool saves = call_->changes > limits::deadlock_changes / 2;
+    call_->pause = std::min<Duration>(
+        2 * call_->pause, saves ? Duration(limits::deadlock_check_longest) : limits::deadlock_check_usual);
+    call_->next_check.after(call_->is_in_deadlock ? limits::deadlock_check : call_->pause);
+  }
+
+  // A call that has just resumed may still be recorded as waiting, so two consecutive checks must find the deadlock.
+  Next refuse_if_deadlocked(const keys::WaitPaths& paths) {
+    const auto deadlock = keys::find_deadlock(paths, request_.metadata.callers);
+    if (!std::exchange(call_->is_in_deadlock, deadlock.is_victim) || !deadlock.is_victim) return Next::go;
+    std::string circle = quote(deadlock.keys.front());
+    for (const auto& key : deadlock.keys)
+      if (&key != &deadlock.keys.front()) circle += " waits for " + quote(key) + ", which";
+    return answer({api::Code::deadlock, circle + " waits for " + quote(deadlock.keys.front())});
+  }
+
+  // Reports the waits to the caller's node: the member that has forwarded the call, or else this node.
+  void report(std::string waits) {
+    if (!call_) call_.reset(new Call{.next_check = net::Timer(context_.timers, [this] { check(); })});
+    if (call_->reported == waits || (call_->changes >= limits::deadlock_changes && !waits.empty())) return;
+    ++call_->changes;
+    call_->reported = std::move(waits);
+    if (request_.from_member) return send_waits();
+
+    const std::string_view callers = request_.metadata.callers;
+    const auto last = callers.substr(callers.size() - std::min<std::size_t>(callers.size(), 16));
+    std::uint64_t caller = 0;
+    std::from_chars(last.data(), last.data() + last.size(), caller, 16);
+    context_.key_service->set_waits(caller, reinterpret_cast<std::uintptr_t>(this),
+                                    parse_waits(call_->reported));
+  }
+
+  void send_waits() {
+    http::ResponseHead head;
+    head.status = 102;
+    head.fields.push_back(
+        {"Ringside-Waits", call_ ? call_->reported : std::string_view(), http::Name::ringside});
+    exchange_.downstream().send_interim(head);
+  }
+
+  std::unique_ptr<Call> call_;
+  bool has_reported_queue_ = false;
+};
+
+}  // namespace ringside::worker

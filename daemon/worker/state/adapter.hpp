@@ -1,0 +1,51 @@
+// An adapter lets apps that were written for another runtime use keys. It has a listener of its own, stages for
+// the requests of its keys, and timers. Each worker has one instance.
+#pragma once
+
+#include "daemon/keys/placement.hpp"
+#include "daemon/worker/exchange/http_exchange.hpp"
+
+namespace ringside::worker {
+
+class Delivery;
+class GateStage;
+
+// The requests of one connection or stream to the adapter's listener. The functions are as in ClientRequest.
+class AdapterRequest {
+ public:
+  virtual ~AdapterRequest() = default;
+
+  // The head's views are used only during the call; the Client must outlive the request.
+  virtual void begin(const http::RequestHead&, const Client&, bool end) = 0;
+  [[nodiscard]] virtual std::size_t body_room() const = 0;
+  virtual void body(std::string_view) = 0;
+  virtual void body_end(const http::Trailers&) = 0;
+  virtual void drained() = 0;
+  [[nodiscard]] virtual bool client_ended() = 0;
+  virtual void cancel() = 0;
+  virtual void cut(Cut) = 0;
+};
+
+// For requests whose key the adapter owns, and those for another app (IncomingRequest::other_app).
+struct AdapterStages {
+  std::unique_ptr<Stage> before_turn;  // runs before GateStage, and also for /v1/state calls
+  std::unique_ptr<Stage> in_turn;
+};
+
+class Adapter {
+ public:
+  virtual ~Adapter() = default;
+
+  // Whether the key is the adapter's: it has no holder or state fields, and the adapter sends its timers.
+  [[nodiscard]] virtual bool owns(std::string_view key) const = 0;
+  // Returns where the adapter's rules place the key; nullopt: it has no rule for this key.
+  [[nodiscard]] virtual std::optional<keys::Place> place(std::string_view key) const = 0;
+
+  [[nodiscard]] virtual std::unique_ptr<AdapterRequest> make_request(Downstream& client) = 0;
+  [[nodiscard]] virtual AdapterStages make_stages(HttpExchange&, GateStage&) = 0;
+  virtual void deliver(Delivery&) = 0;              // a timer of one of its keys is due
+  virtual void on_erase(std::string_view key) = 0;  // before the state of any key is erased
+  virtual void on_view() = 0;
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,78 @@
+#include "daemon/worker/state/placement.hpp"
+
+#include <algorithm>
+
+#include "daemon/key_service/key_service.hpp"
+#include "daemon/worker/exchange/restart_queue.hpp"
+#include "daemon/worker/state/adapter.hpp"
+
+namespace ringside::worker {
+namespace {
+
+using api::AppState;
+
+// Whether the ring, which is empty now, is expected to get an owner. This node becomes one when its app is
+// up. Other members return after a restart of the whole cluster, or have apps that are still starting.
+bool expects_owner(const api::View& view) {
+  if (view.drain.leaving || view.app.state == AppState::down) return false;
+  if (view.app.state != AppState::none && view.drain.state == api::DrainState::none) return true;
+  return std::ranges::any_of(view.members, [](const api::MemberView& member) {
+    return !member.self && member.status != ringpop::Status::faulty &&
+           member.status != ringpop::Status::tombstone;
+  });
+}
+
+// Returns the key's holder if that member still serves it; otherwise an empty Member.
+keys::Member serving(const api::View& view, const keys::Holder& holder) {
+  const bool has_app = view.app.state == AppState::up || view.app.state == AppState::restarting;
+  if (holder.here ? !has_app : holder.member.empty()) return {};
+  const api::MemberView* const member = api::find_member(view, holder.here ? view.name : holder.member);
+  if (member == nullptr || !api::still_serves(view, *member)) return {};
+  return {member->name, member->address};
+}
+
+// Whether this node serves keys although the ring is empty. The last member has no successor, and the
+// handlers that its drain waits for may still use state and call keys.
+bool stands_in(const api::View& view, const PlaceWish& wish) {
+  if (!wish.may_stand_in) return false;
+  const bool drains = view.drain.state != api::DrainState::none && !api::has_drained(view.drain);
+  return (view.drain.leaving && view.app.state == AppState::up) || (wish.is_of_handler && drains);
+}
+
+}  // namespace
+
+keys::Place place_of(const Context& context, std::string_view key, std::uint32_t hash, const PlaceWish& wish,
+                     Instant now) {
+  if (wish.is_exclusive && context.adapter != nullptr)
+    if (const auto host = context.adapter->place(key); host && host->rule == keys::Place::Rule::host)
+      return *host;
+  const api::View& view = *context.view;
+  keys::Knowledge known{.ring = *view.ring, .self = view.address, .may_stand_in = stands_in(view, wish)};
+  if (wish.by_holder) known.holder = serving(view, context.key_service->holder(key, *wish.by_holder, now));
+  if (wish.is_exclusive) known.handover_rings = view.holder_rings;
+  return keys::place(key, hash, known);
+}
+
+keys::Place place_of(const Context& context, std::string_view key) {
+  if (const auto place = context.adapter != nullptr ? context.adapter->place(key) : std::nullopt)
+    return *place;
+  return place_of(context, key, ring::fingerprint32(key), {.by_holder = keys::StayUse::visit}, Clock::now());
+}
+
+forward::Cluster cluster_of(const Context& context, const keys::Place& place) {
+  const api::View& view = *context.view;
+  const AppState app = view.app.state;
+  const bool down = app == AppState::starting || app == AppState::restarting || app == AppState::down;
+  forward::Cluster cluster{.ring_version = view.ring->version(),
+                           .joined = view.phase != api::Phase::joining,
+                           .app_unavailable = context.restart_queue->holding() || (down && view.app.required),
+                           .owner = {place.member.name, place.member.address},
+                           .is_holder = place.rule == keys::Place::Rule::holder,
+                           .awaits_handover = place.awaits_handover,
+                           .stands_in = place.rule == keys::Place::Rule::stand_in};
+  if ((!cluster.joined || view.ring->servers().empty()) && expects_owner(view))
+    cluster.owner_until = context.owner_until;
+  return cluster;
+}
+
+}  // namespace ringside::worker

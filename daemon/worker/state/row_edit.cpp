@@ -1,0 +1,74 @@
+#include "daemon/worker/state/row_edit.hpp"
+
+#include "daemon/key_service/store_threads.hpp"
+
+namespace ringside::worker {
+
+void RowEdit::start(std::string_view key, Kind kind, Edit edit, std::function<void(const End&)> on_end) {
+  key_ = key;
+  kind_ = kind;
+  edit_ = std::move(edit);
+  on_end_ = std::move(on_end);
+  run(false);
+}
+
+void RowEdit::run(bool reread) {
+  is_reread_ = reread;
+  keys::Seen seen;
+  switch (lease_.acquire(key_, {.takes_turn = false, .reads_only = kind_ == Kind::read}, reread, seen)) {
+    case keys::Begun::runs: return on_granted(std::move(seen));
+    case keys::Begun::waits: return;
+    case keys::Begun::queue_full:
+    case keys::Begun::store_unavailable: return on_store_unavailable();
+  }
+}
+
+// The store validates a change, but not the decision to change nothing, and this member may have lost the key
+// without knowing it. That decision therefore requires a value that was read for it.
+void RowEdit::on_granted(keys::Seen&& seen) {
+  const auto change = edit_(seen);
+  changes_ = change.has_value();
+  if (kind_ == Kind::change && !changes_ && !is_reread_) {
+    lease_.release();
+    return run(true);
+  }
+  switch (lease_.commit(change ? &*change : nullptr)) {
+    case keys::Committed::stored: return end(seen.version);
+    case keys::Committed::waits: return;
+    case keys::Committed::changed:
+    case keys::Committed::changed_by_own_call: return run(true);
+  }
+}
+
+void RowEdit::on_store_unavailable() {
+  end(store_unavailable(context_, key_));
+}
+
+void RowEdit::on_settled(const keys::Settled& settled) {
+  if (settled.result == keys::CommitResult::stored) return end(settled.version);
+  if (settled.result == keys::CommitResult::refused || !changes_) return run(true);
+  end(not_committed(context_, key_, settled));
+}
+
+// Clears the members before the callback runs, because the callback may start another edit.
+void RowEdit::end(const End& end) {
+  edit_ = nullptr;
+  std::exchange(on_end_, nullptr)(end);
+}
+
+api::Problem store_unavailable(const Context& context, std::string_view key) {
+  return {api::Code::store_unreachable, context.store->trouble(key)};
+}
+
+api::Problem not_committed(const Context& context, std::string_view key, const keys::Settled& settled) {
+  using keys::CommitResult;
+  assert(settled.result != CommitResult::stored && settled.result != CommitResult::refused);
+  if (settled.result == CommitResult::unsure)
+    return {api::Code::state_changed,
+            "the store lost a reply, and another member has changed the key's state"};
+  return {
+      settled.result == CommitResult::dropped ? api::Code::state_not_stored : api::Code::state_unconfirmed,
+      settled.cause.empty() ? context.store->trouble(key) : settled.cause};
+}
+
+}  // namespace ringside::worker

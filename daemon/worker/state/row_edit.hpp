@@ -1,0 +1,47 @@
+// Reads or changes the row of a key for this node itself, and tries again after a concurrent change. It takes no
+// turn, because an app may ask for it during the key's turn. Needs state.store.
+#pragma once
+
+#include "daemon/key_service/lease.hpp"
+#include "daemon/worker/exchange/context.hpp"
+
+namespace ringside::worker {
+
+class RowEdit final : keys::Lease::Listener {
+ public:
+  enum class Kind : std::uint8_t { read, change };
+  // Returns the change for the given state; nullopt: none. It is called again after a concurrent change of the key,
+  // or if a Kind::change returned none for a state that was not freshly read. The last result is used.
+  using Edit = std::function<std::optional<keys::Change>(const keys::Seen&)>;
+  // The version that was read or made; the store has it. Errors: store_unreachable and state_not_stored if nothing
+  // was changed, state_unconfirmed and state_changed if that is unknown.
+  using End = Result<keys::Version, api::Problem>;
+
+  explicit RowEdit(Context& context) : context_(context), lease_(*context.leases, *this) {}
+
+  // `on_end` may be called before this returns.
+  void start(std::string_view key, Kind, Edit, std::function<void(const End&)> on_end);
+  void cancel() { lease_.release(); }  // a committed change may still be stored
+
+ private:
+  void run(bool reread);
+  void end(const End&);
+  void on_granted(keys::Seen&&) override;
+  void on_store_unavailable() override;
+  void on_settled(const keys::Settled&) override;
+
+  Context& context_;
+  std::string key_;
+  Edit edit_;
+  std::function<void(const End&)> on_end_;
+  Kind kind_ = Kind::read;
+  bool is_reread_ = false, changes_ = false;
+  keys::Lease lease_;
+};
+
+// The error for a request that the store cannot serve now.
+[[nodiscard]] api::Problem store_unavailable(const Context&, std::string_view key);
+// The error for a commit result that is `unsure`, `late` or `dropped`.
+[[nodiscard]] api::Problem not_committed(const Context&, std::string_view key, const keys::Settled&);
+
+}  // namespace ringside::worker

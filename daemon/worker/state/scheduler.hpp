@@ -1,0 +1,106 @@
+// Sends the timers of this node's keys (keys/timers.hpp) to its app. One worker serves the whole node.
+//
+// The store has the alarms of all keys. Polls add those of this node's keys that are due soon. An alarm is a POST to
+// app.alarm_path, which waits for its turn and changes the state like any other request. Its response removes the
+// alarm or stores its next time. The adapter sends the timers of its own keys.
+//
+// The alarm of a held key is sent by its holder (keys/stay.hpp). The ring owner is not notified when a stay ends.
+// It therefore asks the holder when the alarm is due, and sends the alarm itself if the holder refuses.
+#pragma once
+
+#include <deque>
+
+#include "daemon/worker/exchange/exchange_handle.hpp"
+#include "daemon/worker/state/row_edit.hpp"
+
+namespace ringside::worker {
+
+class Scheduler;
+
+// The outcome of an OwnRequest.
+struct OwnResult {
+  enum class End : std::uint8_t {
+    done,    // the app responded with a success status
+    failed,  // any other outcome; `cause` says why
+    stale,   // it was cancelled, or the key has another owner
+  };
+  End end = End::failed;
+  std::string cause = "the response broke off";
+  std::string_view remedy{};  // empty: none is known
+  bool was_not_run = false;   // it has failed, and the app has certainly not got it
+  std::string field{};        // the value of the response's field that Delivery::send() has named
+};
+
+// The work for one timer that is due. Deliveries are reused, to avoid allocations for each.
+class Delivery final : Downstream {
+ public:
+  Delivery(Scheduler& scheduler, Context& context)
+      : row(context), scheduler_(scheduler), exchange_(context, *this) {}
+
+  // Sends a request for the timer's key. Its body must be valid until `then` is called, which is never before this
+  // returns. `field` names a field of the response that `then` needs.
+  void send(OwnRequest, std::function<void(const OwnResult&)> then, std::string_view field = {});
+  // Ends the delivery; call it exactly once. `end` matters only for alarms (Lane::stored).
+  void finish(keys::AlarmEnd end = keys::AlarmEnd::over);
+
+  keys::Due due;
+  RowEdit row;       // lets the adapter read or change the key's row
+  std::string body;  // memory for the body of the adapter's request
+
+ private:
+  friend class Scheduler;
+
+  void send_reply(const http::ResponseHead&, bool end) override;
+  void send_reply_end(const http::Trailers&) override;
+  void abort_reply() override { report(); }
+  void more_body() override { exchange_.send_body(unsent_); }
+  void report();
+
+  Scheduler& scheduler_;
+  keys::Lane lane_{};
+  keys::SendWindow::Slot slot_;
+  std::string_view unsent_, field_;
+  std::function<void(const OwnResult&)> then_;
+  OwnResult result_;
+  bool awaits_status_ = false;  // the result is in the gRPC status, which is still to come
+  ExchangeHandle exchange_;
+};
+
+class Scheduler {
+ public:
+  explicit Scheduler(Context&);
+  ~Scheduler();
+
+  void start();
+  void cut(Cut);
+  // Begins no further delivery. `on_idle` is called when the last one has ended.
+  void drain(std::function<void()> on_idle) { on_idle_ = std::move(on_idle); }
+  [[nodiscard]] bool idle() const { return spare_.size() == deliveries_.size(); }
+
+ private:
+  friend class Delivery;
+
+  void poll();
+  void read_page();
+  void add(std::span<const keys::Alarm>);
+  void run_soon();
+  void run();
+  void deliver(keys::Lane, keys::Due, Instant now);
+  void send_alarm(Delivery&);
+  void alarm_ended(Delivery&, const OwnResult&);
+  void ask_holder(Delivery&);
+  [[nodiscard]] bool stays_elsewhere(std::string_view key) const;
+
+  Context& context_;
+  keys::KeyService& service_;
+  keys::AlarmPolls polls_;
+  keys::PerLane<keys::SendWindow> windows_;
+  std::deque<Delivery> deliveries_;  // grows to the peak number in flight
+  std::vector<Delivery*> spare_;
+  bool runs_soon_ = false;
+  std::function<void()> on_idle_;  // null: not draining
+  obs::LogPace failures_, slow_;
+  net::Timer next_poll_, next_due_;
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,104 @@
+#include "daemon/worker/state/state_fields.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <memory>
+
+#include "daemon/base/hex.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/worker/request/fields.hpp"
+#include "daemon/worker/request/grpc.hpp"
+#include "proto/http/syntax.hpp"
+
+namespace ringside::worker {
+
+bool fits_header(std::string_view value, const http::RequestHead& request) noexcept {
+  if (is_grpc(request.fields) && !std::ranges::all_of(value, [](char c) { return c >= ' ' && c <= '~'; }))
+    return false;
+  return !value.empty() && value.size() <= limits::state_header_bytes &&
+         http::all_of(value, http::value_byte) && http::trim(value).size() == value.size();
+}
+
+void StateFields::read(const std::vector<http::Field>& fields) {
+  for (const auto& field : fields) {
+    if (!is_state_field(field.known)) continue;
+    auto& known = field.known == http::Name::ringside_state   ? value
+                  : field.known == http::Name::ringside_alarm ? alarm
+                                                              : ttl;
+    if (known && *known != field.value) conflict = field.name;
+    known = field.value;
+  }
+}
+
+Result<keys::Change, RefusedField> change_of(const StateFields& fields, const keys::Seen& seen,
+                                             Millis default_ttl, WallTime now) {
+  if (!fields.conflict.empty())
+    return RefusedField{fields.conflict, "is there twice, with different values",
+                        "Let the app send it once."};
+  keys::Change change{.over = seen.version};
+  if (const auto text = fields.value) {
+    if (text->size() > limits::state_header_bytes)
+      return RefusedField{"Ringside-State",
+                          "has " + std::to_string(text->size()) + " bytes, and " +
+                              std::to_string(limits::state_header_bytes) + " are taken",
+                          "Let the app store larger values by PUT /v1/state/{key}."};
+    change.value =
+        text->empty() ? nullptr : std::make_shared<const keys::Value>(keys::Value{std::string(*text)});
+    change.lifetime = default_ttl;
+  }
+  if (fields.ttl) {
+    const auto lifetime = parse_ttl(*fields.ttl);
+    if (!lifetime) return RefusedField{"Ringside-State-TTL", "is wrong: " + lifetime.error()};
+    change.lifetime = *lifetime;
+  }
+  if (fields.alarm) {
+    const auto time = parse_alarm(*fields.alarm, now);
+    if (!time) return RefusedField{"Ringside-Alarm", "is wrong: " + time.error()};
+    change.alarm = *time;
+  }
+  return change;
+}
+
+bool is_failure(const http::ResponseHead& head, const http::Trailers* trailers) {
+  if (head.status >= 500 || http::find(head.fields, "grpc-status").value_or("0") != "0") return true;
+  return trailers != nullptr && is_grpc(head.fields) && grpc_status_of(head, *trailers) != "0";
+}
+
+bool awaits_first_message(const http::ResponseHead& head, std::string_view body, bool is_stored) {
+  return body.empty() && is_grpc(head.fields) &&
+         (is_stored || std::ranges::any_of(head.fields, is_state_field, &http::Field::known));
+}
+
+std::string write_waits(const keys::WaitPaths& paths) {
+  std::string text;
+  for (const auto& path : paths) {
+    if (text.size() > limits::deadlock_paths_bytes) break;
+    if (!text.empty()) text += ", ";
+    for (const auto& hold : path) {
+      if (&hold != &path.front()) text += ' ';
+      append_hex(text, hold.ticket, 16);
+      text.append("=").append(http::percent_encode(hold.key));
+    }
+  }
+  return text;
+}
+
+keys::WaitPaths parse_waits(std::string_view text) {
+  keys::WaitPaths paths;
+  while (!text.empty()) {
+    keys::WaitPath path;
+    for (const auto& hold : split(http::next_element(text), ' ')) {
+      std::uint64_t ticket = 0;
+      const auto end = std::from_chars(hold.data(), hold.data() + hold.size(), ticket, 16).ptr;
+      auto key =
+          http::percent_decode(std::string_view(hold).substr(std::min(hold.find('=') + 1, hold.size())));
+      if (end == hold.data() + hold.size() || *end != '=' || !key) break;
+      path.push_back({ticket, std::move(*key)});
+    }
+    if (!path.empty()) paths.push_back(std::move(path));
+  }
+  return paths;
+}
+
+}  // namespace ringside::worker

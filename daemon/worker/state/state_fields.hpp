@@ -1,0 +1,61 @@
+// Translates the fields of an app's response into a change of the key's state: Ringside-State,
+// Ringside-State-TTL and Ringside-Alarm (proto/spec/forwarding.md, "Header fields"). Pure.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "daemon/base/result.hpp"
+#include "daemon/keys/access.hpp"
+#include "daemon/keys/deadlock.hpp"
+#include "proto/http/message.hpp"
+
+namespace ringside::worker {
+
+// Whether the value is sent to the app in Ringside-State. It must have 1 to limits::state_header_bytes bytes
+// that are valid in a field (RFC 9110 5.5), and for a gRPC request only printable ASCII. Any other value is
+// announced by Ringside-State-Length.
+[[nodiscard]] bool fits_header(std::string_view value, const http::RequestHead&) noexcept;
+
+[[nodiscard]] constexpr bool is_state_field(http::Name name) noexcept {
+  return name == http::Name::ringside_state || name == http::Name::ringside_state_ttl ||
+         name == http::Name::ringside_alarm;
+}
+
+// Views into the fields that were read.
+struct StateFields {
+  std::optional<std::string_view> value{}, ttl{}, alarm{};
+  std::string_view conflict{};  // the name of a field that came twice with different values; empty: none
+
+  void read(const std::vector<http::Field>&);  // call for the head, and for a gRPC response's trailers
+  [[nodiscard]] bool any() const { return value || ttl || alarm; }
+};
+
+// The reason why a response is refused. Nothing of such a response is stored.
+struct RefusedField {
+  std::string_view name;
+  std::string cause;  // continues "NAME of the app's response ..."
+  std::string_view remedy{};
+};
+
+// The change that the fields request. `seen`: the state at the request's start. `default_ttl` 0: no expiry.
+[[nodiscard]] Result<keys::Change, RefusedField> change_of(const StateFields&, const keys::Seen& seen,
+                                                           Millis default_ttl, WallTime now);
+
+// Whether the response is an error. Its state fields are then ignored, because frameworks still send those
+// that a handler set before it crashed. `trailers` is null while the response is incomplete.
+[[nodiscard]] bool is_failure(const http::ResponseHead&, const http::Trailers* trailers);
+
+// Whether a gRPC response must wait for its first message before it counts as a stream. A unary call may send
+// its head early and fail afterwards. So it waits if a commit would store something: the head's state fields,
+// or with `is_stored` the record that a request with an Idempotency-Key has run.
+[[nodiscard]] bool awaits_first_message(const http::ResponseHead&, std::string_view body, bool is_stored);
+
+// The value of Ringside-Waits: `<ticket>=<key> <ticket>=<key>, ...`, a list of paths. Malformed parts are
+// skipped.
+[[nodiscard]] std::string write_waits(const keys::WaitPaths&);
+[[nodiscard]] keys::WaitPaths parse_waits(std::string_view);
+
+}  // namespace ringside::worker

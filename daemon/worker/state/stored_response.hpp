@@ -1,0 +1,67 @@
+// Responses that are stored for repeats of their requests (Idempotency-Key): which requests have one, and how
+// a response is serialised for the store. Pure.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "daemon/keys/row.hpp"
+#include "daemon/security/secret.hpp"
+#include "daemon/worker/request/fields.hpp"
+#include "proto/http/message.hpp"
+
+namespace ringside::worker {
+
+// Returns the id of a request whose response is stored: one with an Idempotency-Key and a method that is not
+// read-only. Returns zero for any other request.
+[[nodiscard]] keys::RepeatId repeat_id(const http::RequestHead&, std::string_view key);
+
+// Whether a field differs between the attempts of one request and does not identify the sender: tracing,
+// request ids, retry counters, timeouts and the path taken. Any other field may hold credentials.
+[[nodiscard]] bool changes_with_each_try(std::string_view field_name) noexcept;
+
+// Digests of what a repeat must share with the first request, besides its RepeatId. The app cannot check a
+// repeat, so the stored response contains both digests, in hex. The digests include the id, so the store does
+// not reveal which requests have the same sender.
+class Fingerprint {
+ public:
+  static constexpr std::string_view credentials_field = "Ringside-Credentials", body_field = "Ringside-Body";
+
+  Fingerprint(const http::RequestHead&, keys::RepeatId);
+  void add_body(std::string_view);
+
+  // The digest of all fields except those that change with each attempt. Ignores order and the case of names.
+  [[nodiscard]] const std::string& credentials() const { return credentials_; }
+  [[nodiscard]] std::string body() const;
+
+ private:
+  std::string credentials_;
+  security::Sha256 body_;
+  // Clients choose a new multipart boundary for each attempt (findings/openai-retry-changes-the-body.sh). So
+  // `mark_` replaces each delimiter (RFC 2046 5.1.1). Empty: the body has no parts.
+  std::string delimiter_, mark_;
+  std::string tail_;  // end of the body so far, where a delimiter may begin
+};
+
+// Whether a repeat gets this response instead of running again. False if the response asks for credentials
+// (401, 403, 407) or for a retry (408, 425, 429, 5xx).
+[[nodiscard]] bool is_final(int status) noexcept;
+
+// A response that has arrived as a whole, and owns its bytes.
+struct WholeResponse {
+  OwnedReply head;
+  std::string body{};
+  std::optional<http::OwnedTrailers> trailers{};  // nullopt: it ends with its head, or has not ended
+};
+
+// Whether a response can be replayed. For one that cannot, only a head with the reason is stored.
+enum class Replayable : std::uint8_t { yes, too_large, stream };
+inline constexpr std::string_view repeat_field = "Ringside-Repeat";
+[[nodiscard]] std::string_view repeat_note(Replayable) noexcept;  // the value of that field; empty: none
+
+// Serialises to an HTTP/1.1 message (RFC 9112) and parses it back. nullopt: the bytes are not a response.
+[[nodiscard]] std::string to_bytes(http::ResponseHead head, std::string_view body, const http::Trailers&);
+[[nodiscard]] std::optional<WholeResponse> parse_response(std::string_view bytes);
+
+}  // namespace ringside::worker

@@ -1,0 +1,82 @@
+#include "daemon/worker/upstream/app_queue.hpp"
+
+#include <boost/asio/post.hpp>
+
+namespace ringside::worker {
+
+AppQueue::AppQueue(Context& context, std::shared_ptr<AppSlots> slots, std::size_t worker)
+    : context_(context), slots_(std::move(slots)), worker_(worker) {
+  if (slots_)
+    slots_->connect(worker_, [this] { boost::asio::post(context_.io, [this] { slot_came_back(); }); });
+}
+
+AppQueue::~AppQueue() {
+  if (slots_) slots_->wait_no_more(worker_);  // other workers must not hand slots to this one
+}
+
+AppQueue::Entry AppQueue::enter(Request& request, std::optional<std::uint32_t> key_hash) {
+  if (key_hash && request.key_ == 0) {
+    const std::size_t place = *key_hash % keys;
+    if (keys_[place] >= context_.config.forward.queue_per_key) return Entry::key_full;
+    ++keys_[place];
+    request.key_ = static_cast<std::uint16_t>(place + 1);
+  }
+  if (!slots_ || request.has_slot_) return Entry::go;
+  if (queue_.empty() && (spare_ > 0 || slots_->take())) {
+    if (spare_ > 0) --spare_;
+    give_slot(request);
+    return Entry::go;
+  }
+  if (std::ssize(queue_) >= context_.config.app.queue) return Entry::queue_full;
+  queue_.push_back(request);
+  context_.metrics.app_queue.set(std::ssize(queue_));
+  if (slots_->wait(worker_)) slot_came_back();
+  return Entry::wait;
+}
+
+void AppQueue::leave(Request& request) {
+  leave_key(request);
+  if (request.is_linked()) {
+    unlink(request);
+    if (queue_.empty()) slots_->wait_no_more(worker_);
+  }
+  if (!std::exchange(request.has_slot_, false)) return;
+  context_.metrics.at_app.add(-1);
+  if (slots_->give_back(worker_)) slot_came_back();
+}
+
+void AppQueue::give_slot(Request& request) {
+  request.has_slot_ = true;
+  context_.metrics.at_app.add(1);
+}
+
+void AppQueue::unlink(Request& request) {
+  queue_.erase(queue_.iterator_to(request));
+  context_.metrics.app_queue.set(std::ssize(queue_));
+}
+
+// The slot is not reused at once. The request that returns it is still ending, and its connection to the app
+// is not free yet.
+void AppQueue::slot_came_back() {
+  ++spare_;
+  context_.batch.flush(*this);
+}
+
+void AppQueue::flush() {
+  for (;;) {
+    while (spare_ > 0 && !queue_.empty()) {
+      Request& request = queue_.front();
+      unlink(request);
+      --spare_;
+      give_slot(request);
+      request.on_slot();
+    }
+    if (queue_.empty()) break;
+    if (!slots_->wait(worker_)) return;
+    ++spare_;
+  }
+  slots_->wait_no_more(worker_);
+  for (; spare_ > 0; --spare_) (void)slots_->give_back(worker_);  // always false: no request waits here
+}
+
+}  // namespace ringside::worker

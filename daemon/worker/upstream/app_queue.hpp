@@ -1,0 +1,136 @@
+// Limits a worker's requests at this node's app, and holds the queue for its slots (stages/app_slot.hpp).
+//
+//   per key     requests at the app that have no response head yet (forward.queue_per_key)
+//   at the app  from sending until the response ends or becomes a stream (app.max_concurrency)
+//
+// A request for a key without state takes no lock and allocates nothing. So the queue is an intrusive list,
+// and keys are counted by hash in a fixed array, not in their records. Two keys may share a count; with the
+// default limits that matters only if both are hot.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <boost/intrusive/list.hpp>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/worker/exchange/context.hpp"
+
+namespace ringside::worker {
+
+// app.max_concurrency: how many requests the app may have at once. The limit belongs to the app, not to a
+// worker, so workers share this count, without a lock (decisions/0009).
+//
+// A worker with waiting requests registers here. A slot that is given back goes to the next registered
+// worker in turn, so that none starves. If none is registered, the slot is free.
+class AppSlots {
+ public:
+  AppSlots(int slots, std::size_t workers) : free_(slots), workers_(workers) {}
+
+  // `hand_over` gives a slot to that worker; it is called on any worker's thread. Call connect() before the
+  // threads start.
+  void connect(std::size_t worker, std::function<void()> hand_over) {
+    workers_[worker].hand_over = std::move(hand_over);
+  }
+
+  [[nodiscard]] bool take() noexcept {
+    int left = free_.load();
+    while (left > 0)
+      if (free_.compare_exchange_weak(left, left - 1)) return true;
+    return false;
+  }
+
+  // Registers a worker whose requests wait: it gets one of the next slots. Returns true if it has a slot
+  // now.
+  [[nodiscard]] bool wait(std::size_t worker) noexcept {
+    workers_[worker].waits.store(true);
+    return take();  // a slot may have become free before the registration
+  }
+  void wait_no_more(std::size_t worker) noexcept { workers_[worker].waits.store(false); }
+
+  // Releases a slot. Returns true if `worker` itself is the next waiting worker, and so keeps the slot.
+  [[nodiscard]] bool give_back(std::size_t worker) {
+    do {
+      for (std::size_t i = 1; i <= workers_.size(); ++i) {
+        const std::size_t next = (worker + i) % workers_.size();
+        if (!workers_[next].waits.exchange(false)) continue;
+        if (next == worker) return true;
+        workers_[next].hand_over();
+        return false;
+      }
+      free_.fetch_add(1);
+    } while (somebody_waits() && take());  // a worker that registered since the loop may have missed it
+    return false;
+  }
+
+ private:
+  struct Worker {
+    std::atomic<bool> waits = false;
+    std::function<void()> hand_over;
+  };
+
+  [[nodiscard]] bool somebody_waits() const noexcept {
+    for (const Worker& worker : workers_)
+      if (worker.waits.load()) return true;
+    return false;
+  }
+
+  std::atomic<int> free_;
+  std::vector<Worker> workers_;
+};
+
+class AppQueue final : public net::Flushable {
+ public:
+  class Request : public boost::intrusive::list_base_hook<> {
+   public:
+    virtual void on_slot() = 0;  // after Entry::wait: the request now has a slot at the app
+
+   protected:
+    virtual ~Request() = default;
+
+   private:
+    friend class AppQueue;
+    std::uint16_t key_ = 0;  // index in keys_ plus 1; 0: not counted
+    bool has_slot_ = false;
+  };
+
+  enum class Entry : std::uint8_t {
+    go,
+    wait,        // queued until on_slot() or leave()
+    key_full,    // refused: forward.queue_per_key is reached
+    queue_full,  // refused: app.queue is reached
+  };
+
+  // `slots`: nullptr without app.max_concurrency.
+  AppQueue(Context&, std::shared_ptr<AppSlots> slots, std::size_t worker);
+  ~AppQueue() override;
+
+  [[nodiscard]] Entry enter(Request&, std::optional<std::uint32_t> key_hash);
+  // Stops counting the request for its key: the response head has arrived, or the client may be gone.
+  void leave_key(Request& request) {
+    if (request.key_ != 0) --keys_[std::exchange(request.key_, std::uint16_t{0}) - 1U];
+  }
+  void leave(Request&);
+
+  void flush() override;  // gives returned slots to the head of the queue
+
+ private:
+  static constexpr std::size_t keys = 8192;  // a power of two
+
+  void give_slot(Request&);
+  void unlink(Request&);
+  void slot_came_back();
+
+  Context& context_;
+  std::shared_ptr<AppSlots> slots_;
+  std::size_t worker_;
+  int spare_ = 0;  // slots that this worker holds and has not used yet
+  boost::intrusive::list<Request> queue_;
+  std::array<std::uint16_t, keys> keys_{};
+};
+
+}  // namespace ringside::worker

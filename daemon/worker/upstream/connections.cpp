@@ -1,0 +1,116 @@
+#include "daemon/worker/upstream/connections.hpp"
+
+#include "daemon/worker/exchange/load.hpp"
+#include "daemon/worker/exchange/own_response.hpp"
+
+namespace ringside::worker {
+
+using api::Code;
+using forward::Outcome;
+
+Connections::Connections(Context& context, std::shared_ptr<AppRoom> room, std::size_t worker)
+    : breakers(context),
+      peers(context),
+      app(context, std::move(room), worker),
+      context_(context),
+      app_links_(context, [this] { count_app_links(); }),
+      ringpop_(context) {}
+
+void Connections::on_view() {
+  breakers.forget_absent();
+  peers.on_view();
+  ringpop_.on_view();
+}
+
+void Connections::leave_app() {
+  app.leave();
+  app_links_.leave();
+}
+
+void Connections::count_app_links() {
+  context_.metrics.app_connections.set(std::ssize(app_links_));
+}
+
+void Connections::to_app(HttpExchange& exchange, bool is_resent) {
+  if (!is_resent) {
+    context_.metrics.requests_local.add();
+    context_.load->count(context_.self_address, exchange.request().key);
+  }
+  exchange.compose(UpstreamHead::Towards::app);
+  if (context_.view->app_settings.protocol != config::AppProtocol::h2c)
+    app.start(exchange, exchange.request_body().empty(), exchange.forwarding().was_sent_before());
+  else if (app_links_.start(exchange, context_.view->app_at))
+    count_app_links();
+  else
+    return exchange.answer({Code::overloaded, "the app takes no more streams"});
+  exchange.send_buffered_body();
+}
+
+// The request goes to the owner, or to a member that relays it because only this node cannot reach the owner.
+// If connections to the owner have failed repeatedly, it waits for another owner or is refused.
+void Connections::to_member(HttpExchange& exchange, std::string_view owner_address) {
+  const IncomingRequest& request = exchange.request();
+  const auto& config = context_.config.forward;
+  const bool may_go_round =
+      (request.node.empty() || !request.session_host.empty()) && request.metadata.hops + 2 <= config.max_hops;
+  const auto way = breakers.ask(owner_address, may_go_round);
+  Attempt& attempt = exchange.attempt();
+  attempt.is_detour = way.verdict == Breakers::Verdict::detour;
+  attempt.address = attempt.is_detour ? way.by_way_of : owner_address;
+  if (attempt.is_detour) context_.metrics.detours.add();
+
+  if (way.verdict != Breakers::Verdict::send && !attempt.is_detour) {
+    const std::string why = receiver_of(request, exchange.forwarding().routing()) + " has failed " +
+                            std::to_string(config.breaker.failures) + " times in a row (forward.breaker)";
+    if (way.verdict == Breakers::Verdict::hold) return exchange.failed(Outcome::not_sent, why);
+    return exchange.answer(
+        {.code = Code::circuit_open, .detail = why, .retry_after_s = breakers.retry_after_s(owner_address)});
+  }
+  const Fault* const fault = context_.fault_towards(attempt.address);
+  if (fault == nullptr) return send(exchange);
+  exchange.forwarding().fault_injected(noticed_at(*fault, Clock::now()), fault->drop);
+  exchange.set_timer();
+}
+
+void Connections::after_delay(HttpExchange& exchange, bool lost) {
+  if (!lost) return send(exchange);
+  constexpr auto why = "lost on purpose (/v1/faults)";
+  breakers.failed(exchange.attempt().address, why);
+  exchange.failed(Outcome::not_executed, why);
+}
+
+void Connections::send(HttpExchange& exchange) {
+  const IncomingRequest& request = exchange.request();
+  const forward::Routing& routing = exchange.forwarding().routing();
+  const std::string& address = exchange.attempt().address;
+  const PeerKind kind = api::kind_of(*context_.view, address);
+  if (kind == PeerKind::ringpop_go)
+    return exchange.answer({Code::peer_has_no_http, receiver_of(request, routing) + " runs ringpop-go"});
+
+  const bool to_node = kind == PeerKind::ringpop_node, end = exchange.request_body().empty();
+  exchange.compose(to_node ? UpstreamHead::Towards::ringpop_node : UpstreamHead::Towards::ringside);
+  bool full = false;
+  if (to_node)
+    ringpop_.start(exchange, address, end);
+  else
+    peers.start(exchange, address, end, full);
+  if (full)
+    return exchange.limit_reached(Code::overloaded, context_.metrics.full_owner,
+                                  std::to_string(context_.config.forward.in_flight_per_owner) +
+                                      " requests to " + receiver_of(request, routing) +
+                                      " are under way (forward.in_flight_per_owner)");
+  if (!exchange.attempt().active())
+    return exchange.failed(Outcome::not_sent, "it does not answer at present");
+  context_.metrics.requests_forwarded.add();
+  if (routing.attempts() > 1) context_.metrics.retries.add();
+  context_.load->count(routing.owner_address(), request.key);
+  exchange.send_buffered_body();
+}
+
+void Connections::answered(HttpExchange& exchange) {
+  const forward::Routing& routing = exchange.forwarding().routing();
+  if (routing.rerouted()) context_.metrics.reroutes.add();
+  if (!routing.local() && !exchange.attempt().is_detour) breakers.answered(routing.owner_address());
+}
+
+}  // namespace ringside::worker

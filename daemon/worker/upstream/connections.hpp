@@ -1,0 +1,40 @@
+// The connections of one worker to this node's app and to other members. It gives each attempt to one of
+// them.
+#pragma once
+
+#include "daemon/worker/ringpop/proxy_req.hpp"
+#include "daemon/worker/upstream/app_pool.hpp"
+#include "daemon/worker/upstream/breakers.hpp"
+#include "daemon/worker/upstream/http2_link.hpp"
+
+namespace ringside::worker {
+
+class Connections final : public Dispatcher {
+ public:
+  Connections(Context&, std::shared_ptr<AppRoom>, std::size_t worker);
+
+  void on_view();
+  void leave_app();  // the app has a new address. In-flight requests finish at the old one
+
+  void to_app(HttpExchange&, bool is_resent) override;
+  void to_member(HttpExchange&, std::string_view owner_address) override;
+  void after_delay(HttpExchange&, bool lost) override;
+  void answered(HttpExchange&) override;
+  [[nodiscard]] bool is_oldest_at_app(const HttpExchange& exchange) const override {
+    return app.first_exchange() == &exchange;
+  }
+
+  Breakers breakers;
+  PeerLinks peers;
+  AppPool app;
+
+ private:
+  void send(HttpExchange&);
+  void count_app_links();
+
+  Context& context_;
+  AppLinks app_links_;
+  RingpopClient ringpop_;
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,85 @@
+// One stream of a Session: what is to be sent on it, and how far both of its halves have come.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "proto/http2/head_codec.hpp"
+
+namespace ringside::http2 {
+
+inline constexpr std::size_t low_mark = 64 * 1024;  // below it a send queue asks its owner for more
+
+// Bytes to be sent on one stream.
+class SendQueue {
+ public:
+  [[nodiscard]] std::size_t size() const noexcept { return bytes_.size() - taken_; }
+  void push(std::string_view data) {
+    if (taken_ > bytes_.size() / 2) {  // more is sent than left, so moving the rest is cheap
+      bytes_.erase(0, taken_);
+      taken_ = 0;
+    }
+    bytes_.append(data);
+  }
+  void take(std::size_t count, std::string& out) {
+    out.append(bytes_, taken_, count);
+    taken_ += count;
+    if (taken_ == bytes_.size()) clear();
+  }
+  void clear() noexcept {
+    bytes_.clear();
+    taken_ = 0;
+  }
+  void release() {
+    clear();
+    if (bytes_.capacity() > kept_bytes) std::string().swap(bytes_);
+  }
+
+ private:
+  static constexpr std::size_t kept_bytes = 32 * 1024;  // memory a pooled stream may hold on to
+  std::string bytes_;
+  std::size_t taken_ = 0;
+};
+
+struct Stream {
+  StreamId id = 0;
+  // To be sent, in this order: interim responses, the head, the queue, trailers.
+  int continues = 0;                     // number of 100s
+  std::vector<PlainHead> interim_heads;  // other interim responses
+  PlainHead head;
+  SendQueue queue;
+  http::OwnedTrailers trailers;
+  std::int64_t send_window = 0, receive_window = 0;
+  std::int64_t consumed = 0;  // received bytes that no WINDOW_UPDATE has credited yet
+  // Body bytes that Content-Length still promises; nullopt: any length.
+  std::optional<std::uint64_t> body_left;
+  std::optional<Code> reset;  // reset locally: only on_close follows
+  bool scheduled = false;
+  bool head_ends = false;  // the head ends the stream
+  bool head_sent = false;
+  bool known = false;          // the owner knows the stream and gets on_close
+  bool to_head = false;        // client: the request was HEAD
+  bool connect = false;        // client: the request was an extended CONNECT
+  bool tunnel = false;         // server: answered with 101
+  bool answered = false;       // client: a head has arrived, interim or final
+  bool final_head = false;     // client: the final head has arrived
+  bool ended = false;          // the last bytes of the local half are queued
+  bool local_closed = false;   // the last bytes of the local half have been sent
+  bool remote_closed = false;  // the last bytes of the other half have arrived
+  bool reports_empty = false;  // see Session::report_empty_queue
+  bool above_mark = false;     // the queue was above low_mark
+
+  void recycle() {
+    queue.release();
+    auto kept_queue = std::move(queue);
+    auto kept_head = std::move(head);
+    *this = Stream{};
+    queue = std::move(kept_queue);
+    head = std::move(kept_head);
+    head.clear();
+  }
+};
+
+}  // namespace ringside::http2

@@ -1,0 +1,492 @@
+// The keys of a node with their locks and threads: leases, events, claims, scans, timers and the store's threads.
+#include "daemon/key_service/key_service.hpp"
+
+#include <boost/asio/executor_work_guard.hpp>
+#include <catch2/catch.hpp>
+#include <map>
+#include <numeric>
+#include <set>
+#include <thread>
+
+#include "daemon/key_service/lease.hpp"
+#include "daemon/key_service/store_threads.hpp"
+#include "daemon/net/clock.hpp"
+#include "tests/support/temp_dir.hpp"
+
+namespace ringside::key_service_test {
+
+using namespace std::chrono_literals;
+using namespace keys;
+using Names = std::vector<std::string>;
+using List = Table::List;
+
+namespace {
+
+constexpr std::size_t many = 250'000;
+
+std::string key_name(std::size_t number) {
+  return "key-" + std::to_string(number);
+}
+bool any_hash(std::uint32_t) {
+  return true;
+}
+
+struct Worker {
+  Worker(KeyService& service, std::size_t number) : leases(io, service, number) {}
+
+  // Returns the number of event batches that the worker has taken.
+  std::size_t poll() {
+    io.restart();
+    return io.poll();
+  }
+
+  boost::asio::io_context io;
+  Leases leases;
+};
+
+struct Node {
+  explicit Node(bool stored = false, std::size_t worker_count = 2)
+      : service({.settings = {.stored = stored, .memory = 1 << 30}, .gives_turns = true}, metrics,
+                worker_count, 1) {
+    while (workers.size() < worker_count) workers.emplace_back(service, workers.size());
+  }
+
+  [[nodiscard]] std::string key_in(std::size_t shard) const {
+    for (std::size_t i = 0;; ++i)
+      if (service.shard_of(ring::fingerprint32(key_name(i))) == shard) return key_name(i);
+  }
+  // The request stays open, so the stay lasts however slowly the test runs.
+  void hold(std::string_view key) {
+    service.use_stay(key, [](Stay& stay) { stay.enter(StayUse::request, Clock::now()); });
+  }
+  // "here", the name of a member, or empty.
+  [[nodiscard]] std::string holder(std::string_view key) {
+    const Holder found = service.holder(key, StayUse::visit, Clock::now());
+    return found.here ? "here" : found.member;
+  }
+  [[nodiscard]] std::map<std::string, Names> losers(const std::vector<HeldBy>& claims) {
+    std::map<std::string, Names> by_member;
+    for (const HeldBy& loser : service.take_claims(claims))
+      REQUIRE(by_member.emplace(loser.member, loser.keys).second);
+    return by_member;
+  }
+
+  obs::StateMetrics metrics;
+  KeyService service;
+  std::deque<Worker> workers;
+};
+
+// A request that has asked for its key's turn.
+struct Request final : Lease::Listener {
+  Request(Worker& worker, std::string_view key) : lease(worker.leases, *this) {
+    Seen seen;
+    begun = lease.acquire(key, {}, false, seen);
+  }
+  void on_granted(Seen&&) override { ++grants; }
+  void on_store_unavailable() override { FAIL("there is no store"); }
+  void on_settled(const Settled&) override { FAIL("there is no store"); }
+  void on_ring_change(bool) override { ring_changed(); }
+
+  Lease lease;
+  Begun begun{};
+  int grants = 0;
+  std::function<void()> ring_changed;
+};
+
+}  // namespace
+
+// --- leases
+
+TEST_CASE("a lease gives its turn to the next one when it is destroyed") {
+  Node node;
+  Worker& worker = node.workers[0];
+  std::optional<Request> first(std::in_place, worker, "k"), second(std::in_place, worker, "k"),
+      third(std::in_place, worker, "k");
+  REQUIRE(first->begun == Begun::runs);
+  REQUIRE(second->begun == Begun::waits);
+  REQUIRE(third->begun == Begun::waits);
+  CHECK(first->lease.has_waiting());
+
+  SECTION("the next one runs") {
+    first.reset();
+    CHECK(second->grants == 0);  // no listener is called during a call of a lease
+    worker.poll();
+    CHECK(second->grants == 1);
+    CHECK(third->grants == 0);
+    second.reset();
+  }
+  SECTION("the next one was destroyed while it waited") {
+    second.reset();
+    worker.poll();
+    CHECK(third->grants == 0);
+    first.reset();
+  }
+  SECTION("the next one is destroyed while its event is in flight") {
+    first.reset();
+    second.reset();
+  }
+  worker.poll();
+  CHECK(third->grants == 1);
+  CHECK(node.metrics.keys.value() == 1);
+  third.reset();
+  CHECK(node.metrics.keys.value() == 0);
+  CHECK(Request(worker, "k").begun == Begun::runs);
+}
+
+TEST_CASE("a stay ends after its idle time only when its lease is destroyed") {
+  Node node;
+  const auto is_held_later = [&] {
+    return node.service.holder("k", StayUse::visit, Clock::now() + limits::stay_idle).here;
+  };
+  {
+    StayLease lease(node.service);
+    lease.acquire("k", StayUse::visit);
+    CHECK_FALSE(lease.use());
+    lease.acquire("k", StayUse::request);
+    CHECK(is_held_later());
+  }
+  CHECK(node.holder("k") == "here");
+  CHECK_FALSE(is_held_later());
+}
+
+TEST_CASE("each worker gets the events of its own leases, those of all shards in one batch") {
+  Node node(false, 4);
+  Names keys;
+  for (std::size_t shard = 0; shard < node.service.shards(); ++shard) keys.push_back(node.key_in(shard));
+  node.service.set_handover(keys, Handover::awaited);
+  std::deque<Request> requests;
+  for (std::size_t i = 0; i < keys.size(); ++i)
+    REQUIRE(requests.emplace_back(node.workers[i % 3], keys[i]).begun == Begun::waits);
+
+  node.service.set_handover({}, Handover::awaited);
+  CHECK(node.workers[3].poll() == 0);
+  for (std::size_t worker = 0; worker < 3; ++worker) {
+    CHECK(node.workers[worker].poll() == 1);
+    for (std::size_t i = 0; i < requests.size(); ++i) CHECK(requests[i].grants == (i % 3 <= worker ? 1 : 0));
+  }
+}
+
+TEST_CASE("leases that wait hear of a ring change in the order of their arrival") {
+  Node node;
+  Worker& worker = node.workers[0];
+  std::vector<std::size_t> heard;
+  std::vector<std::unique_ptr<Request>> requests;
+  for (std::size_t i = 0; i < 100; ++i)  // the first request for each of the five keys runs
+    requests.emplace_back(std::make_unique<Request>(worker, key_name(i % 5)))->ring_changed = [&heard, i] {
+      heard.push_back(i);
+    };
+  Request elsewhere(node.workers[1], key_name(0));
+  elsewhere.ring_changed = [] { FAIL("this lease is another worker's"); };
+  std::vector<std::size_t> expected(95);
+  std::iota(expected.begin(), expected.end(), 5);
+
+  if (GENERATE(false, true)) {  // a listener may end other requests
+    requests[5]->ring_changed = [&] {
+      heard.push_back(5);
+      requests[50].reset();
+    };
+    std::erase(expected, 50U);
+  }
+  worker.leases.ring_changed();
+  CHECK(heard == expected);
+}
+
+// --- claims
+
+TEST_CASE("the claims of a silent member remain, and claims that are not repeated end") {
+  Node node;
+  CHECK(node.losers({{"b", {"1", "2"}}, {"c", {"3", "4"}}, {"d", {"5"}}}).empty());
+  CHECK(node.holder("2") == "b");
+  CHECK(node.holder("5") == "d");
+
+  const auto losers = node.losers({{"b", {"1", "3"}}, {.member = "c", .keys = {}, .has_answered = false}});
+  CHECK(losers == std::map<std::string, Names>{{"b", {"3"}}});
+  CHECK(node.holder("1") == "b");
+  CHECK(node.holder("2").empty());
+  CHECK(node.holder("3") == "c");
+  CHECK(node.holder("4") == "c");
+  CHECK(node.holder("5").empty());  // its member has left
+
+  CHECK(node.losers({{"b", {"3"}}, {"c", {}}}).empty());
+  CHECK(node.holder("3") == "b");
+  CHECK(node.holder("4").empty());
+
+  CHECK(node.losers({}).empty());
+  node.service.scan(List::resident, [](Table&, Key& key) { FAIL(key.name << " still has a record"); });
+}
+
+TEST_CASE("the first claim to a key wins, and this node loses only to a member that outranks it") {
+  Node node;
+  for (const char* key : {"kept", "lost", "unclaimed"}) node.hold(key);
+  const auto losers = node.losers({{"b", {"kept", "twice"}},
+                                   {.member = "c", .keys = {"lost", "twice"}, .outranks_owner = true},
+                                   {"d", {"once"}}});
+  CHECK(losers == std::map<std::string, Names>{{"", {"lost"}}, {"b", {"kept"}}, {"c", {"twice"}}});
+  CHECK(node.holder("kept") == "here");
+  CHECK(node.holder("unclaimed") == "here");
+  CHECK(node.holder("lost") == "c");
+  CHECK(node.holder("twice") == "b");
+  CHECK(node.holder("once") == "d");
+}
+
+// --- many keys
+
+namespace {
+
+// Counts visits of records. The service updates its metrics when it releases a lock. So the first visit under
+// each lock adds a cached row to its table, and the release shows as a change of the number of keys.
+class Visits {
+ public:
+  explicit Visits(Node& node) : node_(node) {
+    node.service.in_shards(all_shards, [this](Table& table, std::size_t) { tables_.push_back(&table); });
+  }
+
+  // Call under the lock of the key's shard.
+  void count(std::uint32_t hash) {
+    const std::int64_t keys = node_.metrics.keys.value();
+    if (std::exchange(keys_, keys) != keys) {
+      tables_[node_.service.shard_of(hash)]->note_served("marker-" + std::to_string(keys));
+      under_this_lock_ = 0;
+    }
+    ++all;
+    most_under_one_lock = std::max(most_under_one_lock, ++under_this_lock_);
+  }
+
+  std::size_t all = 0, most_under_one_lock = 0;
+
+ private:
+  Node& node_;
+  std::vector<Table*> tables_;
+  std::int64_t keys_ = -1;
+  std::size_t under_this_lock_ = 0;
+};
+
+// Begins a request, and gives it the row that it waits for.
+void use(Table& table, std::string_view key, AccessId id, Now now) {
+  Seen seen;
+  std::vector<std::string_view> wanted;
+  const Row row;
+  static_cast<void>(table.begin(key, {.id = id, .tenure = 1}, now, seen));
+  table.read(std::span(&row, table.take_reads(wanted, now.steady)), now);
+  static_cast<void>(table.take_events());
+}
+
+}  // namespace
+
+TEST_CASE("a report and a scan of 250,000 keys visit each once, and few under one lock") {
+  Node node(true);
+  const Now now = net::now();
+  for (std::size_t i = 0; i < many; ++i) {
+    const std::string key = key_name(i);
+    node.hold(key);
+    if (i % 10 == 0) node.service.with_key(key, [&](Table& table) { use(table, key, {1}, now); });
+  }
+
+  Visits reported(node);
+  const HeldAnswer answer = node.service.report([&](std::uint32_t hash) {
+    reported.count(hash);
+    return true;
+  });
+  CHECK(answer.keys.size() == many);
+  CHECK(answer.in_use.size() == many / 10);
+  CHECK(reported.all == many + many / 10);
+  CHECK(reported.most_under_one_lock == limits::keys_scanned);
+
+  Visits scanned(node);
+  std::vector<bool> was_visited(many);
+  node.service.scan(List::resident, [&](Table&, Key& key) {
+    scanned.count(key.hash);
+    was_visited.at(std::stoul(key.name.substr(key.name.find('-') + 1))) = true;
+  });
+  CHECK(scanned.all == many);
+  CHECK(std::count(was_visited.begin(), was_visited.end(), false) == 0);
+  CHECK(scanned.most_under_one_lock == limits::keys_scanned);
+}
+
+TEST_CASE("a report and a scan visit none of 250,000 cached rows") {
+  Node node(true);
+  const Now now = net::now();
+  for (std::size_t i = 0; i < many; ++i) {
+    const std::string key = key_name(i);
+    node.service.with_key(key, [&](Table& table) {
+      use(table, key, {1}, now);
+      table.end(key, {1}, now);
+    });
+  }
+  node.hold("held");
+  node.service.with_key("used", [&](Table& table) { use(table, "used", {1}, now); });
+  REQUIRE(node.metrics.keys.value() == many + 1);
+
+  std::size_t asked = 0;
+  CHECK(node.service.report([&](std::uint32_t) { return ++asked > 0; }) ==
+        HeldAnswer{.keys = {"held"}, .in_use = {"used"}});
+  CHECK(asked == 2);
+  for (const auto& [list, key] : {std::pair{List::resident, "held"}, {List::in_use, "used"}}) {
+    Names visited;
+    node.service.scan(list, [&](Table&, Key& each) { visited.push_back(each.name); });
+    REQUIRE(visited.size() == 1);
+    CHECK(visited[0] == key);
+  }
+}
+
+TEST_CASE("a report names the wanted keys that this node holds or uses, and no claim of another member") {
+  Node node;
+  for (const char* key : {"1", "2"}) node.hold(key);
+  const Request third(node.workers[0], "3"), fourth(node.workers[1], "4");
+  REQUIRE(node.losers({{"b", {"5"}}}).empty());
+  CHECK(node.service.report(any_hash) == HeldAnswer{.keys = {"1", "2"}, .in_use = {"3", "4"}});
+  const auto is_wanted = [](std::uint32_t hash) {
+    return hash == ring::fingerprint32("2") || hash == ring::fingerprint32("3");
+  };
+  CHECK(node.service.report(is_wanted) == HeldAnswer{.keys = {"2"}, .in_use = {"3"}});
+}
+
+// --- timers
+
+namespace {
+
+struct Timers : Node {
+  void add_alarm(std::size_t shard, Millis delay) {
+    const std::string key = key_in(shard);
+    service.with_key(key, [&](Table& table) { table.add_alarm({key, start.wall + delay}, start); });
+  }
+  [[nodiscard]] Now after(Millis time) const { return {start.steady + time, start.wall + time}; }
+
+  const Now start = net::now();
+};
+
+}  // namespace
+
+TEST_CASE_METHOD(Timers, "the timers of all shards are taken in the order of their times") {
+  const std::vector<std::size_t> shards{7, 0, service.shards() - 1, 3};
+  Millis time{};
+  for (const std::size_t shard : shards) add_alarm(shard, time += 1s);
+  CHECK(service.untried_alarms() == shards.size());
+  CHECK(service.next_due(Lane::stored) == start.steady + 1s);
+  CHECK(service.next_due(Lane::memory) == never);
+  CHECK_FALSE(service.take_due(Lane::stored, after(999ms)));
+  CHECK_FALSE(service.take_due(Lane::memory, after(time)));
+  for (const std::size_t shard : shards)
+    CHECK(service.take_due(Lane::stored, after(time)).value().key == key_in(shard));
+  CHECK_FALSE(service.take_due(Lane::stored, after(time)));
+  CHECK(service.next_due(Lane::stored) == never);
+}
+
+TEST_CASE_METHOD(Timers,
+                 "the scheduler is called once when a timer is due before the time that it waits for") {
+  int calls = 0;
+  service.on_sooner([&] { ++calls; });
+  add_alarm(0, 10s);
+  CHECK(calls == 1);
+  add_alarm(1, 9s);
+  CHECK(calls == 1);  // it has not looked since the first call
+  CHECK(service.next_due(Lane::stored) == start.steady + 9s);
+  add_alarm(2, 9s);
+  add_alarm(3, 20s);
+  CHECK(calls == 1);
+  add_alarm(4, 8s);
+  CHECK(calls == 2);
+  service.use_stay("k", [&](Stay& stay) { stay.learn("b", start.steady); });  // each lane has its own time
+  CHECK(calls == 3);
+
+  service.on_sooner(nullptr);
+  CHECK(service.next_due(Lane::stored) == start.steady + 8s);
+  add_alarm(5, 1s);
+  CHECK(calls == 3);
+}
+
+TEST_CASE_METHOD(Timers, "timers that need no request are fired in all shards by one call") {
+  for (std::size_t shard = 0; shard < service.shards(); ++shard)
+    service.use_stay(key_in(shard), [&](Stay& stay) { stay.learn("b", start.steady); });
+  CHECK(service.next_due(Lane::memory) == start.steady + limits::stay_idle);
+  CHECK_FALSE(service.take_due(Lane::memory, after(limits::stay_idle)));
+  CHECK(service.next_due(Lane::memory) == never);
+  service.scan(List::resident, [](Table&, Key& key) { FAIL(key.name << " still has a record"); });
+}
+
+// --- the store's threads
+
+namespace {
+
+// Appends a text to a key's value. It runs on a worker's thread, where Catch2 allows no assertion.
+class Append final : Lease::Listener {
+ public:
+  Append(Worker& worker, std::string_view key, std::string text)
+      : lease_(worker.leases, *this), work_(worker.io.get_executor()), text_(std::move(text)) {
+    Seen seen;
+    const Begun begun = lease_.acquire(key, {}, false, seen);
+    if (begun == Begun::runs)
+      on_granted(std::move(seen));
+    else if (begun != Begun::waits)
+      work_.reset();
+  }
+
+  std::optional<CommitResult> result;
+
+ private:
+  void on_granted(Seen&& seen) override {
+    const Change change{
+        .value = std::make_shared<const Value>(Value{(seen.value ? seen.value->bytes : "") + text_}),
+        .over = seen.version};
+    if (lease_.commit(&change) != Committed::waits) work_.reset();
+  }
+  void on_store_unavailable() override { work_.reset(); }
+  void on_settled(const Settled& settled) override {
+    result = settled.result;
+    work_.reset();
+  }
+
+  Lease lease_;
+  boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_;
+  std::string text_;
+};
+
+}  // namespace
+
+TEST_CASE("changes that several workers make to the keys of all shards are all stored") {
+  constexpr std::size_t worker_count = 4, key_count = 200;
+  const test::TempDir folder;
+  const store::Options options{.where = "file:" + folder.path("state.db")};
+  Node node(true, worker_count);
+  node.service.store.timeout = 1h;  // a busy machine must not look like a failed store
+  // A small batch cannot take the changes of all shards.
+  node.service.store.batch_bytes = GENERATE(as<std::size_t>(), 8 << 20, 4000);
+  Names keys;
+  std::set<std::size_t> shards;
+  for (std::size_t i = 0; i < key_count; ++i)
+    shards.insert(node.service.shard_of(ring::fingerprint32(keys.emplace_back(key_name(i)))));
+  REQUIRE(shards.size() == limits::key_shards);
+
+  StoreThreads store_threads(node.service, options, node.metrics);
+  REQUIRE(store_threads.start([](std::string, std::string) {}).has_value());
+  std::vector<std::deque<Append>> appends(worker_count);
+  {
+    std::vector<std::jthread> threads;
+    for (std::size_t worker = 0; worker < worker_count; ++worker)
+      threads.emplace_back([&, worker] {
+        for (const std::string& key : keys)
+          appends[worker].emplace_back(node.workers[worker], key,
+                                       "[" + key + " " + std::to_string(worker) + "]");
+        node.workers[worker].io.run_for(2min);  // returns as soon as all have ended
+      });
+  }
+  store_threads.stop();
+  for (const auto& of_worker : appends)
+    for (const Append& append : of_worker) REQUIRE(append.result == CommitResult::stored);
+  CHECK(node.metrics.unstored.value() == 0);
+  CHECK(node.metrics.store_failures.value() == 0);
+
+  const auto store = store::open(options);
+  REQUIRE(store.has_value());
+  const auto rows = (*store)->read(std::vector<std::string_view>(keys.begin(), keys.end()));
+  REQUIRE(rows.has_value());
+  for (std::size_t i = 0; i < key_count; ++i) {
+    const Row& row = rows->at(i);
+    REQUIRE(row.value);
+    CHECK(row.version.count() == worker_count);
+    for (std::size_t worker = 0; worker < worker_count; ++worker)
+      CHECK_THAT(row.value->bytes, Catch::Contains("[" + keys[i] + " " + std::to_string(worker) + "]"));
+  }
+}
+
+}  // namespace ringside::key_service_test

@@ -1,0 +1,359 @@
+#include "tests/unit/keys/world.hpp"
+
+#include <algorithm>
+
+#include "tests/unit/keys/members.hpp"
+
+namespace ringside::state_world {
+namespace {
+
+constexpr Duration troubled_time = 4s;  // then all faults are over
+constexpr std::size_t most_events = 100'000;
+
+std::vector<std::string> keys_in_use(Table& table) {
+  std::vector<std::string> names;
+  table.scan(Table::List::in_use, table.size(Table::List::in_use), [&](const Key& key) {
+    if (key.is_in_use()) names.push_back(key.name);
+  });
+  return names;
+}
+
+}  // namespace
+
+std::vector<SimulatedKey> draw_keys(Rng& rng) {
+  std::vector<SimulatedKey> keys{{"a"}};
+  if (rng.chance(1, 2)) keys.push_back({"b", false});
+  if (rng.chance(1, 3)) keys.push_back({"c"});
+  return keys;
+}
+
+World::World(std::uint64_t seed, bool is_traced) : rng_(seed), is_traced_(is_traced) {
+  store_.resize(keys_.size());
+  known_.resize(keys_.size());
+  settings_.stored = !rng_.chance(1, 20);
+  if (rng_.chance(1, 4)) settings_.concurrency = static_cast<int>(rng_.below(4));
+  if (rng_.chance(1, 4)) settings_.queue = 1 + rng_.below(4);
+  if (rng_.chance(1, 3)) settings_.memory = rng_.below(2) * 600;
+  if (rng_.chance(1, 3)) batch_bytes_ = rng_.below(2) * 600;
+  if (rng_.chance(1, 2)) lost_replies_ = rng_.below(20);
+  nodes_.resize(1 + rng_.below(4));
+  for (std::size_t i = 0; i < nodes_.size(); ++i) {
+    nodes_[i].keys.resize(keys_.size());
+    start_node(i);
+  }
+  for (std::size_t key = 0; key < keys_.size(); ++key) {
+    owners_.push_back(rng_.below(nodes_.size()));
+    nodes_[owners_[key]].keys[key].tenure = ++tenures_;
+  }
+}
+
+Played World::play() {
+  for (std::size_t burst = 2 + rng_.below(8); burst > 0; --burst) {
+    const Instant when = start + up_to(troubled_time);
+    const Duration gap = up_to(30ms);
+    const std::size_t key = rng_.below(keys_.size());
+    for (std::size_t i = 1 + rng_.below(12); i > 0; --i)
+      queue_.plan(when + i * gap, [this, key] { send(key); });
+  }
+  plan_trouble();
+  run();
+  if (judge_.violations().empty()) judge_.at_the_end();
+  // All faults are over, and no requests come. A day later the store has forgotten the deleted rows.
+  now_ += 24h;
+  for (Row& row : store_)
+    if (!row.value_at(now().wall)) row = {};
+  is_probing_ = true;
+  probe(settings_.stored);
+  run();
+  probe(false);
+  run();
+  if (judge_.violations().empty()) judge_.at_the_end();
+  for (const Node& node : nodes_) {
+    if (!judge_.violations().empty()) break;
+    Table& table = *node.table;
+    if (table.counts().unstored > 0) judge_.violated("a member has changes that it does not store");
+    if (!keys_in_use(table).empty()) judge_.violated("a key stays in use");
+    if (table.counts().bytes > settings_.memory) judge_.violated("a member keeps more than it may");
+  }
+  played_.violations = judge_.violations();
+  return std::move(played_);
+}
+
+// --- time
+
+void World::run() {
+  for (std::size_t events = 0; queue_.next() != never && judge_.violations().empty(); ++events) {
+    if (events > most_events) return judge_.violated("the members never come to rest");
+    now_ = queue_.next();
+    queue_.pop()();
+  }
+}
+
+// An action of a paused member runs when the member resumes. An action of a dead member never runs.
+void World::at(std::size_t node, Instant when, std::function<void()> action) {
+  queue_.plan(when, [this, node, life = nodes_[node].life, action = std::move(action)]() mutable {
+    if (nodes_[node].life != life || !nodes_[node].table) return;
+    if (nodes_[node].asleep_until > now_) return at(node, nodes_[node].asleep_until, std::move(action));
+    action();
+    pump(node);
+  });
+}
+
+// --- members
+
+void World::start_node(std::size_t node) {
+  Node& local = nodes_[node];
+  local.status = std::make_unique<StoreStatus>();
+  local.status->batch_bytes = batch_bytes_;
+  local.table = std::make_unique<Table>(settings_, *local.status, rng_.next());
+}
+
+void World::kill_node(std::size_t node) {
+  if (!nodes_[node].table) return;
+  say(node, "dies");
+  for (Request& request : requests_)
+    if (request.node == node && request.phase != Phase::over) end(request, Ending::member_died);
+  const int life = nodes_[node].life + 1;
+  nodes_[node] = Node();
+  nodes_[node].life = life;
+  nodes_[node].keys.resize(keys_.size());
+  queue_.plan(now_ + up_to(1s), [this, node] {
+    say(node, "starts");
+    start_node(node);
+  });
+}
+
+void World::plan_trouble() {
+  if (!is_calm_)
+    for (std::size_t i = rng_.below(12); i > 0; --i)
+      queue_.plan(start + up_to(troubled_time), [this] { make_trouble(); });
+  if (is_calm_ && moves_keys_)
+    for (std::size_t i = 1 + rng_.below(6); i > 0; --i)
+      queue_.plan(start + up_to(troubled_time), [this] { move_key(rng_.below(keys_.size())); });
+  queue_.plan(start + troubled_time, [this] {
+    is_troubled_ = false;
+    obstacles_.clear();
+    for (Node& node : nodes_) node.asleep_until = node.cut_off_until = {};
+  });
+}
+
+void World::make_trouble() {
+  const std::size_t node = rng_.below(nodes_.size()), key = rng_.below(keys_.size());
+  const Instant until = now_ + up_to(3s);
+  switch (rng_.below(8)) {
+    case 0: return kill_node(node);
+    case 1:
+      say(node, "stands still");
+      nodes_[node].asleep_until = until;
+      return;
+    case 2:
+      say(node, "does not reach the store");
+      nodes_[node].cut_off_until = until;
+      return;
+    case 3:
+      for (Node& each : nodes_) each.cut_off_until = until;
+      return;
+    case 4:
+      say(nodes_.size(), "has a lock on ", keys_[key].name);
+      obstacles_[key] = {Obstacle::locked, until};
+      return;
+    case 5:
+      say(nodes_.size(), "rejects ", keys_[key].name);
+      obstacles_[key] = {Obstacle::rejected, until};
+      return;
+    default: break;
+  }
+  // The new owner knows at once. The others hear of it later or, if the message is lost, not at all.
+  at(node, now_, [this, node, key] {
+    nodes_[node].keys[key].tenure = ++tenures_;
+    say(node, "owns ", keys_[key].name);
+    if (rng_.chance(1, 2)) return;
+    tell_keys_in_use(node, {keys_[key].name});
+    at(node, now_ + up_to(500ms), [this, node] { tell_keys_in_use(node, {}); });
+  });
+  for (std::size_t other = 0; other < nodes_.size(); ++other)
+    if (other != node && rng_.chance(3, 4))
+      at(other, now_ + up_to(500ms), [this, other, key] { nodes_[other].keys[key].tenure = 0; });
+}
+
+void World::move_key(std::size_t key) {
+  for (Node& node : nodes_) node.keys[key].tenure = 0;
+  owners_[key] = rng_.below(nodes_.size());
+  nodes_[owners_[key]].keys[key].tenure = ++tenures_;
+  say(owners_[key], "owns ", keys_[key].name);
+  queue_.plan(now_, [this] { ask_for_keys_in_use(); });  // after the requests that were sent at this moment
+}
+
+// Each owner learns which of its keys other members still use, as from control/holder_query.
+void World::ask_for_keys_in_use() {
+  bool asks_again = false;
+  for (std::size_t owner = 0; owner < nodes_.size(); ++owner) {
+    std::vector<std::string> keys;
+    for (std::size_t other = 0; other < nodes_.size(); ++other)
+      for (const std::string& name : keys_in_use(*nodes_[other].table))
+        if (other != owner && owners_[key_called(name)] == owner) keys.push_back(name);
+    asks_again = asks_again || !keys.empty();
+    tell_keys_in_use(owner, keys);
+  }
+  if (asks_again) queue_.plan(now_ + 5ms, [this] { ask_for_keys_in_use(); });
+}
+
+void World::tell_keys_in_use(std::size_t node, const std::vector<std::string>& keys) {
+  for (std::size_t key = 0; key < keys_.size(); ++key)
+    nodes_[node].keys[key].is_elsewhere = std::ranges::count(keys, keys_[key].name) > 0;
+  nodes_[node].table->set_handover(keys, Handover::awaited, now());
+  pump(node);
+}
+
+// --- the store
+
+void World::pump(std::size_t node) {
+  Node& local = nodes_[node];
+  for (const Event& event : local.table->take_events())
+    if (judge_.violations().empty()) on_event(event);
+  if (!local.reading && local.table->has_reads()) start_read(node);
+  if (!local.reading && local.table->has_lookups()) start_lookup(node);
+  if (!local.writing && (local.table->has_writes() || local.status->retry_at.load() <= now_))
+    start_write(node);
+  if (local.reading || local.writing) return;
+  if (const Instant retry_at = local.status->retry_at.load(); retry_at != never) {
+    if (std::exchange(local.retry_at, retry_at) != retry_at) at(node, retry_at, [] {});
+    return;
+  }
+  for (const OfKey& key : local.keys)
+    if (!key.queue.empty() && !key.is_elsewhere &&
+        (settings_.concurrency == 0 || key.running < settings_.concurrency) && !runs_same(key.queue.front()))
+      judge_.violated("a request waits for nothing");
+}
+
+// The request repeats one that is at the app of the same member.
+bool World::runs_same(std::uint64_t id) const {
+  const Request& request = requests_[id - 1];
+  return std::ranges::any_of(requests_, [&](const Request& each) {
+    return each.first == request.first && each.node == request.node && each.phase == Phase::running;
+  });
+}
+
+Trip World::draw_trip(std::size_t node) {
+  Trip trip{up_to(8ms), up_to(8ms)};
+  if (rng_.chance(1, 20)) (rng_.chance(1, 2) ? trip.there : trip.back) += up_to(is_troubled_ ? 3s : 300ms);
+  if (!is_troubled_) return trip;
+  const bool is_cut_off = nodes_[node].cut_off_until > now_;
+  if (is_cut_off || rng_.chance(lost_replies_, 100)) {
+    trip.is_answered = false;
+    trip.arrives = rng_.chance(1, is_cut_off ? 8 : 2);
+    trip.back = up_to(300ms);
+  }
+  return trip;
+}
+
+void World::start_read(std::size_t node) {
+  nodes_[node].reading = true;
+  std::vector<std::string_view> names;
+  nodes_[node].table->take_reads(names, now_);
+  std::vector<std::size_t> keys;
+  for (const auto name : names) keys.push_back(key_called(name));
+  const Trip trip = draw_trip(node);
+  if (!trip.is_answered)
+    return at(node, now_ + trip.back, [this, node] {
+      say(node, "cannot read");
+      fail_reads(node);
+    });
+  queue_.plan(now_ + trip.there,
+              [this, node, back = trip.back, keys = std::move(keys), life = nodes_[node].life] {
+                if (nodes_[node].life != life) return;
+                std::vector<Row> rows;
+                for (const std::size_t key : keys) rows.push_back(store_[key]);
+                at(node, now_ + back, [this, node, rows = std::move(rows)] {
+                  for (const Row& row : rows) say(node, "has read ", row.version);
+                  nodes_[node].reading = false;
+                  nodes_[node].table->read(rows, now());
+                });
+              });
+}
+
+void World::start_lookup(std::size_t node) {
+  std::vector<RepeatId> ids;
+  if (nodes_[node].table->take_lookups(ids, now_) == 0) return;
+  nodes_[node].reading = true;
+  const Trip trip = draw_trip(node);
+  if (!trip.is_answered)
+    return at(node, now_ + trip.back, [this, node] {
+      say(node, "cannot look for answers");
+      fail_reads(node);
+    });
+  queue_.plan(now_ + trip.there, [this, node, back = trip.back, ids, life = nodes_[node].life] {
+    if (nodes_[node].life != life) return;
+    std::vector<StoredResponsePtr> found;
+    for (const RepeatId id : ids) found.push_back(answers_.contains(id) ? answers_.at(id) : nullptr);
+    at(node, now_ + back, [this, node, found = std::move(found)] {
+      for (const auto& answer : found) say(node, "finds ", answer ? "an answer" : "no answer");
+      nodes_[node].reading = false;
+      nodes_[node].table->looked_up(found, now());
+    });
+  });
+}
+
+void World::start_write(std::size_t node) {
+  nodes_[node].writing = true;
+  Batch batch = nodes_[node].status->next_batch(now_);
+  nodes_[node].table->take_writes(batch, now_);
+  std::vector<std::pair<std::size_t, Write>> writes;
+  for (const Write& write : batch.writes) {
+    say(node, "writes ", write.row.version, " over ", write.was);
+    writes.emplace_back(key_called(write.key), write);
+  }
+  const Trip trip = draw_trip(node);
+  if (!trip.is_answered)
+    at(node, now_ + trip.back, [this, node] {
+      say(node, "cannot write");
+      nodes_[node].table->write_failed(now());
+      at(node, after_pause(), [this, node] { nodes_[node].writing = false; });
+    });
+  if (!trip.arrives) return;
+  queue_.plan(now_ + trip.there, [this, node, trip, writes = std::move(writes), life = nodes_[node].life] {
+    auto results = write(writes);
+    if (!trip.is_answered || nodes_[node].life != life) return;
+    at(node, now_ + trip.back, [this, node, results = std::move(results)] {
+      nodes_[node].writing = false;
+      nodes_[node].table->written(results, now());
+    });
+  });
+}
+
+// Like key_service/store_threads, the member probes the store until it responds, and reads nothing meanwhile.
+void World::fail_reads(std::size_t node) {
+  nodes_[node].table->reads_failed(now());
+  at(node, after_pause(), [this, node] {
+    Node& local = nodes_[node];
+    if (local.cut_off_until > now_) return fail_reads(node);
+    local.reading = false;
+    local.status->read_failed = false;
+  });
+}
+
+std::vector<Written> World::write(const std::vector<std::pair<std::size_t, Write>>& writes) {
+  std::vector<Written> results;
+  for (const auto& [key, write] : writes) {
+    Row& row = store_[key];
+    if (const auto found = obstacles_.find(key); found != obstacles_.end() && found->second.second > now_) {
+      results.push_back({false, row, found->second.first, "an obstacle"});
+      continue;
+    }
+    const bool takes =
+        row.version == write.was || row.version == Version{};  // the latter as the real stores do
+    results.push_back({takes, takes ? Row{} : row});
+    if (!takes) continue;
+    for (const auto& answer : write.answers) answers_[answer->id] = answer;
+    judge_.on_row(key, row, write.row, now_);
+    row = write.row;
+    say(nodes_.size(), "has ", row.version, " ", row.value);
+  }
+  return results;
+}
+
+Played play(std::uint64_t seed, bool is_traced) {
+  return World(seed, is_traced).play();
+}
+
+}  // namespace ringside::state_world

@@ -1,0 +1,62 @@
+// 10,000 small clusters whose members change. `RINGSIDE_SEEDS=100000 test_state "[placement]"` plays more of them,
+// from the seed RINGSIDE_SEED on.
+#include "tests/unit/placement/placement_world.hpp"
+
+#include <catch2/catch.hpp>
+#include <cstdlib>
+
+namespace ringside::placement_world_test {
+namespace {
+
+using namespace placement_world;
+
+std::uint64_t setting(const char* name, std::uint64_t otherwise) {
+  const char* const text = std::getenv(name);
+  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
+}
+
+// Counts the situations. The first bad run fails the test and prints its trace.
+decltype(Played::situations) play_all() {
+  decltype(Played::situations) situations{};
+  const std::uint64_t first = setting("RINGSIDE_SEED", 1), count = setting("RINGSIDE_SEEDS", 10'000);
+  for (std::uint64_t seed = first; seed < first + count; ++seed) {
+    const Played played = play(seed);
+    for (std::size_t i = 0; i < situations.size(); ++i) situations[i] += played.situations[i];
+    if (played.violation.empty()) continue;
+    std::string text;
+    for (const auto& line : play(seed, {.is_traced = true}).trace) text += line + "\n";
+    FAIL(text << "seed " << seed << "\nVIOLATED: " << played.violation);
+  }
+  return situations;
+}
+
+}  // namespace
+
+TEST_CASE("no key runs in two apps while the members agree", "[placement]") {
+  const auto situations = play_all();
+  for (std::size_t i = 0; i < situations.size(); ++i) {
+    CAPTURE(situation_names[i]);
+    if (Situation(i) != Situation::outdated_claim_wins) CHECK(situations[i] > 0);  // too rare; see below
+  }
+}
+
+// The request goes to a member that drains, and returns to its entry. The response then names the entry itself.
+TEST_CASE("a holder keeps its key after it has forwarded a request that came back to it", "[placement]") {
+  CHECK(play(10014).violation == "");
+}
+
+TEST_CASE("a seed gives the same placements each time", "[placement]") {
+  const auto trace = play(7, {.is_traced = true}).trace;
+  CHECK_FALSE(trace.empty());
+  CHECK(trace == play(7, {.is_traced = true}).trace);
+}
+
+// During a round a claimed stay ends, and another begins. 83547: the round waits for a killed member, and the new
+// stay is the owner's. 106539: the claiming member ends its drain, and the new stay is at the former owner.
+TEST_CASE("the members agree again after an outdated claim has displaced a holder", "[placement]") {
+  const Played played = play(GENERATE(83547U, 106539U));
+  CHECK(played.situations[static_cast<std::size_t>(Situation::outdated_claim_wins)] > 0);
+  CHECK(played.violation == "");
+}
+
+}  // namespace ringside::placement_world_test

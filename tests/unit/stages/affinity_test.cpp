@@ -1,0 +1,73 @@
+#include "tests/unit/stages/rig.hpp"
+
+namespace affinity_test {
+
+using namespace stages_rig;
+
+void with_stays(Config& config) {
+  config.routes = {{.match = "/stay", .key = "k", .stay = true}, {.match = "/free", .key = "k"}};
+}
+
+TEST_CASE("a key that stays is served at its holder after the ring has moved it") {
+  Rig rig(with_stays);
+  rig.send({.path = "/stay"});
+  rig.at(0).respond();
+  rig.set_ring("b");
+  rig.send({.path = "/stay"});
+  rig.send({.path = "/free"});
+  CHECK(rig.sent() == "app/stay app/stay b/free");
+}
+
+TEST_CASE("a stay can expire only after its request has ended or has left the app") {
+  Rig rig(with_stays);
+  const auto outlasts_idle_time = [&] {
+    return rig.service.holder("k", keys::StayUse::visit, Clock::now() + 2 * limits::stay_idle).here;
+  };
+  Caller& caller = rig.send({.path = "/stay"});
+  CHECK(outlasts_idle_time());
+  SECTION("the app responds") {
+    rig.at(0).respond();
+  }
+  SECTION("the client leaves") {
+    caller.exchange.leave();
+  }
+  SECTION("the request is rerouted") {
+    rig.at(0).detach().app_unreachable("refused", true);
+    rig.set_app(api::AppState::down);
+    rig.set_ring("b");
+    CHECK(rig.sent() == "app/stay b/stay");
+  }
+  CHECK_FALSE(outlasts_idle_time());
+}
+
+TEST_CASE("the entry learns a key's holder from a response, and forgets it when the holder refuses") {
+  Rig rig(with_stays);
+  rig.set_ring("b");
+  rig.send({.path = "/stay"});
+  rig.at(0).respond(200, {{"Ringside-Served-By", "c"}});
+  Caller& second = rig.send({.path = "/stay"});
+  CHECK(rig.at(1)["Ringside-Stay"] == "held");
+  rig.at(1).respond(503, {{"Ringside-Error", "not_owner"}});
+  CHECK(rig.sent() == "b/stay c/stay b/stay");
+  CHECK(second.status == 0);
+}
+
+TEST_CASE("a member that is taken for the holder of a key that it neither holds nor owns refuses") {
+  Rig rig;
+  rig.set_ring("c");
+  CHECK(rig.send({.fields = {{"Ringside-Stay", "held"}}, .from_peer = true})["Ringside-Error"] ==
+        "not_owner");
+  CHECK(rig.sent() == "");
+}
+
+TEST_CASE("a member's refusal does not say 'not executed' if an earlier attempt may have run") {
+  Rig rig;
+  rig.set_ring("b");
+  Caller& caller = rig.send({.method = "PUT"});
+  rig.at(0).detach().failed(forward::Outcome::maybe_executed, "reset");
+  rig.at(1).respond(503, {{"Ringside-Error", "overloaded"}, {"Ringside-Executed", "no"}});
+  CHECK(caller["Ringside-Error"] == "app_error");
+  CHECK(caller["Ringside-Executed"] == "maybe");
+}
+
+}  // namespace affinity_test

@@ -1,0 +1,71 @@
+#include "tests/unit/stages/rig.hpp"
+
+namespace app_slot_test {
+
+using namespace stages_rig;
+
+void with_one_slot(Config& config) {
+  config.app.max_concurrency = config.app.queue = 1;
+}
+
+TEST_CASE("after the app has refused a connection, requests wait until it is back or their key moves") {
+  Rig rig;
+  rig.send({.path = "/1", .body = "one"});
+  rig.at(0).detach().app_unreachable("refused", true);
+  rig.send({.path = "/2"});
+  rig.send({.path = "/3"}).exchange.leave();
+  CHECK(rig.held() == "await_app=2 at_app=2");
+  SECTION("the app is back") {
+    rig.set_app(api::AppState::up);
+    CHECK(rig.sent() == "app/1 app/1 app/2");
+    CHECK(rig.held() == "requests=2 at_app=2");
+  }
+  SECTION("the key moves") {
+    rig.set_ring("b");
+    CHECK(rig.sent() == "app/1 b/1 b/2");
+    CHECK(rig.held() == "requests=2");
+  }
+  CHECK(rig.at(1).body == "one");
+}
+
+TEST_CASE("a slot at the app passes to the next request at the end of the response") {
+  Rig rig(with_one_slot);
+  rig.send({.path = "/1"});
+  rig.send({.path = "/2"});
+  CHECK(rig.send({.path = "/3"})["Ringside-Error"] == "overloaded");
+  CHECK(rig.held() == "requests=2 await_slot=1 slots=1 at_app=2");
+  rig.tries[0].begin();
+  CHECK(rig.metrics.app_queue.value() == 1);
+  rig.tries[0].end();
+  CHECK(rig.sent() == "app/1 app/2");
+  rig.at(1).respond();
+  CHECK(rig.held() == "");
+}
+
+TEST_CASE("a request gives back its slot when it goes to another member or waits for the app") {
+  Rig rig(with_one_slot);
+  rig.send({.path = "/1"});
+  SECTION("its key has moved while it waited for the slot") {
+    rig.send({.path = "/2"});
+    rig.set_ring("b");
+    rig.at(0).respond();
+    CHECK(rig.sent() == "app/1 b/2");
+    CHECK(rig.held() == "requests=1");
+  }
+  SECTION("the app restarts") {
+    rig.at(0).detach().app_unreachable("refused", true);
+    CHECK(rig.held() == "await_app=1 at_app=1");
+  }
+}
+
+TEST_CASE("a request counts towards forward.queue_per_key until the head of its response") {
+  Rig rig([](Config& config) { config.forward.queue_per_key = 1; });
+  rig.send({.path = "/1"});
+  CHECK(rig.send({.path = "/2"})["Ringside-Error"] == "key_queue_full");
+  rig.send({.key = "other", .path = "/3"});
+  rig.at(0).begin();
+  rig.send({.path = "/4"});
+  CHECK(rig.sent() == "app/1 app/3 app/4");
+}
+
+}  // namespace app_slot_test

@@ -1,0 +1,51 @@
+#include "tests/unit/stages/rig.hpp"
+
+namespace state_test {
+
+using namespace stages_rig;
+
+TEST_CASE("the app gets the key's value in a field, and its response sets or deletes it") {
+  Rig rig(with_store);
+  rig.put("k", "1");
+  Caller& caller = rig.send({.fields = {{"Ringside-State", "forged"}}});
+  CHECK(rig.at(0)["Ringside-State"] == "1");
+  CHECK(rig.at(0)["Ringside-State-Version"] == to_string(rig.rows["k"].version));
+  const std::string next = GENERATE("2", "");
+  rig.at(0).respond(200, {{"Ringside-State", next}});
+  CHECK(rig.serve_writes() == 1);
+  CHECK(rig.value() == (next.empty() ? "none" : next));
+  CHECK(caller.status == 200);
+  CHECK(caller["Ringside-State"] == "none");
+}
+
+TEST_CASE("an error response or an invalid state field stores nothing, and ends the turn") {
+  Rig rig(with_store);
+  Caller &failed = rig.send(), &invalid = rig.send();
+  rig.at(0).respond(500, {{"Ringside-State", "1"}});
+  rig.at(1).respond(200, {{"Ringside-State", "1"}, {"Ringside-State-TTL", "soon"}});
+  CHECK(failed.status == 500);
+  CHECK(invalid["Ringside-Error"] == "app_error");
+  CHECK(rig.serve_writes() == 0);
+  CHECK(rig.held() == "");
+}
+
+TEST_CASE("a value that fits no field is announced, and the app cannot replace it unseen") {
+  Rig rig(with_store);
+  rig.put("k", "two\nlines");
+  Caller& caller = rig.send();
+  CHECK(rig.at(0)["Ringside-State"] == "none");
+  CHECK(rig.at(0)["Ringside-State-Length"] == "9");
+  rig.at(0).respond(200, {{"Ringside-State", "1"}});
+  CHECK_THAT(caller.body, Catch::Contains("that the app has not seen"));
+  CHECK(rig.serve_writes() == 0);
+}
+
+TEST_CASE("the app gets no request whose value cannot be read") {
+  Rig rig(with_store);
+  rig.service.store.read_failed = true;
+  CHECK(rig.send()["Ringside-Error"] == "store_unreachable");
+  CHECK(rig.sent() == "");
+  CHECK(rig.held() == "");
+}
+
+}  // namespace state_test
