@@ -249,15 +249,18 @@ class Agent final : public control::Workers, public worker::Control, public Conf
       answer(encoded, complete);
     });
   }
-  void gather_held_keys(ring::SnapshotPtr ring, std::string owner,
+  void gather_held_keys(std::shared_ptr<const api::View> view, std::string owner,
                         std::function<void(keys::HeldAnswer)> answer) override {
-    after_all_workers(0,
-                      [this, ring = std::move(ring), owner = std::move(owner), answer = std::move(answer)] {
-                        answer(shared_->key_service.report([&](std::uint32_t hash) {
-                          const auto id = ring->owner_of(hash);
-                          return id && ring->server(*id).address == owner;
-                        }));
-                      });
+    const auto is_wanted = [view = std::move(view), owner = std::move(owner)](const keys::Key& key) {
+#if RINGSIDE_DAPR
+      if (dapr::is_actor(key.name) && dapr::place_of_actor(*view, key.name).member.address == owner)
+        return true;
+#endif
+      const auto id = view->ring->owner_of(key.hash);
+      return id && view->ring->server(*id).address == owner;
+    };
+    after_all_workers(
+        0, [this, is_wanted, answer = std::move(answer)] { answer(shared_->key_service.report(is_wanted)); });
   }
   void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) override {
     shared_->key_service.set_handover(std::move(keys),

@@ -45,10 +45,9 @@ class Workers {
   // no others. Called once, on the control thread.
   using ServedKeys = std::function<void(const std::vector<std::string>& keys, bool complete)>;
   virtual void gather_served_keys(ServedKeys) = 0;
-  // Collects the keys that stay (keys/stay.hpp) which belong to `owner` in the ring and are held by
-  // this node's app, and the keys with state that are in use here. Waits until all workers
-  // have that ring. Calls back once, on the control thread.
-  virtual void gather_held_keys(ring::SnapshotPtr, std::string owner,
+  // Collects the keys that this node holds (keys/stay.hpp) or uses, among those that `owner` owns or hosts in
+  // the view. Waits until all workers have that view. Calls back once, on the control thread.
+  virtual void gather_held_keys(std::shared_ptr<const api::View>, std::string owner,
                                 std::function<void(keys::HeldAnswer)>) = 0;
   // Sums the counters of GET /v1/stats over all workers. Calls back on any thread.
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) = 0;

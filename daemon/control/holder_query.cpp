@@ -23,6 +23,10 @@ bool may_hold_keys(const api::MemberView& member) {
 
 // The members that may use the state of keys acquired since the last query. nullopt: asks all members.
 std::optional<std::set<std::string>> former_owners(const api::View& view, const std::string& self) {
+  // If the apps differ in their actor types, a member may host keys that it does not own.
+  if (std::ranges::adjacent_find(view.members, std::not_equal_to(), &api::MemberView::actor_types) !=
+      view.members.end())
+    return std::nullopt;
   std::set<std::string> all;
   for (const auto& ring : view.holder_rings) {
     if (ring == nullptr) return std::nullopt;
@@ -188,7 +192,7 @@ void HolderQuery::receive(const net::IncomingCall& call) const {
   const ring::SnapshotPtr ring = plane_.view->ring;
   if (ring->digest() != question->ring)
     return call.responder.answer(0, keys::to_text(keys::HeldAnswer{ring->digest(), {}, {}}));
-  plane_.workers_.gather_held_keys(ring, question->owner,
+  plane_.workers_.gather_held_keys(plane_.view, question->owner,
                                    [ring, responder = call.responder](keys::HeldAnswer answer) {
                                      answer.ring = ring->digest();
                                      responder.answer(0, keys::to_text(answer));

@@ -172,11 +172,11 @@ void KeyService::use_stay(std::string_view key, const std::function<void(Stay&)>
 // --- handover
 
 // The names are collected in a deque, which never moves all of them while a lock is held.
-HeldAnswer KeyService::report(const std::function<bool(std::uint32_t)>& is_wanted) {
+HeldAnswer KeyService::report(const std::function<bool(const Key&)>& is_wanted) {
   const auto collect = [&](Table::List list, const auto& applies) {
     std::deque<std::string> names;
     scan(list, [&](Table&, const Key& key) {
-      if (applies(key) && is_wanted(key.hash)) names.push_back(key.name);
+      if (applies(key) && is_wanted(key)) names.push_back(key.name);
     });
     std::ranges::sort(names);
     const auto end = std::ranges::unique(names).begin();

@@ -94,8 +94,8 @@ class KeyService {
 
   // --- handover, on the control thread (keys/handover.hpp)
 
-  // The keys that this node holds or uses, among those whose hashes `is_wanted` accepts.
-  [[nodiscard]] HeldAnswer report(const std::function<bool(std::uint32_t hash)>& is_wanted);
+  // The keys that this node holds or uses, among those that `is_wanted` accepts.
+  [[nodiscard]] HeldAnswer report(const std::function<bool(const Key&)>& is_wanted);
   // Replaces the other members' claims (reports of the keys they hold) for keys that this node owns. Returns
   // the claims that lose to another claim; an empty `member` there means this node.
   [[nodiscard]] std::vector<HeldBy> take_claims(const std::vector<HeldBy>&);

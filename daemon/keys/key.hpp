@@ -149,8 +149,7 @@ struct Lookup {
 
 struct Key {
   const std::string name;
-  const std::size_t text_hash;  // hash of the name for the table's index
-  const std::uint32_t hash;     // hash of the name on the ring
+  const std::uint32_t hash;  // hash of the name on the ring
 
   // --- the cached row
   Row row{};                // the newest row; the store may not have it yet

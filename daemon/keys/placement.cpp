@@ -10,11 +10,15 @@ Member member_of(const ring::Snapshot& ring, std::optional<MemberId> id) {
   return id ? Member{ring.server(*id).name, ring.server(*id).address} : Member();
 }
 
-Place next_host(std::string_view key, const Knowledge& known) {
-  std::vector<MemberId> all(known.ring.servers().size());
-  all.resize(known.ring.owners(key, all));
+// The rules that need only a ring.
+Place place_in(const ring::Snapshot& ring, std::string_view key, std::uint32_t hash, const Knowledge& known) {
+  const Member owner = member_of(ring, ring.owner_of(hash));
+  if (owner.address.empty()) return {known.may_stand_in ? Place::Rule::stand_in : Place::Rule::no_owner};
+  if (!known.can_host || known.can_host(owner.address)) return {Place::Rule::owner, owner};
+  std::vector<MemberId> all(ring.servers().size());
+  all.resize(ring.owners(key, all));
   for (const MemberId id : all)
-    if (const Member member = member_of(known.ring, id); known.can_host(member.address))
+    if (const Member member = member_of(ring, id); known.can_host(member.address))
       return {Place::Rule::host, member};
   return {Place::Rule::no_host};
 }
@@ -22,20 +26,18 @@ Place next_host(std::string_view key, const Knowledge& known) {
 }  // namespace
 
 Place place(std::string_view key, std::uint32_t hash, const Knowledge& known) {
-  const Member owner = member_of(known.ring, known.ring.owner_of(hash));
+  Place found = place_in(known.ring, key, hash, known);
   if (!known.holder.address.empty())
-    return {known.holder.address == owner.address ? Place::Rule::owner : Place::Rule::holder, known.holder};
-  if (owner.address.empty()) return {known.may_stand_in ? Place::Rule::stand_in : Place::Rule::no_owner};
-  if (known.can_host && !known.can_host(owner.address)) return next_host(key, known);
+    return {known.holder.address == found.member.address ? found.rule : Place::Rule::holder, known.holder};
 
-  // No other member can have a key that this node has owned in all rings since the members last reported.
+  // No other member can have a key that has been placed here in all rings since the members last reported.
   const auto was_ours = [&](const ring::SnapshotPtr& ring) {
     return ring.get() == &known.ring ||
-           (ring && member_of(*ring, ring->owner_of(hash)).address == known.self);
+           (ring && place_in(*ring, key, hash, known).member.address == known.self);
   };
-  const bool is_new_here =
-      owner.address == known.self && !std::ranges::all_of(known.handover_rings, was_ours);
-  return {Place::Rule::owner, owner, is_new_here};
+  if (found.member.address == known.self)
+    found.awaits_handover = !std::ranges::all_of(known.handover_rings, was_ours);
+  return found;
 }
 
 }  // namespace ringside::keys

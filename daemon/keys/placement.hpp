@@ -45,7 +45,8 @@ struct Place {
 
   Rule rule = Rule::no_owner;
   Member member{};  // with `holder`, `owner` and `host`
-  // This node is the owner, but another member may still hold or use the key. Requests wait until it is known.
+  // This node is the owner or the host, but another member may still hold or use the key. Requests wait until
+  // that is known.
   bool awaits_handover = false;
 };
 

@@ -17,14 +17,14 @@ constexpr std::size_t spare_traffic = 64;
 
 Key* Table::find(std::string_view key) const {
   const auto found = records_.find(key);
-  return found == records_.end() ? nullptr : found->get();
+  return found == records_.end() ? nullptr : found->key.get();
 }
 
 // Finds or creates the record. The caller must then call tidy() or rest(), which remove it if it is unused.
 Key& Table::record(std::string_view name) {
   if (Key* const key = find(name)) return *key;
-  return **records_.insert(KeyPtr(new Key{std::string(name), TextHash()(name), ring::fingerprint32(name)}))
-               .first;
+  Entry entry{TextHash()(name), std::make_unique<Key>(std::string(name), ring::fingerprint32(name))};
+  return *records_.insert(std::move(entry)).first->key;
 }
 
 // Finds or creates the record, and marks it as in use. The caller must then call rest().

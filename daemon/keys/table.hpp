@@ -108,12 +108,17 @@ class Table {
   }
 
  private:
-  using KeyPtr = std::unique_ptr<Key>;
+  // The index keeps the hashes, so it can grow without reading the records. That would take a millisecond
+  // for 15,000 of them, under the shard's lock.
+  struct Entry {
+    std::size_t hash;
+    std::unique_ptr<Key> key;
+  };
   struct ByName : TextHash {
     using TextHash::operator();
-    std::size_t operator()(const KeyPtr& key) const { return key->text_hash; }
-    bool operator()(const KeyPtr& a, const KeyPtr& b) const { return a == b; }
-    bool operator()(std::string_view name, const KeyPtr& key) const { return name == key->name; }
+    std::size_t operator()(const Entry& entry) const { return entry.hash; }
+    bool operator()(const Entry& a, const Entry& b) const { return a.key == b.key; }
+    bool operator()(std::string_view name, const Entry& entry) const { return name == entry.key->name; }
   };
   template <auto hook>
   using KeyList =
@@ -130,7 +135,7 @@ class Table {
 
   KeyContext context_;
   TimerQueue timers_;
-  boost::unordered_flat_set<KeyPtr, ByName, ByName> records_;
+  boost::unordered_flat_set<Entry, ByName, ByName> records_;
   KeyList<&Key::by_use> busy_, cached_;  // `cached_`: the least recently used first
   KeyList<&Key::by_residence> resident_;
   std::vector<Key*> reading_, handing_over_;

@@ -134,9 +134,11 @@ STATE_MUTATIONS = [
 PLACEMENT_MUTATIONS = [
     ("the holder is ignored", "placement.cpp", "if (!known.holder.address.empty())", "if (false)"),
     ("a new owner does not wait for the handover", "placement.cpp",
-     "return {Place::Rule::owner, owner, is_new_here};", "return {Place::Rule::owner, owner, is_new_here && false};"),
+     "if (found.member.address == known.self)", "if (found.member.address == known.self && found.rule == Place::Rule::host)"),
+    ("a new host does not wait for the handover", "placement.cpp",
+     "if (found.member.address == known.self)", "if (found.member.address == known.self && found.rule == Place::Rule::owner)"),
     ("an owner gets actors whose type its app lacks", "placement.cpp",
-     "if (known.can_host && !known.can_host(owner.address))", "if (false)"),
+     "if (!known.can_host || known.can_host(owner.address))", "if (true)"),
     ("a stay ends while a request is open", "stay.cpp",
      "(open_ > 0 || basis_ == Basis::claimed || now", "(basis_ == Basis::claimed || now"),
     ("a claim expires while its holder serves the key", "stay.cpp",

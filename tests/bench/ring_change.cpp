@@ -154,7 +154,7 @@ std::vector<Step> run(void (*add_keys)(Node&), bool times_locks) {
 
     measure("report", [&] {
       static_cast<void>(node.service.report(
-          [&](std::uint32_t hash) { return ring->server(*ring->owner_of(hash)).name == member; }));
+          [&](const keys::Key& key) { return ring->server(*ring->owner_of(key.hash)).name == member; }));
     });
     measure("take_claims", [&] { static_cast<void>(node.service.take_claims(node.claims)); });
     measure("set_handover", [&] {

@@ -155,7 +155,6 @@ void DaprRequest::check_for_host() {
 // Sets route_ for the actor. Returns false if no member has actors of this type.
 bool DaprRequest::find_route(const http::RequestHead& head) {
   route_.key = key_of(target_.actor);
-  route_.node.clear();
   route_.other_app.clear();
   route_.kind = Route::Kind::key;
   route_.upgrades = Upgrades::none;
@@ -166,12 +165,7 @@ bool DaprRequest::find_route(const http::RequestHead& head) {
     route_.kind = Route::Kind::local;
     return true;
   }
-  const keys::Place place = place_of_actor(*context_.view, route_.key);
-  if (place.rule == keys::Place::Rule::host) {
-    route_.kind = Route::Kind::node;
-    route_.node = place.member.name;
-  }
-  return place.rule != keys::Place::Rule::no_host;
+  return place_of_actor(*context_.view, route_.key).rule != keys::Place::Rule::no_host;
 }
 
 // Sets route_ for a call to an app. Returns false if it has refused the request.

@@ -50,7 +50,10 @@ keys::Place place_of_actor(const api::View& view, std::string_view key) {
     return member != nullptr && has_type(member->actor_types, type);
   };
   return keys::place(key, ring::fingerprint32(key),
-                     {.ring = *view.ring, .self = view.address, .can_host = has_its_type});
+                     {.ring = *view.ring,
+                      .self = view.address,
+                      .handover_rings = view.holder_rings,
+                      .can_host = has_its_type});
 }
 
 std::optional<Document> document_in(const keys::Seen& seen) {

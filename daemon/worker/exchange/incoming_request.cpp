@@ -25,7 +25,7 @@ api::Problem problem_of(api::Code code, std::string detail) {
 void IncomingRequest::clear() {
   overrides.clear();
   key.clear();
-  from_member = here_only = is_own_ = false;
+  from_member = here_only = goes_to_host = is_own_ = false;
   node.clear();
   node_address.clear();
   other_app.clear();

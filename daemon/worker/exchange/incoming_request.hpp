@@ -80,10 +80,13 @@ struct IncomingRequest {
 
   OwnedHead head;
   Metadata metadata;
-  Overrides overrides;                   // per-request options of an API client
-  std::string key;                       // empty: the request is for a member, not for a key
-  bool from_member = false;              // another ringside has sent it
-  bool here_only = false;                // for this node's app, regardless of the key's owner
+  Overrides overrides;       // per-request options of an API client
+  std::string key;           // empty: the request is for a member, not for a key
+  bool from_member = false;  // another ringside has sent it
+  bool here_only = false;    // for this node's app, regardless of the key's owner
+  // The key is placed at another member than its ring owner (keys::Place::Rule::host). The attempt names that
+  // member, because one of an earlier version would pass the request on to the ring owner.
+  bool goes_to_host = false;
   std::string node, node_address;        // the other member whose app it is for; empty: none
   std::string other_app;                 // the app whose ringside the adapter sends it to; empty: none
   const routes::Entry* route = nullptr;  // the matched route; null: none, or sent by another member

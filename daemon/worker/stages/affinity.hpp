@@ -16,7 +16,7 @@ class AffinityStage final : public Stage {
   [[nodiscard]] bool has_lost_key() const { return stay_.use() == keys::StayUse::request && !is_held_here(); }
 
   Next on_start() override {
-    if (request_.metadata.of_state) name_host();
+    if (request_.from_member && request_.here_only) ignore_name_of_host();
     if (!request_.metadata.to_holder || forwarding_.routing().is_ours(exchange_.facts().cluster))
       return Next::go;
     if (is_held_here()) use_stay(&keys::Stay::forget);  // a record that names another holder remains valid
@@ -30,8 +30,10 @@ class AffinityStage final : public Stage {
                          .by_holder = stay_use(),
                          .may_stand_in = !metadata.to_holder,  // a stand-in holds no key
                          .is_of_handler = metadata.of_state || (!metadata.callers.empty() && app_is_up)};
-    facts.cluster = cluster_of(
-        context_, place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now));
+    const keys::Place place =
+        place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);
+    request_.goes_to_host = place.rule == keys::Place::Rule::host;
+    facts.cluster = cluster_of(context_, place);
   }
 
   Next on_action(const forward::Action&) override {
@@ -94,13 +96,12 @@ class AffinityStage final : public Stage {
       context_.all_metrics.sessions.touch(forwarding_.routing().key_hash(), Clock::now());
   }
 
-  // An erasure has to reach the member whose app has the key's state in memory. So the request names that
-  // member; otherwise a member of an earlier version would pass it on to the ring owner.
-  void name_host() {
-    if (context_.adapter == nullptr || !request_.follows_ring()) return;
-    const auto place = context_.adapter->place(request_.key);
-    if (!place || place->rule != keys::Place::Rule::host) return;
-    request_.find_node(*context_.view, std::string(place->member.name));
+  // The sender names a host only for members of earlier versions (IncomingRequest::goes_to_host). This node places
+  // the key itself, because it may have handed the key over since.
+  void ignore_name_of_host() {
+    if (request_.metadata.session || context_.adapter == nullptr || !context_.adapter->place(request_.key))
+      return;
+    request_.here_only = false;
     exchange_.renew_routing();
   }
 

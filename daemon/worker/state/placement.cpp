@@ -44,8 +44,7 @@ bool stands_in(const api::View& view, const PlaceWish& wish) {
 keys::Place place_of(const Context& context, std::string_view key, std::uint32_t hash, const PlaceWish& wish,
                      Instant now) {
   if (wish.is_exclusive && context.adapter != nullptr)
-    if (const auto host = context.adapter->place(key); host && host->rule == keys::Place::Rule::host)
-      return *host;
+    if (const auto host = context.adapter->place(key); host && !host->member.address.empty()) return *host;
   const api::View& view = *context.view;
   keys::Knowledge known{.ring = *view.ring, .self = view.address, .may_stand_in = stands_in(view, wish)};
   if (wish.by_holder) known.holder = serving(view, context.key_service->holder(key, *wish.by_holder, now));

@@ -63,7 +63,7 @@ struct TestNode : Workers {
   void gather_served_keys(ServedKeys answer) override {
     boost::asio::post(io, [answer = std::move(answer)] { answer({}, true); });
   }
-  void gather_held_keys(ring::SnapshotPtr, std::string,
+  void gather_held_keys(std::shared_ptr<const api::View>, std::string,
                         std::function<void(keys::HeldAnswer)> answer) override {
     boost::asio::post(io, [answer = std::move(answer)] { answer({}); });
   }

@@ -27,7 +27,7 @@ constexpr std::size_t many = 250'000;
 std::string key_name(std::size_t number) {
   return "key-" + std::to_string(number);
 }
-bool any_hash(std::uint32_t) {
+bool any_key(const Key&) {
   return true;
 }
 
@@ -283,8 +283,8 @@ TEST_CASE("a report and a scan of 250,000 keys visit each once, and few under on
   }
 
   Visits reported(node);
-  const HeldAnswer answer = node.service.report([&](std::uint32_t hash) {
-    reported.count(hash);
+  const HeldAnswer answer = node.service.report([&](const Key& key) {
+    reported.count(key.hash);
     return true;
   });
   CHECK(answer.keys.size() == many);
@@ -318,7 +318,7 @@ TEST_CASE("a report and a scan visit none of 250,000 cached rows") {
   REQUIRE(node.metrics.keys.value() == many + 1);
 
   std::size_t asked = 0;
-  CHECK(node.service.report([&](std::uint32_t) { return ++asked > 0; }) ==
+  CHECK(node.service.report([&](const Key&) { return ++asked > 0; }) ==
         HeldAnswer{.keys = {"held"}, .in_use = {"used"}});
   CHECK(asked == 2);
   for (const auto& [list, key] : {std::pair{List::resident, "held"}, {List::in_use, "used"}}) {
@@ -334,10 +334,8 @@ TEST_CASE("a report names the wanted keys that this node holds or uses, and no c
   for (const char* key : {"1", "2"}) node.hold(key);
   const Request third(node.workers[0], "3"), fourth(node.workers[1], "4");
   REQUIRE(node.losers({{"b", {"5"}}}).empty());
-  CHECK(node.service.report(any_hash) == HeldAnswer{.keys = {"1", "2"}, .in_use = {"3", "4"}});
-  const auto is_wanted = [](std::uint32_t hash) {
-    return hash == ring::fingerprint32("2") || hash == ring::fingerprint32("3");
-  };
+  CHECK(node.service.report(any_key) == HeldAnswer{.keys = {"1", "2"}, .in_use = {"3", "4"}});
+  const auto is_wanted = [](const Key& key) { return key.name == "2" || key.name == "3"; };
   CHECK(node.service.report(is_wanted) == HeldAnswer{.keys = {"2"}, .in_use = {"3"}});
 }
 

@@ -79,6 +79,12 @@ const std::vector<Case> cases{
     {"the key has moved away and back", {.earlier = {"abc", "bc"}}, owner, "a", true},
     {"an earlier ring was empty", {.earlier = {""}}, owner, "a", true},
     {"only the owner awaits a handover", {.self = "b", .earlier = {"bc"}}, owner, "a"},
+    {"the key has moved to this host", {.self = "c", .earlier = {"ab"}, .hosts = "bc"}, host, "c", true},
+    {"the host has remained", {.self = "c", .earlier = {"bc"}, .hosts = "bc"}, host, "c"},
+    {"the host has become the owner",
+     {.ring = "bc", .self = "c", .earlier = {"abc"}, .hosts = "bc"},
+     owner,
+     "c"},
 };
 
 }  // namespace

@@ -111,8 +111,7 @@ using OnReply = std::function<void(Reply)>;
 
 struct Hop {
   int count = 0;
-  bool to_holder = false;   // Ringside-Stay: held
-  std::string_view host{};  // Ringside-Node
+  bool to_holder = false;  // Ringside-Stay: held
 };
 
 struct Round {
@@ -176,7 +175,6 @@ struct Exchange {
 
   // --- for the invariants
   bool is_in_stay = false, has_lost = false;
-  std::uint64_t runs_since = 0;  // the epoch
 };
 using State = Exchange::State;
 
@@ -413,14 +411,17 @@ class World {
   keys::Place place_of(Node& node, const Key& key) {
     if (!key.is(KeyKind::actor)) return place_of(node, key, StayUse::visit, false);
     const auto has_type = [this](std::string_view address) { return nodes_[index_of(address)].has_type; };
-    return keys::place(key.name, key.hash, {.ring = *node.ring, .self = node.name, .can_host = has_type});
+    return keys::place(
+        key.name, key.hash,
+        {.ring = *node.ring, .self = node.name, .handover_rings = node.holder_rings, .can_host = has_type});
   }
 
   forward::Cluster cluster_of(Exchange& x) {
     const Key& key = *x.request.key;
     keys::Place place = key.is(KeyKind::actor) ? place_of(x.node, key) : keys::Place{Rule::no_host};
-    if (place.rule != Rule::host) place = place_of(x.node, key, stay_use(x), true);
-    if (place.awaits_handover) reach(Situation::handover_awaited);
+    if (place.member.address.empty()) place = place_of(x.node, key, stay_use(x), true);
+    if (place.awaits_handover)
+      reach(place.rule == Rule::host ? Situation::host_awaits_handover : Situation::handover_awaited);
     return {.ring_version = x.node.ring_version,
             .owner = {place.member.name, place.member.address},
             .is_holder = place.rule == Rule::holder,
@@ -453,7 +454,11 @@ class World {
 
   keys::HeldAnswer report(Node& node, std::string_view owner) {
     keys::HeldAnswer answer{node.ring->digest(), {}};
-    const auto is_wanted = [&](const keys::Key& key) { return owner_in(*node.ring, key.hash) == owner; };
+    const auto is_wanted = [&](const keys::Key& key) {
+      return owner_in(*node.ring, key.hash) == owner ||
+             (key_named(key.name).is(KeyKind::actor) &&
+              place_of(node, key_named(key.name)).member.address == owner);
+    };
     scan(node, keys::Table::List::resident, [&](const keys::Key& key) {
       if (key.stay && is_wanted(key) && key.stay->holder(now_).here) answer.keys.push_back(key.name);
     });
@@ -666,35 +671,26 @@ class World {
 
   // --- worker/exchange/http_exchange.cpp with worker/stages/affinity.hpp
 
-  // A request of a client or of this node. An actor call names its host here (dapr/service/dapr_request.cpp).
+  // A request of a client or of this node. An actor call needs a host (dapr/service/dapr_request.cpp).
   void enter(Node& node, Request request, OnReply on_reply) {
     request.number = ++requests_;
     request.agreement = agreement();
     request.deadline = now_ + request_time;
-    Hop hop;
-    if (request.key->is(KeyKind::actor) && request.kind == Kind::visit) {
-      const keys::Place place = place_of(node, *request.key);
-      if (place.rule == Rule::no_host) {
-        reach(Situation::actor_without_host);
-        if (request.agreement != 0 && has_host()) violate("no host is found for ", request.key->name);
-        return on_reply({Reply::failed, node.name});
-      }
-      if (place.rule == Rule::host) hop.host = place.member.name;
+    if (request.key->is(KeyKind::actor) && request.kind == Kind::visit &&
+        place_of(node, *request.key).rule == Rule::no_host) {
+      reach(Situation::actor_without_host);
+      if (request.agreement != 0 && has_host()) violate("no host is found for ", request.key->name);
+      return on_reply({Reply::failed, node.name});
     }
-    start(node, request, hop, std::move(on_reply));
+    start(node, request, {}, std::move(on_reply));
   }
 
   void start(Node& node, const Request& request, Hop hop, OnReply on_reply) {
-    if (request.of_state() && request.key->is(KeyKind::actor) && hop.host.empty())  // name_host()
-      if (const keys::Place place = place_of(node, *request.key); place.rule == Rule::host)
-        hop.host = place.member.name;
-    const bool is_alarm = request.kind == Kind::alarm, pinned = hop.host == node.name;
+    const bool is_alarm = request.kind == Kind::alarm;
     const forward::Subject subject{.key = request.key->name,
                                    .hops = hop.count,
                                    .repeatable = is_alarm || request.of_state(),
                                    .deadline = request.deadline,
-                                   .pinned = pinned,
-                                   .named = pinned ? forward::Peer() : forward::Peer{hop.host, hop.host},
                                    .place = is_alarm ? forward::Place::local_only : forward::Place::owner,
                                    .stays = true};
     Exchange& x = exchanges_.emplace_back(
@@ -748,7 +744,7 @@ class World {
         after(latency(), x.node, [this, &x, reply] { on_response(x, reply); });
       };
       if (!is_up(peer)) return respond({Reply::refused, {}});
-      start(peer, x.request, {x.hop.count + 1, x.routing.to_holder(), x.hop.host}, respond);
+      start(peer, x.request, {x.hop.count + 1, x.routing.to_holder()}, respond);
     });
   }
 
@@ -756,7 +752,7 @@ class World {
     if (reply.code == Reply::refused) return retry(x, Outcome::not_executed);
     if (reply.code == Reply::broken) return retry(x, Outcome::maybe_executed);
     const std::string& key = x.request.key->name;
-    if (reply.code == Reply::not_owner && x.hop.host.empty()) {
+    if (reply.code == Reply::not_owner) {
       if (x.routing.to_holder()) {
         use_stay(x.node, key, &keys::Stay::forget);
         x.request.key->heard[x.node.index][index_of(x.routing.owner())] = false;
@@ -996,7 +992,6 @@ class World {
       violate(key.name, " gets its alarm early");
     if (!x.request.looked_up.empty() && is_undisturbed(x.request)) check_lookup(x);
     count_run(x);
-    x.runs_since = epoch_;
     if (!stays_at(key, x.node)) key.stays[x.node.index].since = now_;
     x.is_in_stay = x.request.stays() || stays_at(key, x.node);
     key.stays[x.node.index].open += x.is_in_stay;
@@ -1011,13 +1006,6 @@ class World {
 
   void check_overlap(const Exchange& earlier, const Exchange& x) {
     if (agreement() == 0) return reach(Situation::overlap_without_agreement);
-    const auto names_old_host = [this](const Exchange& each) {
-      return !each.hop.host.empty() && !is_undisturbed(each.request);
-    };
-    const Key& key = *x.request.key;
-    if (key.is(KeyKind::actor) && x.node.name != true_owner(key) && earlier.runs_since != epoch_)
-      return reach(Situation::new_host_overlaps);
-    if (names_old_host(earlier) || names_old_host(x)) return;
     violate(x.request.key->name, " runs at ", earlier.node.name, " and ", x.node.name,
             " while the members agree");
   }
@@ -1049,7 +1037,7 @@ class World {
     if (key.is(KeyKind::actor)) {
       if (kind == Kind::alarm)
         reach(is_at_owner ? Situation::reminder_at_owner : Situation::reminder_at_host);
-      if (kind == Kind::visit && !x.hop.host.empty()) reach(Situation::actor_at_host);
+      if (kind == Kind::visit && x.node.has_type && !is_at_owner) reach(Situation::actor_at_host);
       return;
     }
     if (is_at_owner && kind == Kind::alarm) reach(Situation::alarm_at_owner);

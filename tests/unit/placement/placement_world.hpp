@@ -15,11 +15,8 @@
 //   /held-keys is open or planned, and no /lost-keys is in flight. A round is open while it finds keys in use.
 //
 // Invariants:
-// 1. While the members agree, a key begins to run at one member only if each request that runs at another
-//    a. belongs to a claim that has lost, or
-//    b. has run since before the agreement, and the new one is at an actor's host that is not the ring's owner (only
-//       an owner waits for a handover), or
-//    c. one of the two was addressed to an actor's host by name before the agreement.
+// 1. While the members agree, no key begins to run at one member while it runs at another. A request of a claim
+//    that has lost does not count.
 // 2. While a key stays at a member, it begins to run at no other, even if the members do not agree. This is
 //    suspended only from a round that timed out on a living member until the next agreement. Only a kill that the
 //    members detect at different times causes such a round; a join or a drain never does. Otherwise a stay loses
@@ -73,7 +70,7 @@ enum class Situation : std::uint8_t {
   lookup_of_holder,
   lookup_of_host,
   lookup_of_former_holder,
-  new_host_overlaps,
+  host_awaits_handover,
   last_host_gone_during_call,
   outdated_claim_wins,
   count_
@@ -108,7 +105,7 @@ inline constexpr std::array<std::string_view, static_cast<std::size_t>(Situation
     "lookup of holder",
     "lookup of host",
     "lookup of former holder",
-    "new host overlaps",
+    "host awaits handover",
     "last host gone during call",
     "outdated claim wins"};
 

@@ -257,6 +257,16 @@ class Rig final : worker::Dispatcher, worker::Control {
     ++view_.app.answers;
     publish(false);
   }
+  void change_view(const std::function<void(api::View&)>& change) {
+    change(view_);
+    publish(true);
+  }
+  // `shared` is what the adapter refers to. Both outlive the requests.
+  void set_adapter(std::unique_ptr<worker::Adapter> adapter, std::shared_ptr<void> shared) {
+    adapter_shared_ = std::move(shared);
+    adapter_ = std::move(adapter);
+    context.adapter = adapter_.get();
+  }
   // A key that `a` still owns in the ring "ab".
   static std::string key_that_remains() {
     const auto ring = ring_of("ab", 1);
@@ -394,6 +404,8 @@ class Rig final : worker::Dispatcher, worker::Control {
   keys::Leases leases_{io_, service, 0};
   worker::AppQueue app_queue_{context, shared_.slots, 0};
   worker::RestartQueue restart_queue_{context};
+  std::shared_ptr<void> adapter_shared_;
+  std::unique_ptr<worker::Adapter> adapter_;
   worker::DetachedRequests detached_{context, [] {}};
   std::list<Caller> callers_;
 };
