@@ -8,7 +8,7 @@ using namespace stages_rig;
 
 constexpr std::string_view call_path = "/actors/T/x/method/m";
 
-struct ActorRig : Rig {
+struct ActorRig final : Rig {
   // `hosts`: the members whose apps have the type T, which may be entered twice by one chain.
   explicit ActorRig(std::string_view hosts = "abc") : Rig(with_store) {
     const auto actors = std::make_shared<dapr::Service>(service, true);

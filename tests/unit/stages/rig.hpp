@@ -131,7 +131,7 @@ inline void with_store(Config& config) {
   config.state.store = "file";  // never opened
 }
 
-class Rig final : worker::Dispatcher, worker::Control {
+class Rig : worker::Dispatcher, worker::Control {
  public:
   // At first `a` owns all keys.
   explicit Rig(void (*configure)(Config&) = [](Config&) {}) : config_(config_of(configure)) {
