@@ -90,7 +90,7 @@ TEST_CASE("a call does not reach an instance whose state another member has chan
   rig.save();
   rig.serve_writes();
   rig.at(0).respond();
-  rig.rows["dapr/T/x"] = {rig.rows["dapr/T/x"].version.next(rig.context.rng)};
+  rig.rows["dapr/T/x"] = {rig.rows["dapr/T/x"].version.next(rig.context.rng), nullptr};
   CHECK(rig.call().status == 0);
   CHECK(rig.tries.size() == 1);
 }
