@@ -25,7 +25,7 @@ using Fields = std::vector<http::Field>;
 
 // A client's request. It arrives at listen.ingress if the configuration has routes, and else at listen.api.
 struct Ask {
-  std::string key = "k";  // in Ringside-Key
+  std::string key = "k";  // in Ringside-Key; empty: none
   std::string_view method = "POST", path = "/";
   Fields fields{};
   std::string_view body{};
@@ -168,7 +168,7 @@ class Rig : worker::Dispatcher, worker::Control {
     head.authority = "a";
     head.upgrade = ask.upgrade;
     head.fields = ask.fields;
-    head.fields.push_back({"Ringside-Key", ask.key});
+    if (!ask.key.empty()) head.fields.push_back({"Ringside-Key", ask.key});
     const std::size_t length = ask.body.size() + ask.missing;
     if (length > 0) head.framing = {http::BodyKind::length, length};
 

@@ -51,15 +51,15 @@ TEST_CASE("the app gets no request whose value cannot be read") {
 TEST_CASE("/v1/state changes the value during another request's turn, and responds when it is stored") {
   Rig rig(with_store);
   rig.send();
-  Caller& put = rig.send({.method = "PUT", .path = "/v1/state/k", .body = "1"});
+  Caller& put = rig.send({.key = "", .method = "PUT", .path = "/v1/state/k", .body = "1"});
   CHECK(put.status == 0);
   CHECK(rig.serve_writes() == 1);
   CHECK(put.status == 204);
-  const Caller& get = rig.send({.method = "GET", .path = "/v1/state/k"});
+  const Caller& get = rig.send({.key = "", .method = "GET", .path = "/v1/state/k"});
   CHECK(get.body == "1");
   CHECK(get["ETag"] == put["ETag"]);
-  CHECK(rig.send({.method = "DELETE", .path = "/v1/state/k", .fields = {{"If-Match", "\"0\""}}}).status ==
-        412);
+  CHECK(rig.send({.key = "", .method = "DELETE", .path = "/v1/state/k", .fields = {{"If-Match", "\"0\""}}})
+            .status == 412);
   CHECK(rig.value() == "1");
   CHECK(rig.sent() == "app/");
 }
@@ -67,7 +67,7 @@ TEST_CASE("/v1/state changes the value during another request's turn, and respon
 TEST_CASE("/v1/state is served at the key's owner") {
   Rig rig(with_store);
   rig.set_ring("b");
-  rig.send({.method = "PUT", .path = "/v1/state/k", .body = "1"});
+  rig.send({.key = "", .method = "PUT", .path = "/v1/state/k", .body = "1"});
   CHECK(rig.at(0).to == "b");
   CHECK(rig.at(0)["Ringside-State-Call"] == "1");
   CHECK(rig.serve_writes() == 0);
