@@ -176,7 +176,7 @@ std::string to_json(const Problem& problem) {
   if (!problem.owner.empty()) body["owner"] = problem.owner;
   if (!problem.errors.empty()) body["errors"] = problem.errors;
   if (problem.attempts > 0) body["attempts"] = problem.attempts;
-  body["executed"] = r.executed_maybe ? "maybe" : "no";
+  body["executed"] = problem.executed_maybe() ? "maybe" : "no";
   if (!problem.request_id.empty()) body["request_id"] = problem.request_id;
   body["remedy"] = problem.remedy.empty() ? r.remedy : problem.remedy;
   // Fields other than the key may also quote client bytes: invalid UTF-8 becomes U+FFFD.
@@ -189,7 +189,7 @@ Response render(const Problem& problem) {
                     .content_type = "application/problem+json",
                     .body = to_json(problem)};
   response.headers.emplace_back("Ringside-Error", r.name);
-  response.headers.emplace_back("Ringside-Executed", r.executed_maybe ? "maybe" : "no");
+  response.headers.emplace_back("Ringside-Executed", problem.executed_maybe() ? "maybe" : "no");
   if (problem.code == Code::unauthorized) response.headers.emplace_back("WWW-Authenticate", "Bearer");
   const int wait = problem.retry_after_s.value_or(r.retry_after_s);
   if (wait > 0) response.headers.emplace_back("Retry-After", std::to_string(wait));

@@ -24,9 +24,10 @@ bool may_hold_keys(const api::MemberView& member) {
 // The members that may use the state of keys acquired since the last query. nullopt: asks all members.
 std::optional<std::set<std::string>> former_owners(const api::View& view, const std::string& self) {
   // If the apps differ in their actor types, a member may host keys that it does not own.
-  if (std::ranges::adjacent_find(view.members, std::not_equal_to(), &api::MemberView::actor_types) !=
-      view.members.end())
-    return std::nullopt;
+  std::set<std::string_view> types;
+  for (const api::MemberView& member : view.members)
+    if (member.self || may_hold_keys(member)) types.insert(member.actor_types);
+  if (types.size() > 1) return std::nullopt;
   std::set<std::string> all;
   for (const auto& ring : view.holder_rings) {
     if (ring == nullptr) return std::nullopt;

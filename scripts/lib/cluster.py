@@ -129,6 +129,12 @@ class Host:
     def ring(self):
         return self.get("/v1/ring").json()
 
+    def version_of_ring(self, size):
+        """Waits for a ring of `size` members. Workers get a new view one after the other, so a request may still see the former
+        ring although an earlier one has seen the new ring."""
+        return wait_until(lambda: len((ring := self.ring())["members"]) == size and ring["version"], 10,
+                          f"the ring of {self.name} has {size} members", [self.daemon])
+
     def owner(self, key):
         return self.get(f"/v1/lookup/{quote(key, safe='')}").json()["owner"]["name"]
 

@@ -104,7 +104,7 @@ class AppHealth(ClusterTest):
         a, b = self.add("a", "--forward-in-flight", "8192"), self.add("b", "--forward-in-flight", "8192")
         self.cluster.start()
         self.cluster.wait_agreed()
-        rings = {host.name: host.ring()["version"] for host in (a, b)}
+        rings = {host.name: host.version_of_ring(size=2) for host in (a, b)}
         load = Load([a.api_port, b.api_port], RATE)
         wait_until(lambda: len(load.sent) > RATE * SECONDS / 3, 60, "a third of the load", [a.daemon, b.daemon])
         killed_at = time.monotonic()
@@ -235,7 +235,7 @@ class AppHealth(ClusterTest):
         a = self.cluster.add("a", app_command=["python3", app], flags=[  # it would count as hanging after half a second
             "--app-health-interval", "100ms", "--app-health-timeout", "100ms", "--app-grace", "200ms"])
         self.cluster.start()
-        version = a.ring()["version"]
+        version = a.version_of_ring(size=1)
         answers = []
         asking = [threading.Thread(target=lambda path=path: answers.append(a.get(route("k", path), timeout=30).status))
                   for path in ("/slow/4", "/", "/")]

@@ -57,7 +57,7 @@ class Registration(ClusterTest):
         self.wait_state("up")
         wait_until(lambda: self.ring() == ["a", "b"], 15, "a owns keys", self.cluster.processes())
         key = self.key_of_a()
-        version = self.b.ring()["version"]
+        version = self.b.version_of_ring(size=2)
         second, _ = self.app()
         self.assertEqual(self.put(second).status, 200)
         answers = [self.b.get(route(key, "/x")) for _ in range(20)]

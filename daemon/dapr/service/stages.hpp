@@ -21,6 +21,19 @@ class DestinationStage final : public Stage {
   DestinationStage(HttpExchange& exchange, Sidecar& sidecar, GateStage& gate)
       : Stage(exchange), sidecar_(sidecar), gate_(gate), call_(sidecar, exchange) {}
 
+  // If the last host of the type has gone meanwhile, the ring owner must not get the request. Its app lacks the
+  // type, and a member without the adapter could take a request for a reminder for one of /v1/state.
+  Next on_action(const forward::Action& action) override {
+    const bool is_sent = std::holds_alternative<forward::SendToPeer>(action) ||
+                         std::holds_alternative<forward::SendToApp>(action);
+    if (!is_sent || !request_.follows_ring() || !request_.other_app.empty() || !needs_host() ||
+        place_of_actor(*context_.view, request_.key).rule != keys::Place::Rule::no_host)
+      return Next::go;
+    return answer({.code = api::Code::no_owner,
+                   .detail = "no app of the cluster has the actor's type any more",
+                   .remedy = "Send it again when an app with this type has started."});
+  }
+
   Next on_app() override {
     if (!request_.other_app.empty()) return send_to_other_app();
     if (!request_.metadata.of_state) return join_chain();
@@ -35,6 +48,12 @@ class DestinationStage final : public Stage {
   }
 
  private:
+  // False for a call of /v1/state with an actor's key, which any member can serve.
+  [[nodiscard]] bool needs_host() const {
+    if (request_.metadata.of_state) return request_.http().target.starts_with(actors_path);
+    return http::find(request_.http().fields, http::Name::actor_chain).has_value();
+  }
+
   Next send_to_other_app() {
     exchange_.compose(UpstreamHead::Towards::app);
     if (!sidecar_.other_apps.start(exchange_, request_.other_app))

@@ -76,12 +76,13 @@ void ClientRequest::refuse_unread(const Client& client, const api::Problem& prob
 // Starts the body's timeout. A gRPC stream has none, because the resources that it holds are bounded.
 void ClientRequest::await_body() {
   if (grpc_) return;
-  body_since_ = Clock::now();
-  timer_.after(context_.client_limits.body_grace);
+  body_since_ = body_moved_ = Clock::now();
+  timer_.after(std::min<Duration>(context_.client_limits.body_grace, context_.config.forward.idle_timeout));
 }
 
 bool ClientRequest::count_body(std::size_t bytes, std::uint64_t announced) {
   body_bytes_ += bytes;
+  if (bytes > 0) body_moved_ = Clock::now();
   if (record_) record_->request_body(bytes);
   const auto most = static_cast<std::uint64_t>(context_.config.forward.body_max);
   const bool limited = is_exchange() || kind_ == Kind::adapter;
@@ -113,8 +114,7 @@ void ClientRequest::body_end(const http::Trailers& trailers) {
 
 void ClientRequest::continue_sent() {
   if ((kind_ != Kind::exchange && kind_ != Kind::adapter) || !timer_.pending()) return;
-  body_since_ = Clock::now();  // until now the client was waiting for this node
-  timer_.after(context_.client_limits.body_grace);
+  await_body();  // until now the client was waiting for this node
 }
 
 // Refuses a body that arrives too slowly: it occupies a request slot and a connection to the app.
@@ -122,14 +122,23 @@ void ClientRequest::check_body() {
   if (kind_ == Kind::api) return fail(too_slow("the request's body took too long"));
   if (!is_exchange() && kind_ != Kind::adapter) return;
   const bool app_is_slow = body_room() == 0 || (is_exchange() && exchange_->forwarding().awaits_continue());
-  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(Clock::now() - body_since_).count();
-  if (!app_is_slow && body_bytes_ < static_cast<std::uint64_t>(seconds) * limits::body_bytes_a_second)
+  const Instant now = Clock::now();
+  if (app_is_slow) body_moved_ = now;
+  if (const Millis most = context_.config.forward.idle_timeout; now - body_moved_ >= most)
+    return fail(
+        too_slow("the request's body paused for " + print_duration(most) + " (forward.idle_timeout)"));
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now - body_since_).count();
+  if (!app_is_slow && now - body_since_ >= context_.client_limits.body_grace &&
+      body_bytes_ < static_cast<std::uint64_t>(seconds) * limits::body_bytes_a_second)
     return fail(too_slow("the request's body came at less than " +
                          std::to_string(limits::body_bytes_a_second) + " bytes a second"));
   timer_.after(body_check_time);
 }
 
-void ClientRequest::fail(const api::Problem& problem) {
+// The app may have acted on the head and a part of the body.
+void ClientRequest::fail(api::Problem problem) {
+  problem.has_reached_app =
+      is_exchange() && (exchange_->attempt().sent() || exchange_->forwarding().routing().executed_maybe());
   leave_exchange();
   if (response_began_) return connection_.abort_reply();
   refuse(problem);

@@ -61,7 +61,7 @@ class ClientRequest {
   void body(std::string_view);
   void body_end(const http::Trailers&);
   // Fails the request because its body is invalid, so that the app cannot mistake the body for complete.
-  void fail(const api::Problem&);
+  void fail(api::Problem);
 
   void drained();  // reply_backlog() has fallen
   // The client has ended its half of the connection. Returns false if the response is no longer needed.
@@ -122,6 +122,7 @@ class ClientRequest {
   bool tunnel_ = false;  // the connection has been upgraded
   std::uint64_t body_bytes_ = 0;
   Instant body_since_{};             // when the body began to be awaited
+  Instant body_moved_{};             // when a piece last arrived, or the client last had to wait
   std::unique_ptr<ApiRequest> api_;  // only for a request for the API; usually null
   PendingCommand command_;
   std::unique_ptr<Watch> watch_;             // kept until the next request begins

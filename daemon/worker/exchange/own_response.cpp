@@ -45,8 +45,11 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   // If an earlier attempt may have run, `executed: no` would be wrong, whatever stopped the later attempts. A
   // stale alarm keeps its code, because its caller is this node, which needs the cause.
   const bool is_stale_alarm = request.alarm && problem.code == Code::state_differs;
-  if (routing.executed_maybe() && !api::row(problem.code).executed_maybe && !is_stale_alarm)
+  if (routing.executed_maybe() && !api::row(problem.code).executed_maybe && !is_stale_alarm) {
     problem.code = Code::app_error;
+    problem.detail = "an earlier attempt may have run; then " + problem.detail;
+    problem.remedy = {};
+  }
   problem.key = request.key;
   problem.owner = request.here_only ? view.name : routing.owner();
   problem.attempts = routing.attempts();
@@ -84,6 +87,10 @@ api::Problem describe(const forward::GiveUp& end, const api::View& view, const I
       return problem(Code::no_owner, "none of the " + std::to_string(view.members.size()) + " members that " +
                                          view.name + " knows has a place in the ring");
     case Failure::handover:
+      if (end.executed_maybe)
+        return problem(Code::timeout,
+                       "an earlier attempt may have run; then the request's time ended while "
+                       "its key moved to another member");
       return problem(Code::timeout,
                      "the request's time ended while its key moved to another member; the app has not got it",
                      "Send it again, with a timeout of at least a second.");
@@ -100,8 +107,11 @@ api::Problem describe(const forward::GiveUp& end, const api::View& view, const I
                                                : owner + ", the owner it knows, says " + last_failure));
     case Failure::unreachable:
       if (local) return problem(Code::app_down, last_failure);
-      return problem(end.executed_maybe ? Code::app_error : Code::peer_unreachable,
-                     receiver_of(request, routing) + " cannot be reached: " + last_failure);
+      return problem(
+          end.executed_maybe ? Code::app_error : Code::peer_unreachable,
+          receiver_of(request, routing) +
+              (api::find_row(last_failure) ? " has refused the request: " : " cannot be reached: ") +
+              last_failure);
     case Failure::maybe_executed:
       return problem(Code::app_error, (local ? "the app of " + view.name : receiver_of(request, routing)) +
                                           " was lost with the request under way: " + last_failure);

@@ -94,7 +94,7 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
   if (!request.node.empty()) {
     add("Ringside-Node", request.node);
   } else {
-    if (request.goes_to_host && !detour) add("Ringside-Node", state.routing().owner());
+    if (request.goes_to_host) add("Ringside-Node", state.routing().owner());
     // Forces the owner check: neither a detour's member nor a former holder may serve the request.
     const bool unchecked = metadata.check == config::ForwardCheck::none;
     const auto check =

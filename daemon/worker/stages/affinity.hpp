@@ -40,6 +40,7 @@ class AffinityStage final : public Stage {
     if (!forwarding_.at_app()) {
       on_end();
     } else if (!stay_.use() && !forwarding_.has_response()) {
+      // A visit lasts until its response ends, so that a tunnel or a stream never remains at a former holder.
       // A read of /v1/state changes nothing, so the stay may end during it.
       const auto use = stay_use();
       if (use && !(request_.metadata.of_state && request_.is_read())) stay_.acquire(request_.key, *use);
@@ -56,7 +57,6 @@ class AffinityStage final : public Stage {
   }
 
   Next on_response(Response& response) override {
-    if (stay_.use() == keys::StayUse::visit) stay_.release();  // the turn is over
     if (forwarding_.at_app()) return Next::go;
     const ReplyNotes& notes = response.notes;
     if (const api::CodeRow* refusal = notes.error.empty() ? nullptr : api::find_row(notes.error))

@@ -68,6 +68,11 @@ void StateCall::start(const IncomingRequest& request, bool end) {
     return refuse({.code = Code::not_found,
                    .detail = "no state is kept (state.store is not set)",
                    .remedy = "Set state.store, or start the app with `ringside run --state`."});
+  // An adapter's request has another path. Taken for a call of /v1/state, it would replace or remove the value.
+  if (!head.target.starts_with("/v1/"))
+    return refuse({.code = Code::not_found,
+                   .detail = context_.view->name + " has no adapter for this request; nothing was changed",
+                   .remedy = "Give all members of the cluster the same listeners."});
   if (key_.empty() && (head.method == "GET" || head.method == "HEAD")) return list(head.target);
   if (key_.empty())
     return refuse({.code = Code::bad_key,

@@ -51,8 +51,9 @@ void Connections::to_app(HttpExchange& exchange, bool is_resent) {
 void Connections::to_member(HttpExchange& exchange, std::string_view owner_address) {
   const IncomingRequest& request = exchange.request();
   const auto& config = context_.config.forward;
-  const bool may_go_round =
-      (request.node.empty() || !request.session_host.empty()) && request.metadata.hops + 2 <= config.max_hops;
+  // A relaying member of an earlier version would pass a request for an actor's host on to the ring owner.
+  const bool may_go_round = (request.node.empty() || !request.session_host.empty()) &&
+                            !request.goes_to_host && request.metadata.hops + 2 <= config.max_hops;
   const auto way = breakers.ask(owner_address, may_go_round);
   Attempt& attempt = exchange.attempt();
   attempt.is_detour = way.verdict == Breakers::Verdict::detour;

@@ -93,6 +93,7 @@ TEST_CASE("a call does not reach an instance whose state another member has chan
   rig.rows["dapr/T/x"] = {rig.rows["dapr/T/x"].version.next(rig.context.rng), nullptr};
   CHECK(rig.call().status == 0);
   CHECK(rig.tries.size() == 1);
+  CHECK(rig.save().status == 400);  // the instance is known to be outdated
 }
 
 TEST_CASE("each attempt of a call goes to a member whose app has the type, and names it") {
@@ -105,6 +106,29 @@ TEST_CASE("each attempt of a call goes to a member whose app has the type, and n
   rig.set_ring("ac");
   rig.at(0).respond(421, {{"Ringside-Error", "not_owner"}});
   CHECK(rig.at(1).to == "c");
+  CHECK(rig.at(1)["Ringside-Node"] == "c");
+}
+
+TEST_CASE("a request whose last host has left is refused, and a call of /v1/state goes to the owner") {
+  ActorRig rig("b");
+  rig.set_ring("c");
+  CHECK(rig.call()["Ringside-Error"] == "no_owner");
+  const Fields of_state{{"Ringside-State-Call", "1"}};
+  CHECK(rig.ask("DELETE", "/v1.0/actors/T/x/reminders/r", of_state)["Ringside-Error"] == "no_owner");
+  CHECK(rig.sent() == "");
+  rig.ask("DELETE", "/v1/state/dapr%2FT%2Fx", of_state);
+  CHECK(rig.at(0).to == "c");
+}
+
+TEST_CASE("a member without the adapter does not take a reminder's removal for that of the value") {
+  Rig rig(with_store);
+  Caller& removal = rig.send({.key = "dapr/T/x",
+                              .method = "DELETE",
+                              .path = "/v1.0/actors/T/x/reminders/r",
+                              .fields = {{"Ringside-State-Call", "1"}},
+                              .from_peer = true});
+  CHECK(removal["Ringside-Error"] == "not_found");
+  CHECK(rig.serve_writes() == 0);
 }
 
 TEST_CASE("a former host passes on a call that names it") {

@@ -40,6 +40,21 @@ TEST_CASE("a stay can expire only after its request has ended or has left the ap
   CHECK_FALSE(outlasts_idle_time());
 }
 
+TEST_CASE("a stay does not end while an event stream of another route is open at the holder") {
+  Rig rig([](Config& config) {
+    with_store(config);
+    with_stays(config);
+  });
+  rig.send({.path = "/stay"});
+  rig.at(0).respond();
+  rig.send({.method = "GET", .path = "/free"});
+  rig.at(1).begin(200, {{"Content-Type", "text/event-stream"}});
+  const Instant later = Clock::now() + 2 * limits::stay_idle;
+  CHECK(rig.service.holder("k", keys::StayUse::visit, later).here);
+  rig.at(1).end();
+  CHECK_FALSE(rig.service.holder("k", keys::StayUse::visit, later).here);
+}
+
 TEST_CASE("the entry learns a key's holder from a response, and forgets it when the holder refuses") {
   Rig rig(with_stays);
   rig.set_ring("b");

@@ -14,9 +14,10 @@ using Catch::Matchers::StartsWith;
 namespace {
 
 struct Alone {
-  explicit Alone(const worker::ClientLimits& limits)
+  explicit Alone(const worker::ClientLimits& limits, Millis idle_timeout = 60s)
       : app(answering(ok_reply("ok"))), host("a", app.address()) {
     host.client_limits = limits;
+    host.config.forward.idle_timeout = idle_timeout;
     host.open();
     host.start({host.server()});
   }
@@ -70,6 +71,16 @@ TEST_CASE("a body that trickles in gets a 408 after the grace period") {
     answer = client.read_all();
   }
   CHECK_THAT(answer, StartsWith("HTTP/1.1 408 Request Timeout\r\n") && Contains("240 bytes a second"));
+}
+
+TEST_CASE("a body that stops gets a 408 after forward.idle_timeout, however much of it has arrived") {
+  Alone alone({}, 100ms);
+  Peer client = Peer::connect(alone.host.port());
+  client.send("POST /v1/route/k/x HTTP/1.1\r\nHost: a\r\nContent-Length: 200000\r\n\r\n" +
+              std::string(100'000, 'x'));
+  // The body has outgrown the buffer for retries, so the app has the request.
+  CHECK_THAT(client.read_all(), StartsWith("HTTP/1.1 408 Request Timeout\r\n") &&
+                                    Contains("forward.idle_timeout") && Contains("\"executed\":\"maybe\""));
 }
 
 TEST_CASE("an idle connection is closed without a response, whether new or reused") {
