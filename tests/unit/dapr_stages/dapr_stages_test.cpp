@@ -93,13 +93,14 @@ TEST_CASE("a call does not reach an instance whose state another member has chan
   rig.rows["dapr/T/x"] = {rig.rows["dapr/T/x"].version.next(rig.context.rng), nullptr};
   CHECK(rig.call().status == 0);
   CHECK(rig.tries.size() == 1);
-  CHECK(rig.save().status == 400);  // the instance is known to be outdated
+  CHECK_THAT(rig.save().body, Catch::Matchers::Contains("the actor is activated anew"));
 }
 
 TEST_CASE("each attempt of a call goes to a member whose app has the type, and names it") {
   ActorRig rig("bc");
+  rig.set_ring("abc");
+  rig.choose_hosted_actor();  // `a` owns its key in all three rings
   rig.set_ring("ab");
-  rig.choose_hosted_actor();
   rig.call();
   CHECK(rig.at(0).to == "b");
   CHECK(rig.at(0)["Ringside-Node"] == "b");

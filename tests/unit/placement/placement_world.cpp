@@ -722,7 +722,20 @@ class World {
     });
   }
 
+  // dapr/service/stages.hpp
+  bool has_lost_last_host(Exchange& x) {
+    const Key& key = *x.request.key;
+    return key.is(KeyKind::actor) && !x.request.of_state() && place_of(x.node, key).rule == Rule::no_host;
+  }
+
   void act(Exchange& x, const forward::Step& step) {
+    const bool is_sent =
+        std::holds_alternative<forward::SendToApp>(step) || std::holds_alternative<forward::SendToPeer>(step);
+    if (is_sent && has_lost_last_host(x)) {
+      reach(Situation::last_host_gone_during_call);
+      release(x);
+      return finish(x, {Reply::failed, x.node.name});
+    }
     if (std::holds_alternative<forward::SendToApp>(step)) return await_turn(x);
     release(x);
     if (const auto* send = std::get_if<forward::SendToPeer>(&step)) return forward_to(x, send->to.name);
@@ -980,14 +993,8 @@ class World {
       for (const Exchange* earlier : other.open)
         if (runs(*earlier, key) && !earlier->has_lost) check_overlap(*earlier, x);
     }
-    if (key.is(KeyKind::actor) && !x.node.has_type && !x.request.of_state()) {
-      const auto is_host = [&](const Node& each) {
-        return each.has_type && x.node.known[each.index] == Status::alive;
-      };
-      if (is_undisturbed(x.request) || std::ranges::any_of(nodes_, is_host))
-        violate(key.name, " runs at ", x.node.name, ", whose app lacks its type");
-      reach(Situation::last_host_gone_during_call);
-    }
+    if (key.is(KeyKind::actor) && !x.node.has_type && !x.request.of_state())
+      violate(key.name, " runs at ", x.node.name, ", whose app lacks its type");
     if (x.request.kind == Kind::alarm && now().wall < x.request.alarm)
       violate(key.name, " gets its alarm early");
     if (!x.request.looked_up.empty() && is_undisturbed(x.request)) check_lookup(x);

@@ -22,7 +22,7 @@
 //    members detect at different times causes such a round; a join or a drain never does. Otherwise a stay loses
 //    to a claim only if it began during the round that brought the claim, which is outdated by then.
 // 3. A request that begins and ends within one agreement is served, if it is no call of an actor without a host.
-//    An actor runs in an app that has its type, unless the last host has left that member's ring during the call.
+//    An actor runs in an app that has its type.
 // 4. Within one agreement, a lookup at the key's owner names the owner, the actor's host, or a holder that the owner
 //    has heard of and that has not refused it a request since. The next request runs at the named member, or at
 //    the owner if the named holder's stay has ended.
