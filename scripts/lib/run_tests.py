@@ -20,11 +20,12 @@ import results
 from results import Result
 
 FILES_AT_ONCE = 2  # workers of pytest; each runs one file at a time
+SHORT_FILES_AT_ONCE = 4  # without the long tests and the sanitizers, most of the time is spent waiting
 UNITS_AT_ONCE = 2  # entries of CTest; they compute, so more of them than cores gain nothing
 TEST_SECONDS = 900  # a Python test that takes longer hangs; tests/CMakeLists.txt has the limits of CTest
 STEP_SECONDS = 7200
 MONKEY_SECONDS = {"release": "30", "asan": "180", "tsan": "30"}
-ONLY_ALL = ("app servers and stateful frameworks; real processes on epoll as well as on io_uring; the unit tests compiled by clang; "
+ONLY_ALL = ("app servers, stateful frameworks and containers; real processes on epoll as well as on io_uring; the unit tests compiled by clang; "
             "unit tests and real processes under AddressSanitizer, UBSan and ThreadSanitizer; fuzzing")
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -96,7 +97,7 @@ def ctest(preset, label, *choice):
     record(step, started, code, output, list(results.of_ctest(preset, junit, catch)))
 
 
-def pytest(preset, markers, environment, on_epoll=False):
+def pytest(preset, markers, environment, on_epoll=False, workers=FILES_AT_ONCE):
     """A test may not notice that a daemon has ended, so every report of a sanitizer or of an assertion is a failure of its own."""
     where = f"{preset} on epoll" if on_epoll else preset
     step, started = f"pytest {where}", time.monotonic()
@@ -107,7 +108,7 @@ def pytest(preset, markers, environment, on_epoll=False):
     if preset in SANITIZED:
         options = f"log_path={RESULTS}/report-{preset}:handle_abort=1:halt_on_error=1:print_stacktrace=1"
         environment |= {f"{name}_OPTIONS": options for name in ("ASAN", "UBSAN", "TSAN")}
-    code, output = run(step, ["pytest-3", "tests", "-m", markers, "-n", FILES_AT_ONCE, f"--timeout={TEST_SECONDS}", "--quiet",
+    code, output = run(step, ["pytest-3", "tests", "-m", markers, "-n", workers, f"--timeout={TEST_SECONDS}", "--quiet",
                               "--durations=10", "--continue-on-collection-errors", f"--junitxml={junit}"], environment, shown=True)
     reports = [Result(where, f"the sanitizer's {file.name}", "failed", file.read_text(errors="replace"))
                for file in sorted(RESULTS.glob(f"report-{preset}.*"))]
@@ -154,7 +155,7 @@ def run_steps(everything, fuzz_seconds):
             pytest("release", "not data_plane", peers.result())
             pytest("release", "data_plane", peers.result(), on_epoll=True)
         elif released:
-            pytest("release", "not long", peers.result())
+            pytest("release", "not long", peers.result(), workers=SHORT_FILES_AT_ONCE)
         for other in others:
             other.result()
     built = [preset for preset, job in builds.items() if job.result()]

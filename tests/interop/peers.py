@@ -27,7 +27,7 @@ import unittest
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 FRAMEWORKS = HERE / "frameworks" / "packages"
-BUILD = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build") / "interop"
+BUILD = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build").resolve() / "interop"
 GO_PACKAGE = "github.com/uber/ringpop-go/scripts/testpop"
 ADMIN_REPOSITORY = "https://github.com/uber/ringpop-admin"
 ADMIN_COMMIT = "8522dc6c90d9b2680cc6077dcb4fc8c1719319c7"

@@ -18,7 +18,7 @@ import unittest
 from shared import BINARY, CONFIG, ROOT, Process, Timeout, clean_environment, wait_until
 
 COMPOSE = CONFIG / "compose"
-BUILDS = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build")
+BUILDS = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build").resolve()
 TOOLS = ("dockerd", "docker-init", "docker-compose", "mmdebstrap", "unshare", "nsenter", "ip", "iptables", "curl")
 BASES = ("debian:12-slim", "python:3-slim")  # those of the Dockerfile; the Debian made here has Python
 IN_CONTEXT = ("Dockerfile", "scripts/bootstrap", "scripts/lib/image_files", *(f"config/compose/{file.name}" for file in COMPOSE.iterdir()))

@@ -27,7 +27,7 @@ from relay import Relay  # noqa: E402
 
 NOBODY = "127.0.0.1:9"  # in place of an app: the member owns keys, and these tests forward nothing
 USUAL = ["--workers", "1", "--observability-log-format", "json"]
-LOGS = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build") / "scenarios"  # of failed tests
+LOGS = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build").resolve() / "scenarios"  # of failed tests
 
 
 class UnixConnection(http.client.HTTPConnection):
