@@ -25,15 +25,16 @@ UNITS_AT_ONCE = 2  # entries of CTest; they compute, so more of them than cores 
 TEST_SECONDS = 900  # a Python test that takes longer hangs; tests/CMakeLists.txt has the limits of CTest
 STEP_SECONDS = 7200
 MONKEY_SECONDS = {"release": "30", "asan": "180", "tsan": "30"}
-ONLY_ALL = ("app servers, stateful frameworks and containers; real processes on epoll as well as on io_uring; the unit tests compiled by clang; "
-            "unit tests and real processes under AddressSanitizer, UBSan and ThreadSanitizer; fuzzing")
+ONLY_ALL = ("app servers, stateful frameworks and containers; real processes on epoll as well as on io_uring; the benchmarks, briefly; "
+            "unit tests and real processes with assertions, under AddressSanitizer, UBSan and ThreadSanitizer; clang; fuzzing")
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 BUILDS = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build").resolve()
 RESULTS = BUILDS / "results"
 UNIT_TESTS = ["test_proto", "test_state", "test_service", "test_net", "test_fuzz"]  # and test_core, which wants an optimised build
-OPTIMISED = ["test_core", "test_allocations", "ringside_sim_tool", "bench_actor_app", "bench_app", "bench_load", "bench_open_load",
-             "bench_relay", "bench_ring", "bench_ring_change", "bench_tchannel_app", "bench_tchannel_load"]
+OPTIMISED = ["test_core", "test_allocations", "ringside_sim_tool"]
+BENCHMARKS = ["bench_actor_app", "bench_app", "bench_load", "bench_open_load", "bench_relay", "bench_ring", "bench_ring_change",
+              "bench_tchannel_app", "bench_tchannel_load"]
 SANITIZED = {"asan": [*UNIT_TESTS, "test_core", "fuzzers", "ringside"], "tsan": ["test_net", "ringside"]}
 PATIENT = ["nice", "-n", "19"]
 
@@ -131,9 +132,9 @@ def optimised():
 
 
 def plain_units():
-    """With assertions, by the compiler that users have."""
-    if configure("dev") and build("dev", UNIT_TESTS, PATIENT):
-        ctest("dev", "unit", "-E", "^test_core$")
+    """With the libraries of the release build, so that the daemon is compiled only once."""
+    if build("release", UNIT_TESTS, PATIENT):
+        ctest("release", "unit")
 
 
 def sanitized_build(preset, fuzz_seconds):
@@ -148,8 +149,8 @@ def run_steps(everything, fuzz_seconds):
         released = configured and build("release", ["ringside", "ringside_pages"])
         if released:
             others.append(beside.submit(optimised))
-        if not everything:  # else the sanitized builds have these tests
-            others.append(beside.submit(plain_units))
+            # With --all the sanitized builds have the other unit tests.
+            others.append(beside.submit(build, "release", BENCHMARKS, PATIENT) if everything else beside.submit(plain_units))
         builds = {preset: beside.submit(sanitized_build, preset, fuzz_seconds) for preset in SANITIZED if everything}
         if released and everything:
             pytest("release", "not data_plane", peers.result())
@@ -167,7 +168,7 @@ def run_steps(everything, fuzz_seconds):
     for preset in built:
         pytest(preset, {"asan": "not release_only", "tsan": "keyed"}[preset], peers.result())
     if released:
-        ctest("release", "alone")
+        ctest("release", "alone", *([] if everything else ["-R", "^demo$"]))
 
 
 def main():
