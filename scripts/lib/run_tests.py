@@ -25,7 +25,7 @@ UNITS_AT_ONCE = 2  # entries of CTest; they compute, so more of them than cores 
 TEST_SECONDS = 900  # a Python test that takes longer hangs; tests/CMakeLists.txt has the limits of CTest
 STEP_SECONDS = 7200
 MONKEY_SECONDS = {"release": "30", "asan": "180", "tsan": "30"}
-ONLY_ALL = ("app servers, stateful frameworks and containers; real processes on epoll as well as on io_uring; the benchmarks, briefly; "
+ONLY_ALL = ("app servers, stateful frameworks, containers and the browser; epoll as well as io_uring; the benchmarks, briefly; "
             "unit tests and real processes with assertions, under AddressSanitizer, UBSan and ThreadSanitizer; clang; fuzzing")
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -134,7 +134,7 @@ def optimised():
 def plain_units():
     """With the libraries of the release build, so that the daemon is compiled only once."""
     if build("release", UNIT_TESTS, PATIENT):
-        ctest("release", "unit")
+        ctest("release", "unit", "-E", "_on_epoll$")
 
 
 def sanitized_build(preset, fuzz_seconds):

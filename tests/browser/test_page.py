@@ -12,6 +12,8 @@ import threading
 import unittest
 from urllib.parse import urlsplit
 
+import pytest
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "cluster"))
 from support import ClusterTest, SharedClusterTest, free_port, route, wait_until  # noqa: E402
@@ -24,6 +26,8 @@ try:
     from selenium.webdriver.chrome.service import Service
 except ImportError:
     webdriver = None
+
+pytestmark = pytest.mark.long
 
 MISSING = [name for name, there in (("chromium", shutil.which("chromium")), ("chromium-driver", shutil.which("chromedriver")),
                                     ("python3-selenium", webdriver)) if not there]
