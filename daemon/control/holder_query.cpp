@@ -26,7 +26,8 @@ std::optional<std::set<std::string>> former_owners(const api::View& view, const 
   // If the apps differ in their actor types, a member may host keys that it does not own.
   std::set<std::string_view> types;
   for (const api::MemberView& member : view.members)
-    if (member.self || may_hold_keys(member)) types.insert(member.actor_types);
+    if (member.self || may_hold_keys(member) || view.ring->find_name(member.name))
+      types.insert(member.actor_types);
   if (types.size() > 1) return std::nullopt;
   std::set<std::string> all;
   for (const auto& ring : view.holder_rings) {

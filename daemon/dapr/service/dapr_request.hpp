@@ -29,6 +29,7 @@ class DaprRequest final : public AdapterRequest, Downstream {
   [[nodiscard]] bool client_ended() override { return !exchange_->active() || exchange_->client_ended(); }
   void cancel() override;
   void cut(Cut what) override { exchange_->cut(what); }
+  [[nodiscard]] ExchangeHandle& exchange() override { return exchange_; }
 
   void send_continue() override;
   void send_interim(const http::ResponseHead&) override;

@@ -121,9 +121,11 @@ void ClientRequest::continue_sent() {
 void ClientRequest::check_body() {
   if (kind_ == Kind::api) return fail(too_slow("the request's body took too long"));
   if (!is_exchange() && kind_ != Kind::adapter) return;
-  const bool app_is_slow = body_room() == 0 || (is_exchange() && exchange_->forwarding().awaits_continue());
+  const bool app_is_slow =
+      body_room() == 0 || (exchange()->active() && exchange()->forwarding().awaits_continue());
   const Instant now = Clock::now();
-  if (app_is_slow) body_moved_ = now;
+  // HTTP/2 returns the window in large steps, so a client may have to wait although there is some room.
+  if (app_is_slow || exchange()->attempt().body_backlog() > 0) body_moved_ = now;
   if (const Millis most = context_.config.forward.idle_timeout; now - body_moved_ >= most)
     return fail(
         too_slow("the request's body paused for " + print_duration(most) + " (forward.idle_timeout)"));
@@ -137,8 +139,8 @@ void ClientRequest::check_body() {
 
 // The app may have acted on the head and a part of the body.
 void ClientRequest::fail(api::Problem problem) {
-  problem.has_reached_app =
-      is_exchange() && (exchange_->attempt().sent() || exchange_->forwarding().routing().executed_maybe());
+  problem.has_reached_app = exchange()->active() && (exchange()->attempt().sent() ||
+                                                     exchange()->forwarding().routing().executed_maybe());
   leave_exchange();
   if (response_began_) return connection_.abort_reply();
   refuse(problem);

@@ -111,6 +111,9 @@ class ClientRequest {
   void refuse(const api::Problem&);
   void answer(const api::Response&);
   void check_body();
+  [[nodiscard]] ExchangeHandle& exchange() {
+    return kind_ == Kind::adapter ? adapter_->exchange() : exchange_;
+  }
   void leave_exchange();
 
   Context& context_;

@@ -8,6 +8,7 @@
 namespace ringside::worker {
 
 class Delivery;
+class ExchangeHandle;
 class GateStage;
 
 // The requests of one connection or stream to the adapter's listener. The functions are as in ClientRequest.
@@ -24,6 +25,7 @@ class AdapterRequest {
   [[nodiscard]] virtual bool client_ended() = 0;
   virtual void cancel() = 0;
   virtual void cut(Cut) = 0;
+  [[nodiscard]] virtual ExchangeHandle& exchange() = 0;  // idle unless the request is being forwarded
 };
 
 // For requests whose key the adapter owns, and those for another app (IncomingRequest::other_app).
