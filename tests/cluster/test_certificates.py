@@ -74,6 +74,7 @@ class Ends(CertificateTest):
             self.cluster.wait_ready(host)
             left = metric(host, "ringside_certificates_end_timestamp_seconds") - time.time()
             self.assertAlmostEqual(left / 86400, days, delta=1.1)
+            self.assert_logs(host.daemon, "serving")
             self.assertEqual("certificate_" in host.daemon.log(), bool(event))
             if event:
                 self.assert_logs(host.daemon, event)

@@ -16,6 +16,10 @@ class Logs(ClusterTest):
         self.cluster.start()
         return a
 
+    def first_lines(self, host):
+        """The answer to /v1/logs with all lines of the start. The log has a thread of its own, so a daemon can be ready earlier."""
+        return wait_until(lambda: b"serving" in (answer := host.get("/v1/logs")).body and answer, 10, "the start is logged", [host.daemon])
+
     def follow(self, host, query):
         connection = http.client.HTTPConnection("127.0.0.1", host.api_port, timeout=20)
         self.addCleanup(connection.close)
@@ -30,8 +34,7 @@ class Logs(ClusterTest):
 
     def test_the_last_lines_are_there_and_new_ones_come_at_the_level_of_the_reader(self):
         a = self.start()
-        text = a.get("/v1/logs").body.decode()
-        self.assertIn("agent_listening", text)
+        self.assertIn("agent_listening", self.first_lines(a).body.decode())
         self.assertNotIn("agent_listening", a.get("/v1/logs?level=error").body.decode())
         quiet, talkative = self.follow(a, "&level=warn"), self.follow(a, "&level=debug")
         self.assertEqual(talkative.headers["Content-Type"], "text/plain; charset=utf-8")
@@ -73,7 +76,7 @@ class Logs(ClusterTest):
 
     def test_json_lines_are_ndjson_and_nonsense_is_refused(self):
         a = self.start("--observability-log-format", "json")
-        answer = a.get("/v1/logs")
+        answer = self.first_lines(a)
         self.assertEqual(answer["Content-Type"], "application/x-ndjson")
         events = [json.loads(line)["event"] for line in answer.body.splitlines()]
         self.assertIn("agent_listening", events)

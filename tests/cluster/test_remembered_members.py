@@ -123,6 +123,7 @@ class Remembered(ClusterTest):
                 a.start_daemon()
                 self.cluster.wait_ready(a)
                 self.cluster.wait_agreed()
+                wait_until(lambda: cause in a.daemon.log().rpartition("members_file_set_aside")[2], 10, "the cause is logged", [a.daemon])
                 told = [line for line in a.daemon.log().splitlines() if "members_file_set_aside" in line]
                 self.assertIn(cause, told[-1])
                 self.assertEqual((a.data / "members.set-aside").read_bytes(), damage)

@@ -82,6 +82,7 @@ class WebPages(ClusterTest):
                 authority = name if ":" in name else f"{name}:{port}"
                 refused = self.refused(fetch(port, route("user:42", "/echo"), headers={"Host": authority}))
                 self.assertEqual(refused is None, answered, refused)
+                self.assert_logs(host.daemon, "serving")
                 self.assertEqual("any_host_answered" in host.daemon.log(), "*" in flags)
 
     def test_a_unix_socket_answers_for_any_host(self):

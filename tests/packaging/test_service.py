@@ -69,7 +69,7 @@ class Confinement(TempFolderTest):
         for number in range(20):
             self.assertEqual(cluster.hosts[0].get(f"/v1/route/k{number}/x").status, 200)
         cluster.hosts[0].get("/metrics")
-        traced = [int(re.search(r"pid=(\d+)", host.daemon.log())[1]) for host in cluster.hosts]
+        traced = [int(wait_until(lambda: re.search(r"pid=(\d+)", host.daemon.log()), 10, "the pid is logged")[1]) for host in cluster.hosts]
         for pid in traced:
             os.kill(pid, signal.SIGHUP)
             os.kill(pid, signal.SIGTERM)
