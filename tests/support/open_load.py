@@ -79,6 +79,7 @@ class OpenLoad:
 
     async def _ask(self):
         async def one(name, port):
+            """Returns False if the check has timed out."""
             status = 0
             try:
                 async with asyncio.timeout(1):
@@ -86,15 +87,23 @@ class OpenLoad:
                     writer.write(b"GET /v1/readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
                     status = int((await reader.readline()).split()[1])
                     writer.close()
-            except (OSError, IndexError, TimeoutError):
+            except TimeoutError:
+                return False
+            except (OSError, IndexError):
                 pass
             if status == 204 and self.hosts.get(name) == port:
                 self.ready[name] = port
             else:
                 self._not_ready(name)
+            return True
 
         while True:
-            await asyncio.gather(*(one(name, port) for name, port in list(self.hosts.items())))
+            hosts = dict(self.hosts)
+            in_time = await asyncio.gather(*(one(name, port) for name, port in hosts.items()))
+            silent = {name for name, answered in zip(hosts, in_time) if not answered}
+            if self.ready.keys() - silent:  # if all are silent, it is this loop that is late on a busy machine
+                for name in silent:
+                    self._not_ready(name)
             await asyncio.sleep(ASK_EVERY)
 
     async def _connection(self):
