@@ -133,6 +133,10 @@ class Replies(HttpCaseTest):
                         self.assertEqual(client.reply()[0], 200)
                     self.assertEqual(len(self.app.taken()), 3 if method == b"GET" else 2)
 
+
+class KeptConnection(HttpCaseTest):
+    """Has a cluster of its own: an app that closes kept connections, as that of Replies does, can pause their reuse for a minute."""
+
     def test_an_unexpected_reply_of_the_app_reaches_no_client(self):  # R19
         for way, port in self.each_way():
             with self.subTest(**way):
