@@ -1,10 +1,11 @@
 """The address that a member advertises if `advertise` is not set."""
 from scenario import ScenarioTest
+from support import ECHO, route
 
 
 class Addresses(ScenarioTest):
-    def everywhere(self, size):
-        for host in self.network_of(size):
+    def everywhere(self, size, **options):
+        for host in self.network_of(size, **options):
             host.listens_everywhere = True
         return self.cluster.hosts
 
@@ -32,3 +33,15 @@ class Addresses(ScenarioTest):
         b.address, c.address = c.address, b.address
         self.network.renumber({1: b.address, 2: c.address})
         self.cluster.wait_agreed(10)
+
+    def test_no_request_waits_on_a_connection_from_a_former_address(self):
+        a, b, c = self.everywhere(3, app_command=ECHO)
+        self.cluster.start()
+        self.cluster.wait_agreed()
+        key = next(key for key in (f"user:{number}" for number in range(1000)) if b.owner(key) == a.name)
+        self.assertEqual(b.get(route(key, "/echo")).status, 200)
+        b.address, c.address = c.address, b.address
+        self.network.renumber({1: b.address, 2: c.address})
+        self.cluster.wait_agreed(10)
+        # The old connection fails only after 20 s, and a POST that was sent on it is not repeated.
+        self.assertEqual(b.get(route(key, "/echo"), method="POST", timeout=30).status, 200)

@@ -169,7 +169,7 @@ void Relay::on_view() {
     if (entry.first->side() == Side::owner) dialled.push_back(entry.first);
   for (TchannelSession* session : dialled) {
     const api::MemberView* member = api::member_at(*context_.view, session->target());
-    const Liveness liveness = liveness_of(member);
+    const Liveness liveness = session->is_stale() ? Liveness::dead : liveness_of(member);
     if (liveness == Liveness::dead || member->status == Status::leave) session->retire();
     session->set_liveness(liveness);
   }

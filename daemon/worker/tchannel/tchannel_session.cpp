@@ -121,8 +121,9 @@ void TchannelSession::ask() {
 }
 
 void TchannelSession::give_up() {
-  connection_.close(
-      {Errc::connection_lost, "it does not answer, and the members have given it up", is_open()});
+  const char* const why =
+      is_stale() ? "this node's address has changed" : "it does not answer, and the members have given it up";
+  connection_.close({Errc::connection_lost, why, is_open()});
 }
 
 // --- frames in

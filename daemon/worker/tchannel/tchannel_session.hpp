@@ -55,7 +55,8 @@ class TchannelSession final : public net::TchannelEvents,
   void retire() { connection_.retire(); }
   void drop_calls() { incoming_.drop_all(); }
   [[nodiscard]] Side side() const { return side_; }
-  [[nodiscard]] const std::string& target() const { return target_; }  // the dialled address
+  [[nodiscard]] const std::string& target() const { return target_; }               // the dialled address
+  [[nodiscard]] bool is_stale() const { return origin_ != context_.self_address; }  // as for Http2Link
   void set_liveness(Liveness);
   [[nodiscard]] bool plain() const { return !connection_.secured(); }
 
@@ -100,6 +101,7 @@ class TchannelSession final : public net::TchannelEvents,
   int hop_ = 0;            // the hop count that this side announces when it dials
   std::string target_;     // the address that was dialled
   bool was_full_ = false;  // has_room() has returned false
+  std::string_view origin_ = context_.self_address;
   net::TchannelConnection connection_;
   PeerWatch watch_;  // checks that a dialled member is alive
   std::map<std::uint32_t, RelayCall*> outgoing_;

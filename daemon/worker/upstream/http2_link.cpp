@@ -152,7 +152,8 @@ void Http2Link::ask() {
 }
 
 void Http2Link::give_up() {
-  lost("it does not answer, and the members have given it up");
+  lost(is_stale() ? "this node's address has changed"
+                  : "it does not answer, and the members have given it up");
 }
 
 bool Http2Link::doubtful() {
@@ -492,11 +493,12 @@ void PeerLinks::on_view() {
   for (const auto& entry : links_) links.push_back(entry.first);
   for (Http2Link* link : links) {
     const api::MemberView* member = api::member_at(*context_.view, link->target());
-    const Liveness liveness = liveness_of(member);
+    const Liveness liveness = link->is_stale() ? Liveness::dead : liveness_of(member);
     const bool away = liveness == Liveness::dead || member->status == Status::leave;
     if (away && link->unused()) {
       link->close();
     } else {
+      if (link->is_stale()) link->retire();
       link->set_liveness(liveness);
     }
   }

@@ -89,6 +89,8 @@ class Http2Link final : public net::StreamEvents,
   // other end is busy or gone.
   [[nodiscard]] bool doubtful();
   [[nodiscard]] const std::string& target() const { return target_; }
+  // Whether this node's address has changed since the link was made. Such a link is usually silent for good.
+  [[nodiscard]] bool is_stale() const { return origin_ != context_.self_address; }
   void set_liveness(Liveness);
   void close();
 
@@ -139,6 +141,7 @@ class Http2Link final : public net::StreamEvents,
   To to_;
   std::string target_;
   std::string member_;  // the name of the member that is expected there; empty: any
+  std::string_view origin_ = context_.self_address;
   OnClosed on_closed_;
   http2::Session session_;
   net::Connector connector_;
@@ -173,7 +176,7 @@ class PeerLinks {
   // not responding, or (`full`) if it already has forward.in_flight_per_owner requests.
   void start(HttpExchange&, std::string_view address, bool end, bool& full);
   // Call after a new view: closes links that are no longer needed, and ends the requests at silent members
-  // that have been declared dead.
+  // that have been declared dead, and those on silent links that are stale.
   void on_view();
   void retire_plain();  // retires the links without TLS; new requests open new links
 

@@ -17,7 +17,7 @@ namespace ringside::worker {
 enum class Liveness : std::uint8_t {
   alive,
   unresponsive,  // it has left the ring, and has not answered its last ping
-  dead,          // declared dead, or not a member
+  dead,  // declared dead, or not a member; or the link was opened from an address that this node has lost
 };
 
 [[nodiscard]] inline Liveness liveness_of(const api::MemberView* member) {
