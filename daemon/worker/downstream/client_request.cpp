@@ -10,7 +10,10 @@ namespace {
 constexpr auto body_check_time = std::chrono::seconds(1);
 
 api::Problem too_slow(std::string detail) {
-  return {.code = api::Code::bad_request, .detail = std::move(detail), .status = 408};
+  return {.code = api::Code::bad_request,
+          .detail = std::move(detail),
+          .status = 408,
+          .remedy = "Send the body faster, and without long pauses."};
 }
 
 api::Problem too_large(const Context& context, const std::string& size) {
@@ -141,6 +144,10 @@ void ClientRequest::check_body() {
 void ClientRequest::fail(api::Problem problem) {
   problem.has_reached_app = exchange()->active() && (exchange()->attempt().sent() ||
                                                      exchange()->forwarding().routing().executed_maybe());
+  if (problem.has_reached_app)
+    problem.remedy =
+        "Remove the cause that the detail names. The app may have acted on a part of the body, so "
+        "repeat the request only if it may run twice.";
   leave_exchange();
   if (response_began_) return connection_.abort_reply();
   refuse(problem);

@@ -80,7 +80,8 @@ TEST_CASE("a body that stops gets a 408 after forward.idle_timeout, however much
               std::string(100'000, 'x'));
   // The body has outgrown the buffer for retries, so the app has the request.
   CHECK_THAT(client.read_all(), StartsWith("HTTP/1.1 408 Request Timeout\r\n") &&
-                                    Contains("forward.idle_timeout") && Contains("\"executed\":\"maybe\""));
+                                    Contains("forward.idle_timeout") && Contains("\"executed\":\"maybe\"") &&
+                                    Contains("only if it may run twice"));
 }
 
 TEST_CASE("an idle connection is closed without a response, whether new or reused") {
