@@ -27,9 +27,8 @@ std::vector<std::string_view> nominated(const std::vector<Field>& fields, std::s
 template <class IsPlain>
 void escape(std::string_view text, std::string& out, IsPlain is_plain) {
   constexpr std::string_view digits = "0123456789ABCDEF";
-  out.clear();
-  out.reserve(text.size());
-  for (const char c : text) {
+  out.assign(text.data(), static_cast<std::size_t>(std::ranges::find_if_not(text, is_plain) - text.begin()));
+  for (const char c : text.substr(out.size())) {
     const auto byte = static_cast<unsigned char>(c);
     if (is_plain(c))
       out += c;
@@ -114,9 +113,8 @@ void OwnedTrailers::clear() noexcept {
 }
 
 bool percent_decode(std::string_view text, std::string& out) {
-  out.clear();
-  out.reserve(text.size());
-  for (std::size_t i = 0; i < text.size(); ++i) {
+  out.assign(text.substr(0, text.find('%')));
+  for (std::size_t i = out.size(); i < text.size(); ++i) {
     if (text[i] != '%') {
       out.push_back(text[i]);
       continue;

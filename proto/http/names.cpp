@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
+#include <cstring>
 
 #include "proto/http/syntax.hpp"
 
@@ -117,13 +118,21 @@ constexpr std::array<std::uint8_t, slots> index = [] {
   return table;
 }();
 
-// Whether `name` begins with `known`, ignoring case. `known` must be in lower case.
-constexpr bool begins(std::string_view name, std::string_view known) noexcept {
+// Whether `name` begins with `known`, ignoring case. `known` must consist of lower-case letters, digits and '-'.
+bool begins(std::string_view name, std::string_view known) noexcept {
   if (name.size() < known.size()) return false;
-  for (std::size_t i = 0; i < known.size(); ++i) {
-    if (name[i] != known[i] && lower(name[i]) != known[i]) return false;
-  }
-  return true;
+  if (known.size() < 8)
+    return std::equal(known.begin(), known.end(), name.begin(), [](char k, char c) { return k == lower(c); });
+  // Compares eight bytes. Only the letters of `known` have the bit 0x40, and the bit 0x20 is their case.
+  const auto is_same_at = [&](std::size_t at) {
+    std::uint64_t got = 0, wanted = 0;
+    std::memcpy(&got, name.data() + at, 8);
+    std::memcpy(&wanted, known.data() + at, 8);
+    return (got | (wanted & 0x4040404040404040U) >> 1) == wanted;
+  };
+  for (std::size_t at = 0; at < known.size() - 8; at += 8)
+    if (!is_same_at(at)) return false;
+  return is_same_at(known.size() - 8);
 }
 
 bool has(Name name, Trait trait) noexcept {

@@ -132,9 +132,13 @@ const std::array<http::Name, static_fields>& static_names() noexcept {
   return names;
 }
 
+// The four bytes from `at`, or from as near to it as the text allows. A shorter text is taken whole.
 std::uint32_t word(std::string_view text, std::size_t at) noexcept {
   std::uint32_t value = 0;
-  std::memcpy(&value, text.data() + at, std::min<std::size_t>(4, text.size() - at));
+  if (text.size() >= 4)
+    std::memcpy(&value, text.data() + std::min(at, text.size() - 4), 4);
+  else
+    for (const char c : text) value = value << 8 | static_cast<unsigned char>(c);
   return value;
 }
 
@@ -149,20 +153,22 @@ std::uint32_t hash_of(std::string_view name, std::string_view value) noexcept {
     if (text.empty()) continue;
     mix(word(text, 0));
     mix(word(text, text.size() / 2));
-    mix(word(text, text.size() < 4 ? 0 : text.size() - 4));
+    mix(word(text, text.size()));
   }
   return hash;
 }
 
-void append_prefixed_number(std::string& out, std::uint8_t first, unsigned prefix_bits, std::size_t value) {
+[[gnu::noinline]] void append_rest_of_number(std::string& out, std::size_t rest) {
+  for (; rest >= 0x80; rest >>= 7) out.push_back(static_cast<char>(0x80 | (rest & 0x7f)));
+  out.push_back(static_cast<char>(rest));
+}
+
+// Encodes an integer (RFC 7541 5.1). Most fit in the prefix; the rest is apart, so that this part is inlined.
+inline void append_prefixed_number(std::string& out, std::uint8_t first, unsigned prefix_bits,
+                                   std::size_t value) {
   const std::size_t most = (std::size_t{1} << prefix_bits) - 1;
-  if (value < most) {
-    out.push_back(static_cast<char>(first | value));
-    return;
-  }
-  out.push_back(static_cast<char>(first | most));
-  for (value -= most; value >= 0x80; value >>= 7) out.push_back(static_cast<char>(0x80 | (value & 0x7f)));
-  out.push_back(static_cast<char>(value));
+  out.push_back(static_cast<char>(first | std::min(value, most)));
+  if (value >= most) append_rest_of_number(out, value - most);
 }
 
 void append_text(std::string& out, std::string_view text) {

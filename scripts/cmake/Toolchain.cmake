@@ -2,7 +2,8 @@
 find_program(RINGSIDE_CCACHE ccache)
 if(RINGSIDE_CCACHE AND NOT RINGSIDE_PGO) # ccache would rewrite the paths in one step only, and the profile would not fit
   # Paths in the checkout are treated as relative, so that a clone elsewhere can use the cache.
-  set(launcher ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${RINGSIDE_CCACHE})
+  # In the depend mode a file that is not in the cache is preprocessed once instead of twice.
+  set(launcher ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1 ${RINGSIDE_CCACHE})
   set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
   set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
 endif()
@@ -25,6 +26,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release")
   add_compile_options(-fstack-protector-strong -D_FORTIFY_SOURCE=2)
   # For executables only, so that functions can be inlined: CMake's own option compiles libraries as if they were shared.
   add_compile_options(-fPIE -ffunction-sections -fdata-sections)
+  add_compile_options(-fno-plt) # `-z now` binds all symbols at the start, so a call needs no stub
   add_link_options(-pie -Wl,-z,relro,-z,now,--gc-sections)
 endif()
 if(RINGSIDE_PGO STREQUAL "generate")

@@ -197,20 +197,15 @@ bool is_id(std::string_view text) noexcept {
 void OwnedHead::assign(const http::RequestHead& head) {
   std::size_t size = head.method.size() + head.target.size() + head.authority.size() + head.upgrade.size();
   for (const auto& field : head.fields) size += field.name.size() + field.value.size();
-  bytes_.clear();
-  bytes_.reserve(size);  // views into bytes_ are taken while it is filled: it must not move
-  const auto keep = [this](std::string_view text) {
-    const std::size_t start = bytes_.size();
-    bytes_.append(text);
-    return std::string_view(bytes_).substr(start);
+  if (bytes_.size() < size) bytes_.resize(size);
+  auto keep = [to = bytes_.data()](std::string_view text) mutable {
+    return std::string_view(std::exchange(to, std::ranges::copy(text, to).out), text.size());
   };
-  auto fields = std::move(head_.fields);
-  fields.clear();
   head_.method = keep(head.method);
   head_.target = keep(head.target);
   head_.authority = keep(head.authority);
-  for (const auto& field : head.fields) fields.push_back({keep(field.name), keep(field.value), field.known});
-  head_.fields = std::move(fields);
+  head_.fields = head.fields;
+  for (auto& field : head_.fields) field = {keep(field.name), keep(field.value), field.known};
   head_.framing = head.framing;
   head_.http10 = head.http10;
   head_.http2 = head.http2;

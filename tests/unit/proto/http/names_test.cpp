@@ -18,6 +18,20 @@ TEST_CASE("a name in the table is found in any case, and similar names are not",
     CHECK(name_of(other) == Name::other);
 }
 
+TEST_CASE("a name that differs in any one byte, other than by its case, is another name", "[http]") {
+  for (const std::string name : {"te", "upgrade", "location", "content-length", "ringside-served-by"}) {
+    const Name known = name_of(name);
+    REQUIRE(known != Name::other);
+    for (std::size_t at = 0; at < name.size(); ++at)
+      for (int byte = 0; byte < 256; ++byte) {
+        std::string changed = name;
+        changed[at] = static_cast<char>(byte);
+        if ((name_of(changed) == known) != (std::tolower(byte) == name[at]))
+          FAIL(name << " " << at << " " << byte);
+      }
+  }
+}
+
 TEST_CASE("every name has the same properties in upper and lower case", "[http]") {
   for (const std::string name : {"connection", "keep-alive", "proxy-connection", "te", "transfer-encoding",
                                  "upgrade", "http2-settings", "content-length"}) {
