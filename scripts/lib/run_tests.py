@@ -80,6 +80,7 @@ def prepare(step, command):
 def configure(preset, *settings):
     werror = f"-DRINGSIDE_WERROR={'ON' if os.environ.get('CI') else 'OFF'}"
     dapr = f"-DRINGSIDE_DAPR={'OFF' if os.environ.get('RINGSIDE_WITHOUT_DAPR') else 'ON'}"
+    shutil.rmtree(BUILDS / preset / "catch", ignore_errors=True)  # results of an earlier run; CMake makes the folder again
     return prepare(f"configure {preset}", ["cmake", "--preset", preset, "-B", BUILDS / preset, werror, dapr, *settings])
 
 
@@ -90,8 +91,6 @@ def build(preset, targets, under=()):
 def ctest(preset, label, *choice):
     step, started = f"ctest {preset} {label}", time.monotonic()
     junit, catch = RESULTS / f"{step.replace(' ', '-')}.xml", BUILDS / preset / "catch"
-    shutil.rmtree(catch, ignore_errors=True)
-    catch.mkdir()
     code, output = run(step, ["ctest", "--test-dir", BUILDS / preset, "-L", f"^{label}$", *choice, "-j", UNITS_AT_ONCE,
                               "--no-tests=error", "--output-on-failure", "--test-output-truncation", "head", "--output-junit", junit],
                        shown=True)
@@ -132,9 +131,13 @@ def optimised():
 
 
 def plain_units():
-    """With the libraries of the release build, so that the daemon is compiled only once."""
-    if build("release", UNIT_TESTS, PATIENT):
-        ctest("release", "unit", "-E", "_on_epoll$")
+    """With the libraries of the release build, so that the daemon is compiled only once. test_net mostly waits, so the
+    optimised tests are built and run meanwhile."""
+    with ThreadPoolExecutor(1) as beside:
+        if build("release", UNIT_TESTS, PATIENT):
+            units = beside.submit(ctest, "release", "unit", "-E", "_on_epoll$")
+            optimised()
+            units.result()
 
 
 def sanitized_build(preset, fuzz_seconds):
@@ -147,10 +150,10 @@ def run_steps(everything, fuzz_seconds):
         configured = configure("release")
         others = [beside.submit(ctest, "release", "style")] if configured else []
         released = configured and build("release", ["ringside", "ringside_pages"])
-        if released:
-            others.append(beside.submit(optimised))
-            # With --all the sanitized builds have the other unit tests.
-            others.append(beside.submit(build, "release", BENCHMARKS, PATIENT) if everything else beside.submit(plain_units))
+        if released and everything:  # the sanitized builds have the other unit tests
+            others += [beside.submit(optimised), beside.submit(build, "release", BENCHMARKS, PATIENT)]
+        elif released:
+            others.append(beside.submit(plain_units))
         builds = {preset: beside.submit(sanitized_build, preset, fuzz_seconds) for preset in SANITIZED if everything}
         if released and everything:
             pytest("release", "not data_plane", peers.result())

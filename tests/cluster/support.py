@@ -43,6 +43,11 @@ class AppServer(http.server.ThreadingHTTPServer):
     request_queue_size = 1024
     daemon_threads = True
 
+    def handle_error(self, request, client_address):
+        """A daemon may close a connection at any time."""
+        if not isinstance(sys.exc_info()[1], ConnectionError):
+            super().handle_error(request, client_address)
+
 
 def serve(test, handler, server_class=AppServer):
     """Plays an app in this process until the end of the test. Returns its address."""
