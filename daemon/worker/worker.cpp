@@ -130,7 +130,7 @@ struct Worker::State {
     if (view->ring != context.view->ring) context.past_rings.note(Clock::now(), context.view->ring);
     if (view->app.required && view->app.state != api::AppState::up) context.past_rings.forget();
     const bool new_routes = view->routes != context.view->routes;
-    const bool app_moved = view->app_at != context.view->app_at;
+    const bool app_moved = view->app_at != context.view->app_at || view->address != context.view->address;
     const bool ring_moved = view->ring != context.view->ring || view->phase != context.view->phase;
     const bool holders_known = view->holder_rings != context.view->holder_rings;
     const bool may_stand_in = view->drain.leaving && view->ring->servers().empty();
@@ -156,7 +156,7 @@ struct Worker::State {
     watches.on_view();
   }
 
-  // Called when the app's address has changed. In-flight requests finish at the old address.
+  // Called when the app's address or this node's has changed. In-flight requests finish on the old connections.
   void leave_app() {
     connections.leave_app();
     relay.leave_app();

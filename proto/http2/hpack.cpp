@@ -163,7 +163,8 @@ std::uint32_t hash_of(std::string_view name, std::string_view value) noexcept {
   out.push_back(static_cast<char>(rest));
 }
 
-// Encodes an integer (RFC 7541 5.1). Most fit in the prefix; the rest is apart, so that this part is inlined.
+// Encodes an integer (RFC 7541 5.1). Most fit in the prefix; longer ones use a separate function, so that
+// this one is inlined.
 inline void append_prefixed_number(std::string& out, std::uint8_t first, unsigned prefix_bits,
                                    std::size_t value) {
   const std::size_t most = (std::size_t{1} << prefix_bits) - 1;

@@ -134,9 +134,9 @@ def plain_units():
     """With the libraries of the release build, so that the daemon is compiled only once. test_net mostly waits, so the
     optimised tests are built and run meanwhile."""
     with ThreadPoolExecutor(1) as beside:
-        if build("release", UNIT_TESTS, PATIENT):
-            units = beside.submit(ctest, "release", "unit", "-E", "_on_epoll$")
-            optimised()
+        units = build("release", UNIT_TESTS, PATIENT) and beside.submit(ctest, "release", "unit", "-E", "_on_epoll$")
+        optimised()
+        if units:
             units.result()
 
 

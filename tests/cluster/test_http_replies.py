@@ -135,7 +135,7 @@ class Replies(HttpCaseTest):
 
 
 class KeptConnection(HttpCaseTest):
-    """Has a cluster of its own: an app that closes kept connections, as that of Replies does, can pause their reuse for a minute."""
+    """Has a cluster of its own: an app that closes kept connections, as the app in Replies does, can pause their reuse for a minute."""
 
     def test_an_unexpected_reply_of_the_app_reaches_no_client(self):  # R19
         for way, port in self.each_way():

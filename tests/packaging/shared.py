@@ -35,7 +35,7 @@ def ringside(*words, env=None):
 
 
 def needs(tool, package=None):
-    """Skips a test or a class where a tool of the system is missing (`scripts/bootstrap test` installs them)."""
+    """Skips a test or a class where a tool of the system is missing (`scripts/bootstrap all` installs them)."""
     return unittest.skipUnless(shutil.which(tool), f"{package or tool} is not installed")
 
 

@@ -48,6 +48,7 @@ class ComposeFiles(unittest.TestCase):
             with self.subTest(file=file.name):
                 self.assertIn(f"docker compose -f config/compose/{file.name} up", file.read_text(encoding="utf-8"))
 
+    @pytest.mark.long
     @needs("docker-compose")
     def test_compose_itself_accepts_the_files(self):
         for file in FILES:

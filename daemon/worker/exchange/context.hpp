@@ -170,6 +170,13 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
     return member == nullptr || member->name == address ? std::string() : member->name;
   }
 
+  // Whether a connection that was made from this node's address `origin` to the member `name` at `target` is
+  // stale: this node has another address now, or another member has `target`. `name` is empty if it was unknown.
+  [[nodiscard]] bool is_stale(std::string_view origin, std::string_view target, std::string_view name) const {
+    const std::string there = name.empty() ? std::string() : name_of(target);
+    return origin != self_address || (!there.empty() && there != name);
+  }
+
   void take_routes() { routes.push_back(*routes::Table::compile(*view->routes)); }
 
   // Call after a view change. In-flight requests keep the address with which they began.

@@ -199,7 +199,7 @@ void OwnedHead::assign(const http::RequestHead& head) {
   for (const auto& field : head.fields) size += field.name.size() + field.value.size();
   if (bytes_.size() < size) bytes_.resize(size);
   auto keep = [to = bytes_.data()](std::string_view text) mutable {
-    return std::string_view(std::exchange(to, std::ranges::copy(text, to).out), text.size());
+    return std::string_view(std::exchange(to, std::copy_n(text.data(), text.size(), to)), text.size());
   };
   head_.method = keep(head.method);
   head_.target = keep(head.target);

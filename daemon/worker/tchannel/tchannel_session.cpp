@@ -27,10 +27,9 @@ TchannelSession::TchannelSession(Context& context, Side side, OnClosed on_closed
 void TchannelSession::dial(const std::vector<Address>& to, Duration timeout, int hop) {
   hop_ = hop;
   if (!to.empty()) target_ = to.front().to_string();
+  if (side_ == Side::owner) member_ = context_.name_of(target_);
   const auto* tls = side_ == Side::owner ? context_.security.dials_with() : nullptr;
-  connection_.dial(
-      to, timeout,
-      tls == nullptr ? nullptr : tls->dial(security::Protocol::calls, context_.name_of(target_)));
+  connection_.dial(to, timeout, tls == nullptr ? nullptr : tls->dial(security::Protocol::calls, member_));
 }
 
 void TchannelSession::on_connected(int fd) {
@@ -107,7 +106,7 @@ void TchannelSession::detach(std::uint32_t id) {
 
 void TchannelSession::set_liveness(Liveness liveness) {
   if (liveness == Liveness::dead && connection_.in_handshake())
-    return connection_.close({Errc::connection_lost, "the members have given it up"});
+    return connection_.close({Errc::connection_lost, why_given_up(is_stale())});
   watch_.set_liveness(liveness);
 }
 
@@ -121,9 +120,7 @@ void TchannelSession::ask() {
 }
 
 void TchannelSession::give_up() {
-  const char* const why =
-      is_stale() ? "this node's address has changed" : "it does not answer, and the members have given it up";
-  connection_.close({Errc::connection_lost, why, is_open()});
+  connection_.close({Errc::connection_lost, why_given_up(is_stale()), is_open()});
 }
 
 // --- frames in

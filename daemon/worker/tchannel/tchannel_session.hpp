@@ -55,8 +55,8 @@ class TchannelSession final : public net::TchannelEvents,
   void retire() { connection_.retire(); }
   void drop_calls() { incoming_.drop_all(); }
   [[nodiscard]] Side side() const { return side_; }
-  [[nodiscard]] const std::string& target() const { return target_; }               // the dialled address
-  [[nodiscard]] bool is_stale() const { return origin_ != context_.self_address; }  // as for Http2Link
+  [[nodiscard]] const std::string& target() const { return target_; }  // the dialled address
+  [[nodiscard]] bool is_stale() const { return context_.is_stale(origin_, target_, member_); }
   void set_liveness(Liveness);
   [[nodiscard]] bool plain() const { return !connection_.secured(); }
 
@@ -100,6 +100,7 @@ class TchannelSession final : public net::TchannelEvents,
   OnClosed on_closed_;
   int hop_ = 0;            // the hop count that this side announces when it dials
   std::string target_;     // the address that was dialled
+  std::string member_;     // the name of the member that had it then; empty: unknown
   bool was_full_ = false;  // has_room() has returned false
   std::string_view origin_ = context_.self_address;
   net::TchannelConnection connection_;

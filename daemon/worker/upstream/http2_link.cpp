@@ -152,8 +152,7 @@ void Http2Link::ask() {
 }
 
 void Http2Link::give_up() {
-  lost(is_stale() ? "this node's address has changed"
-                  : "it does not answer, and the members have given it up");
+  lost(why_given_up(is_stale()));
 }
 
 bool Http2Link::doubtful() {
@@ -308,7 +307,7 @@ std::vector<std::unique_ptr<LinkStream>> Http2Link::take_all() {
 void Http2Link::not_opened(boost::system::error_code error) {
   const std::string why = error.message();
   if (to_ == To::peer) {
-    context_.breakers->failed(target_, why);
+    if (!is_stale()) context_.breakers->failed(target_, why);
     context_.control->peer_lost(target_);
   }
   const auto streams = take_all();
@@ -332,7 +331,7 @@ void Http2Link::lost(std::string_view why) {
   close();
   const bool asked = std::ranges::any_of(
       streams, [](const auto& stream) { return stream->exchange() != nullptr && !stream->replying_; });
-  if (to_ == To::peer && asked) context_.breakers->failed(target_, reason);
+  if (to_ == To::peer && asked && !is_stale()) context_.breakers->failed(target_, reason);
   if (to_ == To::peer && !in_order) context_.control->peer_lost(target_);
   for (const auto& stream : streams) {
     if (stream->exchange() == nullptr) continue;
@@ -511,8 +510,10 @@ void PeerLinks::retire_plain() {
 
 bool AppLinks::start(HttpExchange& exchange, const std::vector<Address>& server) {
   const bool end = exchange.request_body().empty();
-  for (const auto& link : links_)
+  for (const auto& link : links_) {
+    if (link->is_stale()) link->retire();
     if (link->takes_streams() && link->start(exchange, end)) return true;
+  }
   if (links_.size() >= limits::app_links) return false;
   links_.push_back(std::make_unique<Http2Link>(context_, Http2Link::To::app, std::string(), server,
                                                [this](Http2Link& closed) { discard(closed); }));

@@ -89,8 +89,7 @@ class Http2Link final : public net::StreamEvents,
   // other end is busy or gone.
   [[nodiscard]] bool doubtful();
   [[nodiscard]] const std::string& target() const { return target_; }
-  // Whether this node's address has changed since the link was made. Such a link is usually silent for good.
-  [[nodiscard]] bool is_stale() const { return origin_ != context_.self_address; }
+  [[nodiscard]] bool is_stale() const { return context_.is_stale(origin_, target_, member_); }
   void set_liveness(Liveness);
   void close();
 

@@ -1,7 +1,8 @@
 // Checks whether the member at the other end of an open link is alive, while a response is awaited from it
 // (forward/pulse.hpp). The requests on a link end only when the member is silent and the other members have
 // declared it dead: either sign alone may be wrong. A member that has left, such as a draining one, is never
-// declared dead. Its requests end after limits::left_silence. Used on a worker thread.
+// declared dead. Its requests end after limits::left_silence. A stale link needs only to be silent.
+// Used on a worker thread.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +18,7 @@ namespace ringside::worker {
 enum class Liveness : std::uint8_t {
   alive,
   unresponsive,  // it has left the ring, and has not answered its last ping
-  dead,  // declared dead, or not a member; or the link was opened from an address that this node has lost
+  dead,          // declared dead, or not a member; or the link is stale (Context::is_stale)
 };
 
 [[nodiscard]] inline Liveness liveness_of(const api::MemberView* member) {
@@ -25,6 +26,11 @@ enum class Liveness : std::uint8_t {
   if (member == nullptr || member->status == Status::faulty || member->status == Status::tombstone)
     return Liveness::dead;
   return member->silent ? Liveness::unresponsive : Liveness::alive;
+}
+
+[[nodiscard]] inline const char* why_given_up(bool is_stale) {
+  return is_stale ? "an address of the connection has changed"
+                  : "it does not answer, and the members have given it up";
 }
 
 class PeerWatch {
