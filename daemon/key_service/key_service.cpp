@@ -1,6 +1,7 @@
 #include "daemon/key_service/key_service.hpp"
 
 #include <algorithm>
+#include <deque>
 #include <iterator>
 
 #include "daemon/base/limits.hpp"
@@ -45,16 +46,16 @@ KeyService::KeyService(const Options& options, obs::StateMetrics& metrics, std::
   each.memory /= count;
   each.failing_alarms /= count;
   Rng seeds(seed);
-  while (shards_.size() < count) shards_.emplace_back(each, store, seeds.next());
+  while (shards_.size() < count) shards_.push_back(std::make_unique<Shard>(each, store, seeds.next()));
 }
 
 // --- locks
 
 // Other threads are woken after the lock is released; otherwise they would block on it.
 void KeyService::unlock(std::size_t index, std::vector<Event>& events) {
-  Shard& shard = shards_[index];
+  Shard& shard = *shards_[index];
   Table& table = shard.table;
-  std::ranges::move(table.take_events(), std::back_inserter(events));
+  if (table.has_events()) std::ranges::move(table.take_events(), std::back_inserter(events));
   publish(shard.counts, table.counts());
   const bool reads = table.has_reads() || table.has_lookups(), writes = table.has_writes();
   bool is_sooner = false;
@@ -108,7 +109,7 @@ void KeyService::in_shards(ShardSet set, const std::function<void(Table&, std::s
     const std::size_t shard = (first + i) % shards_.size();
     if ((set >> shard & 1U) == 0) continue;
     const ShardLock lock(events, shard);
-    use(shards_[shard].table, shard);
+    use(shards_[shard]->table, shard);
   }
 }
 
@@ -234,7 +235,7 @@ void KeyService::on_sooner(std::function<void()> sooner) {
 // Reads each shard's time once, because other threads change it meanwhile.
 std::pair<Instant, std::size_t> KeyService::earliest(Lane lane) const {
   std::pair<Instant, std::size_t> found{never, 0};
-  for (std::size_t i = 0; i < shards_.size(); ++i) found = std::min(found, {shards_[i].due.of(lane), i});
+  for (std::size_t i = 0; i < shards_.size(); ++i) found = std::min(found, {shards_[i]->due.of(lane), i});
   return found;
 }
 

@@ -7,7 +7,7 @@
 
 #include <atomic>
 #include <condition_variable>
-#include <deque>
+#include <memory>
 #include <mutex>
 
 #include "daemon/keys/deadlock.hpp"
@@ -56,7 +56,7 @@ class KeyService {
   auto in_shard(std::size_t shard, const Use& use) {
     EventBatch events{*this};
     const ShardLock lock(events, shard);
-    return use(shards_[shard].table);
+    return use(shards_[shard]->table);
   }
   template <class Use>
   auto with_key(std::string_view key, const Use& use) {
@@ -136,7 +136,7 @@ class KeyService {
   class ShardLock {
    public:
     ShardLock(EventBatch& batch, std::size_t shard) : batch_(batch), shard_(shard) {
-      batch.service.shards_[shard].mutex.lock();
+      batch.service.shards_[shard]->mutex.lock();
     }
     ~ShardLock() { batch_.service.unlock(shard_, batch_.events); }
     ShardLock(const ShardLock&) = delete;
@@ -153,7 +153,7 @@ class KeyService {
 
   const bool gives_turns_, has_store_;
   obs::StateMetrics& metrics_;
-  std::deque<Shard> shards_;
+  std::vector<std::unique_ptr<Shard>> shards_;
   std::vector<std::function<void(std::vector<Event>)>> workers_;
   std::atomic<bool> has_stays_ = false;
   std::atomic<Instant> awake_ = never;  // never: the store is not open yet

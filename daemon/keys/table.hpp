@@ -31,6 +31,7 @@ class Table {
   [[nodiscard]] Committed commit(std::string_view key, AccessId, const Change*, Now);
   // Ends an access that has no response or is no longer awaited. A change passed to commit() is still stored.
   void end(std::string_view key, AccessId, Now);
+  [[nodiscard]] bool has_events() const { return !context_.events.empty(); }
   [[nodiscard]] std::vector<Event> take_events() { return std::exchange(context_.events, {}); }
 
   // Records that a call has given the app the key's value, for the running accesses in `callers`.
