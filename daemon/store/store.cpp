@@ -41,21 +41,24 @@ Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_
                                            WallTime now) {
   constexpr const char* sql =
       R"(SELECT key, version, value, type, expires, alarm FROM ringside_state
-         WHERE key > $1 AND key >= $2 AND key < $3 AND type <> $4
+         WHERE key >= $1 AND key <> $2 AND key < $3 AND type <> $4
            AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $5)))
          ORDER BY key LIMIT $6)";
-  const std::string begin = key_text(prefix);
+  const std::string begin = key_text(prefix), last = key_text(after);
+  const std::string from = std::max(begin, last);  // one lower bound, for the reason given at alarms()
   std::vector<Listed> found;
-  auto done = select("list", sql, {key_text(after), begin, begin + "\x7f", keys::own_type, millis(now), most},
+  auto done = select("list", sql, {from, last, begin + "\x7f", keys::own_type, millis(now), most},
                      [&](const ResultRow& row) { found.push_back({key_of(row.text(0)), row_of(row)}); });
   if (!done) return std::move(done).error();
   return found;
 }
 
+// The order of the conditions matters: SQLite 3.40 seeks to the first of two lower bounds, and only filters by
+// the other. With `alarm > 0` first, each page would read the index from its start.
 Answer<std::vector<keys::Alarm>> SqlStore::alarms(const keys::Alarm& after, WallTime until, int most) {
   constexpr const char* sql =
       R"(SELECT key, alarm FROM ringside_state
-         WHERE alarm > 0 AND (alarm, key) > ($1, $2) AND alarm < $3 ORDER BY alarm, key LIMIT $4)";
+         WHERE (alarm, key) > ($1, $2) AND alarm > 0 AND alarm < $3 ORDER BY alarm, key LIMIT $4)";
   std::vector<keys::Alarm> found;
   auto done = select("alarms", sql, {millis(after.due), key_text(after.key), millis(until), most},
                      [&](const ResultRow& row) { found.push_back({key_of(row.text(0)), row.time(1)}); });
