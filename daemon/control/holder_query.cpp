@@ -89,7 +89,9 @@ void HolderQuery::ask_again() {
 void HolderQuery::ask() {
   const auto round = round_;
   if (!round || *plane_.stopped_) return;
-  const std::string question = keys::to_text(keys::HeldQuestion{round->ring->digest(), plane_.self});
+  auto question = json_call(net::ringside_service, keys::held_keys_endpoint,
+                            keys::to_text(keys::HeldQuestion{round->ring->digest(), plane_.self}));
+  question.headers.emplace_back(keys::asker_header, plane_.view->name);
   for (Member& member : round->members) {
     if ((member.answered && member.in_use.empty()) || member.asked) continue;
     const api::MemberView* now = api::member_at(*plane_.view, member.address);
@@ -99,7 +101,7 @@ void HolderQuery::ask() {
       continue;
     }
     member.asked = true;
-    plane_.peers->call(member.address, json_call(net::ringside_service, keys::held_keys_endpoint, question),
+    plane_.peers->call(member.address, question,
                        round->applied ? Clock::now() + limits::keys_in_use_time : round->until,
                        [this, round, &member](const net::CallResult& result) {
                          member.asked = false;
@@ -194,7 +196,12 @@ void HolderQuery::receive(const net::IncomingCall& call) const {
   const ring::SnapshotPtr ring = plane_.view->ring;
   if (ring->digest() != question->ring)
     return call.responder.answer(0, keys::to_text(keys::HeldAnswer{ring->digest(), {}, {}}));
-  plane_.workers_.gather_held_keys(plane_.view, question->owner,
+  // The digest does not cover addresses, so this ring may still have the asker at a former one.
+  std::string owner = question->owner;
+  for (const auto& [header, name] : call.request.headers)
+    if (const auto id = ring->find_name(name); id && header == keys::asker_header)
+      owner = ring->server(*id).address;
+  plane_.workers_.gather_held_keys(plane_.view, std::move(owner),
                                    [ring, responder = call.responder](keys::HeldAnswer answer) {
                                      answer.ring = ring->digest();
                                      responder.answer(0, keys::to_text(answer));

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <array>
+#include <deque>
 #include <thread>
 
 #include "daemon/key_service/key_service.hpp"

@@ -11,6 +11,8 @@
 namespace ringside::keys {
 
 inline constexpr std::string_view held_keys_endpoint = "/held-keys";
+// A transport header of that call: the name of the member that asks. Earlier versions neither send nor read it.
+inline constexpr std::string_view asker_header = "member";
 // The owner tells a member to release keys that another member also holds. The message is a HeldAnswer.
 inline constexpr std::string_view lost_keys_endpoint = "/lost-keys";
 

@@ -253,6 +253,11 @@ void TchannelConnection::close(CallFailure failure) {
   events_.on_closed(failure);
 }
 
+void TchannelConnection::abort(CallFailure failure) {
+  if (stream_) stream_->abort();
+  close(std::move(failure));
+}
+
 void TchannelConnection::on_time() {
   if (stage_ == Stage::leaving)
     return close({Errc::connection_lost, "the connection was ended by this side"});

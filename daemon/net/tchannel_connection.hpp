@@ -96,6 +96,7 @@ class TchannelConnection final : public StreamEvents {
   void retire();
   void leave();  // writes the queued output, closes this half and waits briefly for the peer's EOF
   void close(CallFailure);
+  void abort(CallFailure);  // like close(), but the kernel drops what the peer has not acknowledged
   // Sends a fatal error frame with this id, then ends the connection as leave() does.
   void hang_up(std::uint32_t id, const std::string& why);
   // Like hang_up(), for a protocol violation by the peer. on_misbehaved() and on_broken_off() follow.

@@ -130,7 +130,8 @@ struct Worker::State {
     if (view->ring != context.view->ring) context.past_rings.note(Clock::now(), context.view->ring);
     if (view->app.required && view->app.state != api::AppState::up) context.past_rings.forget();
     const bool new_routes = view->routes != context.view->routes;
-    const bool app_moved = view->app_at != context.view->app_at || view->address != context.view->address;
+    const bool app_moved = view->app_at != context.view->app_at;
+    const bool self_moved = view->address != context.view->address;
     const bool ring_moved = view->ring != context.view->ring || view->phase != context.view->phase;
     const bool holders_known = view->holder_rings != context.view->holder_rings;
     const bool may_stand_in = view->drain.leaving && view->ring->servers().empty();
@@ -140,6 +141,7 @@ struct Worker::State {
     upstream_heads.release_views();
     if (new_routes) context.take_routes();
     if (app_moved) leave_app();
+    if (self_moved) connections.leave_app();  // the app may be on another host
     connections.on_view();
     relay.on_view();
     load.forget_absent(*context.view);
@@ -156,7 +158,7 @@ struct Worker::State {
     watches.on_view();
   }
 
-  // Called when the app's address or this node's has changed. In-flight requests finish on the old connections.
+  // Called when the app's address has changed. In-flight requests finish at the old address.
   void leave_app() {
     connections.leave_app();
     relay.leave_app();

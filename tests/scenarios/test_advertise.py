@@ -1,5 +1,5 @@
 """The address that a member advertises if `advertise` is not set."""
-from scenario import ScenarioTest
+from scenario import ScenarioTest, fetch_unix
 from support import ECHO, route
 
 
@@ -45,3 +45,24 @@ class Addresses(ScenarioTest):
         self.cluster.wait_agreed(10)
         # The old connection fails only after 20 s, and a POST that was sent on it is not repeated.
         self.assertEqual(b.get(route(key, "/echo"), method="POST", timeout=30).status, 200)
+
+    def test_keys_stay_at_their_holders_when_their_owner_gets_another_address(self):
+        settings = self.folder / "routes.yaml"
+        settings.write_text('routes: [{match: "/echo/{room}", key: "{room}", stay: true}]')
+        a, b, c = self.everywhere(3, app_command=ECHO, flags=["--config", str(settings)])
+        for host in (a, b, c):
+            host.flags += ["--listen-ingress", f"unix:{self.folder}/{host.name}.ingress"]
+
+        def servers(entry):
+            return [fetch_unix(self.folder / f"{entry.name}.ingress", f"/echo/room-{number}").json()["app"] for number in range(30)]
+
+        self.cluster.start([a, b])
+        self.cluster.wait_agreed(hosts=[a, b])
+        holders = servers(a)
+        self.cluster.start([c])
+        self.cluster.wait_agreed()
+        self.assertEqual(servers(c), holders)
+        c.address = self.network.address(9)
+        self.network.renumber({2: c.address})
+        self.cluster.wait_agreed(10)
+        self.assertEqual([servers(entry) for entry in (c, a)], [holders, holders])

@@ -1,6 +1,7 @@
 """A host that vanishes: its address no longer answers, not even with a refusal. Row B10 of faults.md."""
 import concurrent.futures
 import itertools
+import subprocess
 import time
 
 import pytest
@@ -33,6 +34,20 @@ class Vanished(ScenarioTest):
         self.assertEqual({status for status, _ in answers}, {200})
         self.assertEqual({change.name for change in self.timeline.removals(observers=names([a, b]))}, {c.name})
         self.tell(f"{len(answers)} requests, the slowest took {max(seconds for _, seconds in answers):.1f} s")
+
+    def test_a_request_that_was_repeated_elsewhere_cannot_reach_it_later(self):
+        a, _, c = self.agreed_network_of(3, app_command=ECHO, flags=["--gossip-suspect-timeout", "1s"])
+        path, size = route(next(key for key in KEYS if a.owner(key) == c.name), "/echo"), 8000
+        self.assertEqual(a.get(path).status, 200)
+        self.network.part([2], range(2))
+        self.assertEqual(a.get(path, method="PUT", body=b"x" * size, timeout=30).status, 200)
+
+        def unacknowledged():
+            sockets = subprocess.run(a.namespace.enter("ss", "-Htn", "dst", c.address), capture_output=True, text=True, check=True)
+            return [int(line.split()[2]) for line in sockets.stdout.splitlines()]
+
+        # The kernel itself gives up after 20 s.
+        wait_until(lambda: max(unacknowledged(), default=0) < size, 5, "the kernel has dropped the first attempt", [a.daemon])
 
     @pytest.mark.dapr
     def test_its_actors_go_on_with_their_state_and_reminders(self):

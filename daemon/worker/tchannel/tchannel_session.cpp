@@ -120,7 +120,7 @@ void TchannelSession::ask() {
 }
 
 void TchannelSession::give_up() {
-  connection_.close({Errc::connection_lost, why_given_up(is_stale()), is_open()});
+  connection_.abort({Errc::connection_lost, why_given_up(is_stale()), is_open()});
 }
 
 // --- frames in

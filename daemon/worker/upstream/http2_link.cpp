@@ -151,7 +151,12 @@ void Http2Link::ask() {
   wants_flush();
 }
 
+void Http2Link::discard_unsent() {
+  if (stream_ && !closed_) stream_->abort();
+}
+
 void Http2Link::give_up() {
+  discard_unsent();
   lost(why_given_up(is_stale()));
 }
 
@@ -495,6 +500,7 @@ void PeerLinks::on_view() {
     const Liveness liveness = link->is_stale() ? Liveness::dead : liveness_of(member);
     const bool away = liveness == Liveness::dead || member->status == Status::leave;
     if (away && link->unused()) {
+      if (liveness == Liveness::dead) link->discard_unsent();  // of requests that have timed out
       link->close();
     } else {
       if (link->is_stale()) link->retire();
