@@ -141,7 +141,8 @@ struct Worker::State {
     upstream_heads.release_views();
     if (new_routes) context.take_routes();
     if (app_moved) leave_app();
-    if (self_moved) connections.leave_app();  // the app may be on another host
+    // The app may be on another host. A TChannel app keeps its connections, because it may call over them.
+    if (self_moved) connections.leave_app();
     connections.on_view();
     relay.on_view();
     load.forget_absent(*context.view);

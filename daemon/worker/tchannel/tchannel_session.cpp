@@ -107,6 +107,8 @@ void TchannelSession::detach(std::uint32_t id) {
 void TchannelSession::set_liveness(Liveness liveness) {
   if (liveness == Liveness::dead && connection_.in_handshake())
     return connection_.close({Errc::connection_lost, why_given_up(is_stale())});
+  if (liveness == Liveness::dead && unused())
+    return give_up();  // it may still hold calls that have timed out
   watch_.set_liveness(liveness);
 }
 
@@ -170,6 +172,7 @@ void TchannelSession::wants_flush() {
 }
 
 void TchannelSession::flush() {
+  if (watch_.silent() && connection_.ending() && unused()) return give_up();
   if (side_ == Side::client && is_open()) context_.metrics.bytes_out.add(out().size());
   connection_.flush();
 }

@@ -151,12 +151,7 @@ void Http2Link::ask() {
   wants_flush();
 }
 
-void Http2Link::discard_unsent() {
-  if (stream_ && !closed_) stream_->abort();
-}
-
 void Http2Link::give_up() {
-  discard_unsent();
   lost(why_given_up(is_stale()));
 }
 
@@ -357,8 +352,9 @@ void Http2Link::retire() {
   wants_flush();
 }
 
-void Http2Link::close() {
+void Http2Link::close(Liveness liveness) {
   if (std::exchange(closed_, true)) return;
+  if (stream_ && (liveness == Liveness::dead || watch_.silent())) stream_->abort();
   greeting_timer_.cancel();
   watch_.end();
   on_closed_(*this);
@@ -500,8 +496,7 @@ void PeerLinks::on_view() {
     const Liveness liveness = link->is_stale() ? Liveness::dead : liveness_of(member);
     const bool away = liveness == Liveness::dead || member->status == Status::leave;
     if (away && link->unused()) {
-      if (liveness == Liveness::dead) link->discard_unsent();  // of requests that have timed out
-      link->close();
+      link->close(liveness);
     } else {
       if (link->is_stale()) link->retire();
       link->set_liveness(liveness);

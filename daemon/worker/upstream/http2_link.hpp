@@ -91,10 +91,9 @@ class Http2Link final : public net::StreamEvents,
   [[nodiscard]] const std::string& target() const { return target_; }
   [[nodiscard]] bool is_stale() const { return context_.is_stale(origin_, target_, member_); }
   void set_liveness(Liveness);
-  void close();
-  // Call before the end of a link to a dead member. After a normal close the kernel goes on sending, so a request
-  // could arrive when the network is back, and undo a later change.
-  void discard_unsent();
+  // Resets the connection if the member is dead or silent. After a normal close the kernel goes on sending, so a
+  // request could arrive when the network is back, and undo a later change.
+  void close(Liveness = Liveness::alive);
 
   void on_bytes() override;
   void on_eof() override;
