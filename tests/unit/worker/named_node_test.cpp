@@ -101,9 +101,12 @@ TEST_CASE("a name that no member has is 404, and so is one whose place another m
   const std::string nobody = exchange(pair.a.port(), get("/v1/nodes/zed/x"));
   CHECK_THAT(nobody, StartsWith("HTTP/1.1 404") && Contains("Ringside-Error: unknown_node") &&
                          Contains("no member is called 'zed'"));
-  // The link is open before the name changes. A new one would be refused, as in the next test.
-  REQUIRE_THAT(exchange(pair.a.port(), get("/v1/nodes/b/x")), StartsWith("HTTP/1.1 200"));
-  pair.a.set_ring({pair.a.server(), {"zed", pair.b.server().address}});
+  // The link is opened for a member without a name, so it does not become stale. A new one would be refused, as in
+  // the next test.
+  const std::string address = pair.b.server().address;
+  pair.a.set_ring({pair.a.server(), {address, address}});
+  REQUIRE_THAT(exchange(pair.a.port(), get("/v1/nodes/" + address + "/x")), StartsWith("HTTP/1.1 200"));
+  pair.a.set_ring({pair.a.server(), {"zed", address}});
   const std::string other = exchange(pair.a.port(), get("/v1/nodes/zed/x"));
   CHECK_THAT(other, StartsWith("HTTP/1.1 404") &&
                         Contains("the request is for zed, and b is what is there now") &&
