@@ -7,11 +7,11 @@
 // the caller pauses (FrameSink::has_room).
 #pragma once
 
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 
 #include "daemon/api/problem.hpp"
 #include "daemon/forward/request.hpp"
@@ -146,7 +146,7 @@ class IncomingCalls final : private net::ServedCalls::Owner {
   Context& context_;
   FrameSink& connection_;
   int hops_;
-  std::unordered_map<std::uint32_t, std::unique_ptr<RelayCall>> calls_;
+  boost::unordered_flat_map<std::uint32_t, std::unique_ptr<RelayCall>> calls_;
   net::ServedCalls control_;
 };
 
