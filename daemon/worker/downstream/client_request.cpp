@@ -145,9 +145,11 @@ void ClientRequest::fail(api::Problem problem) {
   problem.has_reached_app = exchange()->active() && (exchange()->attempt().sent() ||
                                                      exchange()->forwarding().routing().executed_maybe());
   if (problem.has_reached_app)
-    problem.remedy =
-        "Remove the cause that the detail names. The app may have acted on a part of the body, so "
-        "repeat the request only if it may run twice.";
+    problem.remedy = problem.code == api::Code::body_too_large
+                         ? "Send a smaller body, or raise forward.body_max. The app may have acted on a part "
+                           "of the body, so repeat the request only if it may run twice."
+                         : "Remove the cause that the detail names. The app may have acted on a part of the "
+                           "body, so repeat the request only if it may run twice.";
   leave_exchange();
   if (response_began_) return connection_.abort_reply();
   refuse(problem);

@@ -141,7 +141,7 @@ void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
   add("Ringside-Owner", routing.preferred() ? routing.owner() : view.name);
   add("Ringside-Version", view.ring_version);
   if (const auto since = request.has_key() ? view.tenure->since(routing.key_hash()) : 0; since != 0) {
-    since_ = std::to_string(since);
+    if (std::exchange(printed_since_, since) != since) since_ = std::to_string(since);
     add("Ringside-Owner-Since", since_);
   }
   // Without a caller's timeout, time counts from the last piece of the body, so there is no deadline until

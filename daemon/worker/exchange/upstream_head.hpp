@@ -56,6 +56,7 @@ class UpstreamHead {
   // Memory for values of its fields.
   std::string key_, binary_key_, via_, hops_, timeout_, passport_, retry_, response_timeout_, check_,
       session_, since_, deadline_;
+  std::int64_t printed_since_ = 0;  // the number in `since_`, which most keys share
   TimeText alarm_{};
   security::AppTokenPtr app_token_;
 };

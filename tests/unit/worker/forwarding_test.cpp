@@ -369,6 +369,25 @@ TEST_CASE("a body that turns malformed while the app is being dialled gets a 400
   }
 }
 
+TEST_CASE("a body that passes its limit after the app has the head is refused as maybe executed") {
+  std::promise<void> has_head;
+  ScriptedApp app([&](Peer& peer, int) {
+    (void)peer.read_until("\r\n\r\n");
+    has_head.set_value();
+    (void)peer.read_all();
+  });
+  Host host("a", app.address());
+  host.config.forward.body_max = 10;
+  host.open();
+  host.start({host.server()});
+  Peer client = Peer::connect(host.port());
+  client.send("POST /v1/route/k/x HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n");
+  REQUIRE(has_head.get_future().wait_for(std::chrono::seconds(10)) == std::future_status::ready);
+  client.send("9\r\ncdefghijk\r\n");
+  CHECK_THAT(client.read_until("}"), StartsWith("HTTP/1.1 413") && Contains(R"("executed":"maybe")") &&
+                                         Contains("forward.body_max") && Contains("may run twice"));
+}
+
 TEST_CASE("replies that come before the request's body has ended leave nothing open on the link") {
   ScriptedApp app_a(answering(ok_reply("a")));
   ScriptedApp app_b([](Peer& peer, int) {

@@ -94,7 +94,7 @@ TEST_CASE("every written head is parsed back to the same head", "[http1]") {
   for (int round = 0; round < 2000; ++round) {
     std::vector<std::pair<std::string, std::string>> fields;
     for (std::size_t i = rng.below(8); i > 0; --i)
-      fields.emplace_back("x-" + text(tokens, 1, 12), text(values, 0, 20));
+      fields.emplace_back("x-" + text(tokens, 1, 12), text(values, 0, rng.chance(1, 8) ? 1100 : 40));
     const std::string method = text(tokens, 1, 10);
     const std::string target = "/" + text("abc%/?&=.~{}|\"<>", 0, 30);
     http::RequestHead head;
