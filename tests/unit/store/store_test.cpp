@@ -2,6 +2,8 @@
 // of a database in which schemas can be created (scripts/lib/postgres.py starts one).
 #include "daemon/store/store.hpp"
 
+#include <dlfcn.h>
+
 #include <array>
 #include <thread>
 
@@ -20,6 +22,43 @@ using test::StorePlace;
 constexpr WallTime now = test::store_now;
 constexpr auto open = test::open_store;
 constexpr auto row = test::store_row;
+
+// Counts the steps of SQLite's virtual machine in all connections that are opened during its life.
+class SqliteSteps {
+ public:
+  SqliteSteps() {
+    REQUIRE(function<decltype(sqlite3_auto_extension)>("sqlite3_auto_extension")(entry()) == SQLITE_OK);
+  }
+  ~SqliteSteps() {
+    function<decltype(sqlite3_cancel_auto_extension)>("sqlite3_cancel_auto_extension")(entry());
+  }
+
+  template <class Action>
+  int of(Action action) const {
+    steps_ = 0;
+    action();
+    return steps_;
+  }
+
+ private:
+  // The store loads the library at run time, and only the functions that it needs.
+  template <class Function>
+  static Function* function(const char* name) {
+    static void* const library = ::dlopen("libsqlite3.so.0", RTLD_NOW);
+    return reinterpret_cast<Function*>(::dlsym(library, name));
+  }
+  static int on_step(void*) {
+    ++steps_;
+    return 0;
+  }
+  static int on_open(sqlite3* db, char**, const sqlite3_api_routines*) {
+    function<decltype(sqlite3_progress_handler)>("sqlite3_progress_handler")(db, 1, on_step, nullptr);
+    return SQLITE_OK;
+  }
+  static auto entry() -> void (*)() { return reinterpret_cast<void (*)()>(on_open); }
+
+  static inline thread_local int steps_ = 0;
+};
 
 }  // namespace
 
@@ -120,6 +159,32 @@ TEST_CASE("alarms are listed by time, and their rows stay until they are over") 
   REQUIRE(store->write(std::vector<Write>{{"a", with(2, {}), second.version}}, now)->front().stored);
   REQUIRE(store->maintain(now + 50h).has_value());
   CHECK(store->read(std::vector<std::string_view>{"a"})->front().version == Version{});
+}
+
+// The order of the conditions in a query decides this (findings/sqlite-seeks-to-the-first-lower-bound.sh).
+TEST_CASE("a late page of alarms or keys costs SQLite no more than an early one") {
+  const SqliteSteps steps;
+  const StorePlace place("file");
+  const auto store = open(place.where(), "");
+  std::vector<keys::Alarm> alarms;
+  for (int i = 1000; i < 2000; ++i) alarms.push_back({"user:" + std::to_string(i), now + Millis(i)});
+  std::vector<Write> writes;
+  for (const auto& alarm : alarms)
+    writes.push_back({alarm.key, {row(1, "").version, nullptr, now, alarm.due}, {}});
+  REQUIRE(store->write(writes, now).has_value());
+
+  const auto alarms_after = [&](std::size_t i) {
+    return steps.of([&] { REQUIRE(store->alarms(alarms[i], now + 1h, 10)->size() == 10); });
+  };
+  const auto keys_after = [&](std::size_t i) {
+    return steps.of([&] { REQUIRE(store->list("user:", alarms[i].key, 10, now)->size() == 10); });
+  };
+  const auto keys_with = [&](std::string_view prefix) {
+    return steps.of([&] { REQUIRE(store->list(prefix, "", 10, now)->size() == 10); });
+  };
+  CHECK(alarms_after(900) < 2 * alarms_after(0));
+  CHECK(keys_after(900) < 2 * keys_after(0));
+  CHECK(keys_with("user:19") < 2 * keys_with("user:10"));
 }
 
 TEST_CASE("a response is stored together with its row, or not at all") {
