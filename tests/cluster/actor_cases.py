@@ -13,10 +13,10 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from email.message import Message
 from http.client import HTTPConnection
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 from urllib.parse import quote, unquote, urlsplit
 
-from support import Timeout, wait_until
+from support import AppServer, Timeout, wait_until
 
 IDLE = 3  # seconds until an actor of the type "brief" is deactivated
 CONFIG = {
@@ -60,19 +60,14 @@ def reply(body=b"", status=200, headers=()):
     return Answer(status, headers, body)
 
 
-class App(ThreadingHTTPServer):
+class App(AppServer):
     """The app beside one sidecar."""
-    daemon_threads = True
-    request_queue_size = 128
 
     def __init__(self, port):
         super().__init__(("127.0.0.1", port), Handler)
         self.host = len(apps)
         self.healthy = True
         threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    def handle_error(self, *_):
-        """Nothing to do: a sidecar may close a connection at any time."""
 
 
 class Handler(BaseHTTPRequestHandler):

@@ -49,9 +49,9 @@ class AppServer(http.server.ThreadingHTTPServer):
             super().handle_error(request, client_address)
 
 
-def serve(test, handler, server_class=AppServer):
+def serve(test, handler):
     """Plays an app in this process until the end of the test. Returns its address."""
-    server = server_class(("127.0.0.1", 0), handler)
+    server = AppServer(("127.0.0.1", 0), handler)
     test.addCleanup(server.server_close)
     test.addCleanup(server.shutdown)
     threading.Thread(target=server.serve_forever, daemon=True).start()

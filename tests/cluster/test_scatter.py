@@ -8,7 +8,7 @@ import unittest
 
 import pytest
 
-from support import AppServer, ClusterTest, run, sanitized, serve, wait_until
+from support import ClusterTest, run, sanitized, serve, wait_until
 
 pytestmark = pytest.mark.data_plane
 PATIENCE = 30  # seconds: a bound, not an expectation
@@ -58,11 +58,7 @@ class App:
             def log_message(self, *_):
                 pass
 
-        class Server(AppServer):
-            def handle_error(self, *_):  # the daemon closes connections whose answer nobody awaits
-                pass
-
-        self.address = serve(test, Handler, Server)
+        self.address = serve(test, Handler)
         test.addCleanup(self.over.set)
 
 
