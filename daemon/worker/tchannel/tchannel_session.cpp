@@ -172,7 +172,7 @@ void TchannelSession::wants_flush() {
 }
 
 void TchannelSession::flush() {
-  if (watch_.silent() && connection_.ending() && unused()) return give_up();
+  if (watch_.may_be_cut_off() && connection_.ending() && unused()) return give_up();
   if (side_ == Side::client && is_open()) context_.metrics.bytes_out.add(out().size());
   connection_.flush();
 }

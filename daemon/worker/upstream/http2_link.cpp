@@ -354,7 +354,7 @@ void Http2Link::retire() {
 
 void Http2Link::close(Liveness liveness) {
   if (std::exchange(closed_, true)) return;
-  if (stream_ && (liveness == Liveness::dead || watch_.silent())) stream_->abort();
+  if (stream_ && (liveness == Liveness::dead || watch_.may_be_cut_off())) stream_->abort();
   greeting_timer_.cancel();
   watch_.end();
   on_closed_(*this);
@@ -498,7 +498,7 @@ void PeerLinks::on_view() {
     if (away && link->unused()) {
       link->close(liveness);
     } else {
-      if (link->is_stale()) link->retire();
+      if (liveness == Liveness::dead) link->retire();
       link->set_liveness(liveness);
     }
   }
@@ -511,10 +511,8 @@ void PeerLinks::retire_plain() {
 
 bool AppLinks::start(HttpExchange& exchange, const std::vector<Address>& server) {
   const bool end = exchange.request_body().empty();
-  for (const auto& link : links_) {
-    if (link->is_stale()) link->retire();
+  for (const auto& link : links_)
     if (link->takes_streams() && link->start(exchange, end)) return true;
-  }
   if (links_.size() >= limits::app_links) return false;
   links_.push_back(std::make_unique<Http2Link>(context_, Http2Link::To::app, std::string(), server,
                                                [this](Http2Link& closed) { discard(closed); }));

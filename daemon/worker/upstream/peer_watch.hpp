@@ -66,6 +66,8 @@ class PeerWatch {
   }
 
   [[nodiscard]] bool silent() const { return pulse_.silent(); }
+  // Whether the kernel may still hold requests that could not be delivered, so that the link must end with a reset.
+  [[nodiscard]] bool may_be_cut_off() const { return silent() || liveness_ == Liveness::dead; }
   // Requests a sign of life at once, unless one is already awaited.
   void doubt() {
     if (pulse_.doubt()) link_.ask();

@@ -93,7 +93,7 @@ TEST_CASE("an idle connection is closed without a response, whether new or reuse
     CHECK_THAT(client.read_until("\r\n\r\nok"), StartsWith("HTTP/1.1 200"));
   }
   CHECK(client.read_all().empty());
-  CHECK_FALSE(client.was_reset());
+  CHECK_FALSE(client.has_failed());
 }
 
 TEST_CASE("a client over the connection limit is refused, and the others are still served") {

@@ -88,7 +88,8 @@ class Peer {
     if (buffer_.empty()) (void)receive();
     return take(buffer_.size());
   }
-  [[nodiscard]] bool was_reset() const { return reset_; }
+  [[nodiscard]] bool was_reset() const { return error_ == ECONNRESET; }
+  [[nodiscard]] bool has_failed() const { return error_ != 0; }  // a read met a reset, or its timeout
   void end_output() { ::shutdown(fd_, SHUT_WR); }
   // Fixes the size of the kernel's buffers on the way to this side. Otherwise they grow to several MiB, at any time.
   // False: the other end is no socket of this process.
@@ -129,7 +130,7 @@ class Peer {
     char chunk[16384];
     // The io_uring of an earlier test interrupts this (findings/liburing-close-interrupts-recv.sh).
     const ssize_t count = TEMP_FAILURE_RETRY(::recv(fd_, chunk, sizeof chunk, 0));
-    if (count < 0) reset_ = true;
+    if (count < 0) error_ = errno;
     if (count <= 0) return false;
     buffer_.append(chunk, static_cast<std::size_t>(count));
     return true;
@@ -141,7 +142,7 @@ class Peer {
   }
   int fd_;
   std::string buffer_;
-  bool reset_ = false;
+  int error_ = 0;
 };
 
 // Listens and gives each connection to the script, on a thread of its own.

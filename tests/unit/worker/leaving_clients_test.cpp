@@ -98,7 +98,7 @@ TEST_CASE("a client that half-closes after its requests still gets the responses
               ask("k"));
   client.end_output();
   const std::string all = client.read_all();
-  CHECK_FALSE(client.was_reset());
+  CHECK_FALSE(client.has_failed());
   CHECK_THAT(all, Contains("\r\n\r\nnoneHTTP/1.1 200 OK") && Contains("\r\n\r\nbodyHTTP/1.1 200 OK"));
   CHECK_THAT(all, Catch::Matchers::EndsWith("none"));
 }
@@ -130,7 +130,7 @@ TEST_CASE("a download continues for a half-closed client as long as it makes pro
   client.end_output();
   CHECK(client.read_until("\r\n\r\n").size() > 0);
   CHECK(client.read_all().size() == 400'000);
-  CHECK_FALSE(client.was_reset());
+  CHECK_FALSE(client.has_failed());
 }
 
 TEST_CASE("requests whose clients have gone do not count for their key any more, here and one hop away") {

@@ -65,6 +65,12 @@ struct Link {
   [[nodiscard]] bool times_out(std::uint32_t ms) const {
     return Protocol::times_out(a, key_owned_by(both, both[1]), ms);
   }
+  void remove_member(ringpop::Status status) {
+    auto view = std::make_shared<api::View>(*a.view({a.server()}));
+    view->members.push_back({.name = "b", .address = b.address(), .status = status, .labels = {}});
+    std::ranges::sort(view->members, {}, &api::MemberView::address);
+    a.set_view(std::move(view));
+  }
   // Returns how the first link has ended.
   End await_end() {
     eventually([&] { return end != End::none; });
@@ -90,11 +96,18 @@ TEMPLATE_TEST_CASE(
       {{ringpop::Status::faulty, End::reset}, {ringpop::Status::leave, End::fin}}));
   Link<TestType> link;
   REQUIRE(link.times_out(short_ms));
-  auto view = std::make_shared<api::View>(*link.a.view({link.a.server()}));
-  view->members.push_back({.name = "b", .address = link.b.address(), .status = status, .labels = {}});
-  std::ranges::sort(view->members, {}, &api::MemberView::address);
-  link.a.set_view(std::move(view));
+  link.remove_member(status);
   CHECK(link.await_end() == expected);
+}
+
+TEMPLATE_TEST_CASE("a link to a dead member is reset if its last request times out before it is silent", "",
+                   Http, Tchannel) {
+  Link<TestType> link;
+  auto request = std::async(std::launch::async, [&] { return link.times_out(limits::pulse_time.count()); });
+  eventually([&] { return link.a.counters().requests_forwarded.value() == 2; });
+  link.remove_member(ringpop::Status::faulty);
+  request.wait();
+  CHECK(link.await_end() == End::reset);
 }
 
 TEMPLATE_TEST_CASE("a silent link whose requests have timed out is reset when another link replaces it", "",

@@ -114,7 +114,7 @@ TEST_CASE("a WebSocket is a tunnel to the owner's app, at the entry and one hop 
 
   client.end_output();
   CHECK(client.read_all().empty());
-  CHECK_FALSE(client.was_reset());
+  CHECK_FALSE(client.has_failed());
   CHECK(soon([&] { return pair.a.counters().upgrades_open.value() == 0; }));
   CHECK(soon([&] { return pair.b.counters().upgrades_open.value() == 0; }));
 }
@@ -180,7 +180,7 @@ TEST_CASE("either end of a tunnel may half-close and still receive", "[upgrade]"
     client.end_output();
     CHECK(heard.get_future().get() == "still here");
   }
-  CHECK_FALSE(client.was_reset());
+  CHECK_FALSE(client.has_failed());
   CHECK(soon([&] { return pair.a.counters().upgrades_open.value() == 0; }));
 }
 
@@ -351,7 +351,7 @@ TEST_CASE("when its key moves a WebSocket is closed with 1012 between two frames
   CHECK(soon([&] { return pair.a.counters().upgrades_moved.value() == 1; }));
   go_on.set_value();
   CHECK(client.read_all() == (mid_frame ? frame.substr(5) : std::string()) + moved_frame);
-  CHECK_FALSE(client.was_reset());
+  CHECK_FALSE(client.has_failed());
   client.end_output();
   CHECK(heard.get_future().get() ==
         masked("hello") +
