@@ -258,16 +258,17 @@ class Postgres final : public SqlStore {
                  std::vector<Written>& results) {
     results.assign(writes.size(), {});
     const bool is_one = writes.size() <= rows_at_once && std::ranges::none_of(writes, &keys::Write::erases);
-    if (!is_one && !connection_.ask("BEGIN")) return false;
-    for (std::size_t from = 0; from < writes.size(); from += rows_at_once) {
+    if (is_one) return writes.empty() || write_some(writes, keys, now, results);
+    if (!connection_.ask("BEGIN")) return false;
+    // If this host vanishes before COMMIT, the server would keep the rows locked until its TCP timeout.
+    bool is_good = bool(connection_.ask("SET LOCAL idle_in_transaction_session_timeout = '10s'"));
+    for (std::size_t from = 0; is_good && from < writes.size(); from += rows_at_once) {
       const std::size_t count = std::min(rows_at_once, writes.size() - from);
-      if (write_some(writes.subspan(from, count), keys.subspan(from, count), now,
-                     std::span(results).subspan(from, count)))
-        continue;
-      if (!is_one) (void)connection_.ask("ROLLBACK");
-      return false;
+      is_good = write_some(writes.subspan(from, count), keys.subspan(from, count), now,
+                           std::span(results).subspan(from, count));
     }
-    return is_one || connection_.ask("COMMIT");
+    if (!is_good) (void)connection_.ask("ROLLBACK");
+    return is_good && connection_.ask("COMMIT");
   }
 
   bool write_some(std::span<const keys::Write> writes, std::span<const std::string> keys, WallTime now,

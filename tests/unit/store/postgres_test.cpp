@@ -129,6 +129,18 @@ TEST_CASE("a write that fails with a serialization error is repeated") {
   CHECK(written.front().now.version.number == first.version.number + 1);
 }
 
+TEST_CASE(
+    "a transaction of several statements limits its idle time, so that the locks of a vanished member end") {
+  if (test::is_without_postgres()) return;
+  PostgresSchema schema;
+  const auto store = open(schema.url(), "");
+  schema.ask(
+      "ALTER TABLE ringside_state ADD CHECK (current_setting('idle_in_transaction_session_timeout') <> '0')");
+  CHECK(test::outcomes(store->write(std::vector<Write>{{"k", row(1, "a"), {}, {}, true}}, now)) == "s");
+  // A single statement needs no limit, and the limit does not remain in the session, which a pool may share.
+  CHECK(test::outcomes(store->write(std::vector<Write>{{"l", row(1, "a"), {}}}, now)) == "r");
+}
+
 TEST_CASE("a server that does not answer makes a write fail, and the next one connects again") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
