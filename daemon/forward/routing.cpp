@@ -36,7 +36,7 @@ Step Routing::try_owner(Instant now, const Cluster& cluster) {
   if (subject_.pinned) return to_app();
   if (!follows_ring()) {
     owner_ = subject_.named.name;
-    owner_address_ = subject_.named.address;
+    owner_address_ = cluster.host_address.empty() ? subject_.named.address : cluster.host_address;
     return to_owner();
   }
   if (!cluster.joined) return wait_for_owner(now, Failure::not_joined, cluster);
@@ -111,7 +111,7 @@ Step Routing::refused(Instant now, bool differs, const Cluster& cluster) {
 Step Routing::wait_for_answer(Instant now, const Cluster& cluster) {
   const Instant until = refused_until(cluster);
   if (now < until) return wait(State::refused, std::min(until, resume_at_));
-  if (subject_.sticky && !cluster.host_is_alive) return unstick(now, cluster);
+  if (subject_.sticky && cluster.host_address.empty()) return unstick(now, cluster);
   if (split_ && owned_lately(now, cluster)) return substitute();
   return give_up(Failure::unreachable);
 }

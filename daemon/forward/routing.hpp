@@ -88,8 +88,9 @@ struct Cluster {
   bool stands_in = false;        // there is no owner, and this node's app serves
 
   Instant owner_until{};  // with an empty ring, requests wait for an owner until this time
-  // A sticky request's member is alive or suspect, so the request waits for that member.
-  bool host_is_alive = false;
+  // The present address of a sticky request's member, for which the request waits. Empty: that member is
+  // neither alive nor suspect.
+  std::string_view host_address{};
 };
 
 struct SendToPeer {  // send to this server's ringside
@@ -267,8 +268,8 @@ class Routing {
   [[nodiscard]] bool at_own_app() const { return subject_.pinned || owner_address_ == self_address_; }
   [[nodiscard]] Instant last_moment() const { return subject_.deadline - margin_; }
   [[nodiscard]] Instant refused_until(const Cluster& cluster) const {
-    return split_ || (!follows_ring() && !cluster.host_is_alive) ? std::min(last_moment(), ring_until_)
-                                                                 : last_moment();
+    return split_ || (!follows_ring() && cluster.host_address.empty()) ? std::min(last_moment(), ring_until_)
+                                                                       : last_moment();
   }
 
   Policy policy_;

@@ -230,7 +230,7 @@ forward::Place IncomingRequest::place(const Context& context) const {
 
 // --- members that the request names
 
-// Resolves the address once. A member that returns at another address while the request waits is not found.
+// Resolves the address once. Only a request of a session follows its member to another address (SessionStage).
 void IncomingRequest::find_node(const api::View& view, const std::string& name) {
   const api::MemberView* member = api::find_member(view, name);
   here_only = name == view.name || (member != nullptr && member->self);

@@ -14,8 +14,7 @@ class SessionStage final : public Stage {
   void on_facts(forward::Facts& facts) override {
     if (request_.session_host.empty()) return;
     const api::MemberView* const host = api::find_member(*context_.view, request_.session_host);
-    facts.cluster.host_is_alive =
-        host != nullptr && reachable(host->status) && host->address == request_.node_address;
+    if (host != nullptr && !host->self && reachable(host->status)) facts.cluster.host_address = host->address;
   }
 
   Next on_action(const forward::Action&) override {

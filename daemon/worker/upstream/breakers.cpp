@@ -95,9 +95,10 @@ void Breakers::forget_absent() {
   }
 }
 
+// Returns 0 also for this node, which can dial its own address if it has taken that over from another member.
 std::int64_t Breakers::incarnation_of(std::string_view address) const {
   const api::MemberView* member = api::member_at(*context_.view, address);
-  return member != nullptr && reachable(member->status) ? member->incarnation : 0;
+  return member != nullptr && !member->self && reachable(member->status) ? member->incarnation : 0;
 }
 
 }  // namespace ringside::worker

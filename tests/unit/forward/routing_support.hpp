@@ -38,7 +38,7 @@ struct Known {
   Instant owner_until{};
   keys::Member holder{};
   bool lacks_reports = false;  // the other members have never reported their keys
-  bool host_is_alive = false;
+  std::string_view host_address{};
 };
 
 // Places the key as the shell does (daemon/worker/state/placement.cpp). The result has views into the ring.
@@ -59,7 +59,7 @@ inline Cluster cluster_of(const ring::Snapshot& ring, std::string_view key, cons
           .awaits_handover = place.awaits_handover,
           .stands_in = place.rule == keys::Place::Rule::stand_in,
           .owner_until = known.owner_until,
-          .host_is_alive = known.host_is_alive};
+          .host_address = known.host_address};
 }
 
 inline Subject subject(std::string_view key, int hops = 0, bool repeatable = false) {

@@ -28,22 +28,22 @@ TEST_CASE("a request for another node's key goes to that node's ringside") {
   CHECK(routing.start(start_of_time, cluster_of(*ring, key)) == Step(SendToPeer{{"b", "b:1"}, 1}));
 }
 
-TEST_CASE("a sticky request waits for an unreachable member as long as that member is alive") {
+TEST_CASE(
+    "a sticky request waits for an unreachable member as long as that member is alive, at any address") {
   const auto ring = ring_of({"a", "b"}, 1);
   const auto key = key_of(*ring, "a");
   auto of_session = subject(key);
   of_session.named = {"b", "b:1"};
   of_session.sticky = true;
   Routing routing({}, of_session, "a:1");
-  const Cluster alive = cluster_of(*ring, key, {.host_is_alive = true});
+  const Cluster alive = cluster_of(*ring, key, {.host_address = "b:1"});
   (void)routing.start(start_of_time, alive);
   REQUIRE(
       std::holds_alternative<Wait>(routing.on_failure(start_of_time, Outcome::not_executed, true, alive)));
   const Instant later = start_of_time + Policy{}.ring_wait + 1ms;
-  if (GENERATE(true, false))
-    CHECK(routing.on_wake(later, alive) == Step(SendToPeer{{"b", "b:1"}, 2}));
-  else
-    CHECK(routing.on_wake(later, cluster_of(*ring, key)) == Step(SendToApp{2}));
+  const std::string address = GENERATE("b:1", "moved:1", "");
+  CHECK(routing.on_wake(later, cluster_of(*ring, key, {.host_address = address})) ==
+        (address.empty() ? Step(SendToApp{2}) : Step(SendToPeer{{"b", address}, 2})));
 }
 
 TEST_CASE("each new owner gets the full time to learn of its key") {

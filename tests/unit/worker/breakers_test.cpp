@@ -4,6 +4,7 @@
 
 #include "tests/support/reserved_port.hpp"
 #include "tests/unit/worker/http2_end.hpp"
+#include "tests/unit/worker/tchannel_hosts.hpp"
 
 namespace breakers_test {
 
@@ -72,6 +73,16 @@ TEST_CASE("a member that only this node cannot reach is tried a few times, then 
   }
   CHECK_THAT(entry.ask(brief), Contains("Ringside-Error: peer_unreachable"));
   CHECK(entry.a.counters().breakers_open.value() == 0);
+}
+
+TEST_CASE("the breaker of an address is removed when this node takes that address") {
+  Entry entry(nobody(), 1, minute, Gossip::done);
+  (void)entry.ask(brief);
+  REQUIRE(entry.a.counters().breakers_open.value() == 1);
+  auto view = std::make_shared<api::View>(*entry.a.view({entry.b}));
+  view->members.front().self = true;
+  entry.a.set_view(view);
+  eventually([&] { return entry.a.counters().breakers_open.value() == 0; });
 }
 
 TEST_CASE("requests for an unreachable member wait for the next owner while gossip may declare it dead") {
