@@ -92,6 +92,13 @@ const MemberView* member_at(const View& view, std::string_view address) noexcept
   return it != view.members.end() && it->address == address ? &*it : nullptr;
 }
 
+const MemberView* only_member_on(const View& view, const std::string& host) {
+  const std::string prefix = host.find(':') == std::string::npos ? host + ':' : '[' + host + "]:";
+  const auto is_there = [&](auto it) { return it != view.members.end() && it->address.starts_with(prefix); };
+  const auto first = std::ranges::lower_bound(view.members, prefix, {}, &MemberView::address);
+  return is_there(first) && !is_there(first + 1) ? &*first : nullptr;
+}
+
 int damp_score(const View& view, std::string_view address) noexcept {
   const auto measured = view.measured.find(address);
   return measured == view.measured.end() ? 0 : measured->second.damp_score;

@@ -454,6 +454,13 @@ std::string Stream::local_host() const {
   return ::getsockname(state_->descriptor(), name, &size) == 0 ? host_of(name, size) : std::string();
 }
 
+std::string Stream::remote_host() const {
+  sockaddr_storage address{};
+  socklen_t size = sizeof address;
+  auto* const name = reinterpret_cast<sockaddr*>(&address);
+  return ::getpeername(state_->descriptor(), name, &size) == 0 ? host_of(name, size) : std::string();
+}
+
 const security::TlsSession* Stream::tls() const {
   return state_->tls.get();
 }

@@ -91,6 +91,7 @@ class Stream {
   [[nodiscard]] bool half_closed() const;       // no input follows what is buffered
 
   [[nodiscard]] std::string local_host() const;           // the address of this end, without the port
+  [[nodiscard]] std::string remote_host() const;          // the same for the other end
   [[nodiscard]] const security::TlsSession* tls() const;  // nullptr: plain
   [[nodiscard]] bool handshaking() const;                 // none of the owner's output has been sent yet
   // Releases the connection and its buffered bytes for another thread. The receiver owns fd. This Stream must

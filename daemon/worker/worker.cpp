@@ -145,6 +145,9 @@ struct Worker::State {
     if (self_moved) connections.leave_app();
     connections.on_view();
     relay.on_view();
+    std::vector<Http2Server*> accepted;  // a copy, because a connection that ends is removed
+    for (const auto& entry : peers) accepted.push_back(entry.first);
+    for (Http2Server* server : accepted) server->on_view();
     load.forget_absent(*context.view);
     if (ring_moved || holders_known || may_stand_in) context.ring_waiters.wake();
     if (ring_moved) leases.ring_changed();

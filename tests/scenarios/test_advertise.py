@@ -1,6 +1,6 @@
 """The address that a member advertises if `advertise` is not set."""
-from scenario import ScenarioTest, fetch_unix
-from support import ECHO, route
+from scenario import ScenarioTest, UnixConnection, fetch_unix, wait_until
+from support import ECHO, metric, route
 
 
 class Addresses(ScenarioTest):
@@ -46,6 +46,36 @@ class Addresses(ScenarioTest):
         # The old connection fails only after 20 s, and a POST that was sent on it is not repeated.
         self.assertEqual(b.get(route(key, "/echo"), method="POST", timeout=30).status, 200)
 
+    def half_sent_request_ends_after(self, fault):
+        """Sends half of an upload from the entry b to the owner a. `fault` gets a and b."""
+        settings = self.folder / "routes.yaml"
+        settings.write_text('routes: [{match: "/echo/{room}", key: "{room}"}]')
+        a, b, _ = self.everywhere(3, app_command=ECHO, flags=["--config", str(settings), "--gossip-suspect-timeout", "1s"])
+        b.flags += ["--listen-ingress", f"unix:{self.folder}/ingress"]
+        self.cluster.start()
+        self.cluster.wait_agreed()
+        room = next(room for room in (f"room-{number}" for number in range(1000)) if b.owner(room) == a.name)
+        upload = UnixConnection(self.folder / "ingress", 30)
+        self.addCleanup(upload.close)
+        upload.request("POST", f"/echo/{room}", body=b"half", headers={"Content-Length": "8"})
+        wait_until(lambda: metric(a, "ringside_app_requests_open") == 1, 10, "the app has the request", [a.daemon])
+        fault(a, b)
+        # The kernel itself gives up after 20 s. With turns, the request would hold its key for that long.
+        wait_until(lambda: metric(a, "ringside_app_requests_open") == 0, 12, "the owner has ended the request", [a.daemon])
+
+    def move(self, host):
+        host.address = self.network.address(9)
+        self.network.renumber({self.cluster.hosts.index(host): host.address})
+
+    def test_a_half_sent_request_ends_when_its_owner_gets_another_address(self):
+        self.half_sent_request_ends_after(lambda owner, _: self.move(owner))
+
+    def test_a_half_sent_request_ends_when_its_entry_gets_another_address(self):
+        self.half_sent_request_ends_after(lambda _, entry: self.move(entry))
+
+    def test_a_half_sent_request_ends_when_its_entry_vanishes(self):
+        self.half_sent_request_ends_after(lambda *_: self.network.part([1], [0, 2]))
+
     def test_keys_stay_at_their_holders_when_their_owner_gets_another_address(self):
         settings = self.folder / "routes.yaml"
         settings.write_text('routes: [{match: "/echo/{room}", key: "{room}", stay: true}]')
@@ -62,7 +92,6 @@ class Addresses(ScenarioTest):
         self.cluster.start([c])
         self.cluster.wait_agreed()
         self.assertEqual(servers(c), holders)
-        c.address = self.network.address(9)
-        self.network.renumber({2: c.address})
+        self.move(c)
         self.cluster.wait_agreed(10)
         self.assertEqual([servers(entry) for entry in (c, a)], [holders, holders])

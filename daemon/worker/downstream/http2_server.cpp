@@ -170,6 +170,7 @@ Http2Server::Http2Server(Context& context, net::Socket socket, std::string_view 
       stream_(std::move(socket), *this, limits::link_buffer_bytes),
       timer_(context.timers, [this] { rest(); }) {
   context_.metrics.peer_links.add(1);
+  on_view();
   stream_.close_with_process();
   stream_.feed(first_bytes);
   stream_.read();
@@ -183,6 +184,7 @@ Http2Server::Http2Server(Context& context, net::Stream&& stream, OnClosed on_clo
       stream_(std::move(stream), *this, limits::link_buffer_bytes),
       timer_(context.timers, [this] { rest(); }) {
   context_.metrics.peer_links.add(1);
+  on_view();
   stream_.close_with_process();
   stream_.read();
 }
@@ -233,6 +235,36 @@ void Http2Server::cut(Cut what) {
   for (ServedStream* stream : open) stream->cut(what);
 }
 
+void Http2Server::on_view() {
+  const api::View& view = *context_.view;
+  const api::MemberView* const found = member_.empty() ? api::only_member_on(view, remote_host_) : nullptr;
+  if (liveness_of(found) != Liveness::dead) {
+    member_address_ = found->address;
+    member_ = found->name;
+  }
+  if (context_.is_stale(origin_, member_address_, member_)) return watch_.set_liveness(Liveness::dead);
+  watch_.set_liveness(member_.empty() ? Liveness::alive : liveness_of(api::member_at(view, member_address_)));
+}
+
+// If a dead or stale connection still works, its sender may have been mistaken for a former member at its address.
+void Http2Server::on_heard() {
+  watch_.heard();
+  if (!watch_.may_be_cut_off()) return;
+  origin_ = context_.self_address;
+  member_.clear();
+  on_view();
+}
+
+void Http2Server::ask() {
+  session_.ping();
+  wants_flush();
+}
+
+void Http2Server::give_up() {
+  stream_.abort();
+  close();
+}
+
 void Http2Server::flush() {
   const std::size_t most = sender_ == Sender::peer ? limits::link_streams_kept : limits::client_streams_kept;
   for (auto& stream : closed_streams_)
@@ -250,6 +282,7 @@ void Http2Server::flush() {
 void Http2Server::on_bytes() {
   if (closed_) return;
   moved_ = true;
+  on_heard();
   const auto bytes = stream_.buffered();
   if (sender_ == Sender::client) context_.metrics.bytes_in.add(bytes.size());
   const bool good = session_.receive(
@@ -286,6 +319,7 @@ void Http2Server::rest() {
 void Http2Server::close() {
   if (std::exchange(closed_, true)) return;
   timer_.cancel();
+  watch_.end();
   for (auto& [id, stream] : streams_) stream->gone();
   on_closed_(*this);
 }

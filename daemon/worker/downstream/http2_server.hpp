@@ -12,6 +12,7 @@
 
 #include "daemon/net/stream.hpp"
 #include "daemon/worker/downstream/client_request.hpp"
+#include "daemon/worker/upstream/peer_watch.hpp"
 #include "daemon/worker/upstream/stream_window.hpp"
 #include "proto/http2/session.hpp"
 
@@ -75,7 +76,8 @@ enum class Sender : std::uint8_t { peer, client };
 class Http2Server final : public net::StreamEvents,
                           public http2::Events,
                           public net::Flushable,
-                          public net::Deletable {
+                          public net::Deletable,
+                          private PeerWatch::Link {
  public:
   using OnClosed = std::function<void(Http2Server&)>;
   // A connection from another ringside. `first_bytes` were read to detect the protocol.
@@ -89,6 +91,9 @@ class Http2Server final : public net::StreamEvents,
   [[nodiscard]] bool plain() const { return stream_.tls() == nullptr; }
   void drain();   // sends GOAWAY: finishes the current requests, accepts no new ones
   void cut(Cut);  // ends the current requests that the Cut selects
+  // For a connection from another ringside. If that member is dead or the connection is stale, silence ends the
+  // connection. Otherwise a half-sent request would hold its key's turn until TCP gives up.
+  void on_view();
 
   void on_bytes() override;
   void on_eof() override;
@@ -118,6 +123,11 @@ class Http2Server final : public net::StreamEvents,
   }
   [[nodiscard]] bool crowded() const;
   void count_out(std::size_t bytes);
+  [[nodiscard]] bool awaits_answer() const override { return false; }
+  [[nodiscard]] bool in_use() const override { return !streams_.empty(); }
+  void on_heard();
+  void ask() override;
+  void give_up() override;
 
   Context& context_;
   Sender sender_;
@@ -131,6 +141,11 @@ class Http2Server final : public net::StreamEvents,
   net::Timer timer_;                                           // closes a client's idle connection
   bool moved_ = false;  // bytes were received or sent since the timer was set
   bool closed_ = false;
+
+  std::string_view origin_ = context_.self_address;  // this node's address when it accepted the connection
+  std::string remote_host_ = sender_ == Sender::peer ? stream_.remote_host() : std::string();
+  std::string member_address_, member_;  // of the sender; empty: its IP address identifies no member
+  PeerWatch watch_{context_.timers, *this};
 };
 
 }  // namespace ringside::worker
