@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <bit>
 #include <limits>
+#include <numeric>
 #include <utility>
 
 namespace ringside::ring {
@@ -17,11 +18,9 @@ Points::Points(std::vector<Point> sorted) : points_(std::move(sorted)), count_(p
   const int bits = std::max(1, static_cast<int>(std::bit_width(count_)) - 1);
   shift_ = static_cast<unsigned>(32 - bits);
   slices_.resize(std::size_t{1} << bits);
-  std::uint32_t at = 0;
-  for (std::size_t slice = 0; slice < slices_.size(); ++slice) {
-    while (at < count_ && points_[at].hash >> shift_ < slice) ++at;
-    slices_[slice] = at;
-  }
+  // A slice begins after the points of all earlier slices. Counting them needs no branch that depends on a hash.
+  for (const Point& point : all()) ++slices_[point.hash >> shift_];
+  std::exclusive_scan(slices_.begin(), slices_.end(), slices_.begin(), std::uint32_t{0});
 }
 
 }  // namespace ringside::ring

@@ -8,6 +8,7 @@
 #include "daemon/ring/snapshot.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <charconv>
 #include <iterator>
 #include <limits>
@@ -61,7 +62,7 @@ std::vector<Point> points_of(std::span<const MemberId> added, std::span<const Se
   points.reserve(added.size() * points_each);
   for (const MemberId id : added)
     append_points(servers[id.value], id, points_of(servers[id.value], points_each), points);
-  std::sort(points.begin(), points.end(), comes_before);
+  std::ranges::sort(points, [](const Point& a, const Point& b) { return comes_before(a, b); });  // inlined
   return points;
 }
 
@@ -69,14 +70,17 @@ std::vector<Point> merged_points(std::span<const Point> before, const Difference
                                  const std::vector<Point>& added, std::size_t count) {
   std::vector<Point> points;
   points.reserve(count + Points::padding);
+  points.resize(count);  // the loop then needs no check of the capacity
+  auto to = points.begin();
   auto next = added.begin();
   for (const Point& point : before) {
     const Point kept{point.hash, change.now[point.server.value]};
     if (kept.server == gone) continue;
-    while (next != added.end() && comes_before(*next, kept)) points.push_back(*next++);
-    points.push_back(kept);
+    while (next != added.end() && comes_before(*next, kept)) *to++ = *next++;
+    *to++ = kept;
   }
-  points.insert(points.end(), next, added.end());
+  assert(points.end() - to == added.end() - next);
+  std::copy(next, added.end(), to);
   return points;
 }
 
@@ -200,8 +204,8 @@ std::uint32_t Snapshot::replica_checksum() const {
   std::size_t bytes_max = 0;
   for (const Server& server : servers_)  // each point also has "-" and ";"
     bytes_max += points_of(server, points_each_) * (digits_max + server.address.size() + 2);
-  std::vector<char> text(bytes_max);
-  char* end = text.data();
+  const auto text = std::make_unique_for_overwrite<char[]>(bytes_max);
+  char* end = text.get();
   for (const Point& point : points()) {
     const std::string& address = server(point.server).address;
     end = std::to_chars(end, end + digits_max, point.hash).ptr;
@@ -209,7 +213,7 @@ std::uint32_t Snapshot::replica_checksum() const {
     end = std::copy(address.begin(), address.end(), end);
     *end++ = ';';
   }
-  return fingerprint32({text.data(), end});
+  return fingerprint32({text.get(), end});
 }
 
 std::uint32_t Snapshot::share_ppm(MemberId id) const noexcept {
