@@ -171,7 +171,7 @@ std::optional<Refusal> HeadScanner::step(std::string_view bytes) {
       return advance(State::value);
     case State::value:
       if (c != '\r') return bad("a field value holds a control byte or a bare LF");
-      lines_.back().value.end = at_;
+      lines_.back().value = {lines_.back().value.begin, at_};
       return advance(State::value_lf);
     case State::value_lf: return line_feed(c, State::field_start);
     case State::last_lf: return line_feed(c, State::complete);

@@ -5,6 +5,7 @@
 // A field line has usually arrived as a whole and is read in one loop; the states handle the other cases.
 #pragma once
 
+#include <cassert>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -16,15 +17,16 @@
 
 namespace ringside::http1 {
 
+// Maximum sizes in bytes; `fields` and `trailer_fields` are counts.
 struct Limits {
-  std::size_t request_line = 16 * 1024;
-  std::size_t field_line = 16 * 1024;
-  std::size_t head = 64 * 1024;
-  std::size_t fields = 100;
-  std::size_t method = 32;
-  std::size_t chunk_line = 256;
-  std::size_t trailer_fields = 20;
-  std::size_t trailer = 4 * 1024;
+  std::uint32_t request_line = 16 * 1024;
+  std::uint32_t field_line = 16 * 1024;
+  std::uint32_t head = 64 * 1024;
+  std::uint32_t fields = 100;
+  std::uint32_t method = 32;
+  std::uint32_t chunk_line = 256;
+  std::uint32_t trailer_fields = 20;
+  std::uint32_t trailer = 4 * 1024;
 };
 
 // Why a message is refused: the status that the client gets (400, 405, 414, 417, 431, 501, 505) and one
@@ -59,8 +61,14 @@ class HeadScanner {
   void fields(std::string_view bytes, std::vector<http::Field>& out) const;  // replaces what is in `out`
 
  private:
+  // Offsets within Limits::head. They have 32 bits, because an idle connection keeps the memory of `lines_`.
   struct Part {
-    std::size_t begin = 0, end = 0;
+    Part() : Part(0, 0) {}
+    Part(std::size_t from, std::size_t to)
+        : begin(static_cast<std::uint32_t>(from)), end(static_cast<std::uint32_t>(to)) {
+      assert(from <= to && end == to);
+    }
+    std::uint32_t begin, end;
   };
   struct Line {
     Part name, value;  // the value with the white space around it

@@ -87,8 +87,6 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
 // Only reads are retried, because another write may come between a write and its retry.
 void IncomingRequest::take_state_call() {
   metadata.of_state = true;
-  metadata.state_ttl = overrides.state_ttl;
-  metadata.alarm = overrides.alarm;
   metadata.repeatable = http::is_safe(http().method);
 }
 

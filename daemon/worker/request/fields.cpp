@@ -282,8 +282,6 @@ void Overrides::clear() {
   check.reset();
   app.clear();
   fault.clear();
-  state_ttl.clear();
-  alarm.clear();
 }
 
 void write_check(config::ForwardCheck check, std::uint32_t ring, std::string& out) {
@@ -341,12 +339,10 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
         if (from_peer) version = read_metadata(value, metadata);
         return true;
       case http::Name::ringside_state_ttl:
-        if (from_peer) metadata.state_ttl = value;
-        if (overrides != nullptr) overrides->state_ttl = value;
+        if (from_peer || overrides != nullptr) metadata.state_ttl = value;
         return true;
       case http::Name::ringside_alarm:
-        if (from_peer) metadata.alarm = value;
-        if (overrides != nullptr) overrides->alarm = value;
+        if (from_peer || overrides != nullptr) metadata.alarm = value;
         return true;
       case http::Name::ringside:
         // Not accepted from clients of listen.ingress, because tickets are not secret.

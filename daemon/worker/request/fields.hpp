@@ -68,9 +68,7 @@ struct Overrides {
   std::optional<forward::Place> place;        // Ringside-Route
   std::optional<config::ForwardCheck> check;  // Ringside-Check; nullopt: as configured
   std::string app;                            // Ringside-App; empty: any app
-  std::string fault;      // error in one of these fields, with its valid values; empty: none
-  std::string state_ttl;  // Ringside-State-TTL, of a call of /v1/state
-  std::string alarm;      // Ringside-Alarm, of a call of /v1/state
+  std::string fault;  // error in one of these fields, with its valid values; empty: none
 
   void clear();  // keeps the memory
 };
@@ -78,7 +76,8 @@ struct Overrides {
 // Reads the forwarding metadata, and removes hop-by-hop and Ringside-* fields from the head. A peer's fields
 // are trusted. Of a client's Ringside-* fields only Ringside-Timeout and Ringside-Retry are accepted, and its
 // X-Forwarded-* and Forwarded fields are dropped unless `keep_forwarding`. If `overrides` is not null, the
-// client's overrides and Ringside-Call-Chain are read too; otherwise they are dropped.
+// client's overrides, Ringside-Call-Chain, Ringside-State-TTL and Ringside-Alarm are read too; otherwise they
+// are dropped.
 void take_metadata(http::RequestHead&, bool from_peer, Metadata&, bool keep_forwarding = false,
                    Overrides* overrides = nullptr);
 

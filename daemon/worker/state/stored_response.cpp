@@ -168,8 +168,9 @@ std::string to_bytes(http::ResponseHead head, std::string_view body, const http:
 std::optional<WholeResponse> parse_response(std::string_view bytes) {
   // Sets the field limit to the head's line count, because the parser reserves memory for that many fields.
   const auto lines =
-      static_cast<std::size_t>(std::ranges::count(bytes.substr(0, bytes.find("\r\n\r\n")), '\n'));
-  http1::ResponseParser parser({.field_line = bytes.size(), .head = bytes.size(), .fields = lines + 1});
+      static_cast<std::uint32_t>(std::ranges::count(bytes.substr(0, bytes.find("\r\n\r\n")), '\n'));
+  const auto size = static_cast<std::uint32_t>(bytes.size());
+  http1::ResponseParser parser({.field_line = size, .head = size, .fields = lines + 1});
   const auto step = parser.next(bytes, false);
   const auto* const complete = std::get_if<http1::Complete<http::ResponseHead>>(&step);
   if (complete == nullptr) return std::nullopt;
@@ -178,7 +179,7 @@ std::optional<WholeResponse> parse_response(std::string_view bytes) {
   // gRPC accepts a status in the head only if the head ends the response.
   if (framing.kind == http::BodyKind::none || framing == http::Framing{http::BodyKind::length, 0})
     return response;
-  http1::BodyReader body(framing, {.trailer_fields = bytes.size(), .trailer = bytes.size()});
+  http1::BodyReader body(framing, {.trailer_fields = size, .trailer = size});
   for (bytes.remove_prefix(complete->length); !body.finished();) {
     const auto next = body.next(bytes);
     const auto* const piece = std::get_if<http1::BodyReader::Piece>(&next);
