@@ -94,9 +94,14 @@ const MemberView* member_at(const View& view, std::string_view address) noexcept
 
 const MemberView* only_member_on(const View& view, const std::string& host) {
   const std::string prefix = host.find(':') == std::string::npos ? host + ':' : '[' + host + "]:";
-  const auto is_there = [&](auto it) { return it != view.members.end() && it->address.starts_with(prefix); };
-  const auto first = std::ranges::lower_bound(view.members, prefix, {}, &MemberView::address);
-  return is_there(first) && !is_there(first + 1) ? &*first : nullptr;
+  const MemberView* found = nullptr;
+  for (auto it = std::ranges::lower_bound(view.members, prefix, {}, &MemberView::address);
+       it != view.members.end() && it->address.starts_with(prefix); ++it) {
+    if (it->status == ringpop::Status::faulty || it->status == ringpop::Status::tombstone) continue;
+    if (found != nullptr) return nullptr;
+    found = &*it;
+  }
+  return found;
 }
 
 int damp_score(const View& view, std::string_view address) noexcept {

@@ -192,6 +192,7 @@ using ViewPtr = std::shared_ptr<const View>;
 // The member at that address, or null. Takes log(members).
 [[nodiscard]] const MemberView* member_at(const View&, std::string_view address) noexcept;
 // The member at that IP address (without brackets and port); null if there is none, or more than one.
+// Dead members do not count.
 [[nodiscard]] const MemberView* only_member_on(const View&, const std::string& host);
 // Whether the member still serves its sessions and held keys. A leaving member does so until it has drained.
 [[nodiscard]] bool still_serves(const View&, const MemberView&) noexcept;

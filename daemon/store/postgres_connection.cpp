@@ -171,7 +171,7 @@ bool PgConnection::is_open() {
 }
 
 // The abandoned statement is not cancelled: that could expose a commit that a synchronous standby lacks.
-// A server process that waits for its client is not awaited, because it never ends by itself.
+// A server process that waits for its client is not awaited, because it may never end by itself.
 bool PgConnection::await_abandoned() {
   for (int polls = 1; abandoned_ != 0; ++polls) {
     const PgRows rows = ask(

@@ -235,23 +235,26 @@ void Http2Server::cut(Cut what) {
   for (ServedStream* stream : open) stream->cut(what);
 }
 
+void Http2Server::identify_sender() {
+  const api::MemberView* const found = api::only_member_on(*context_.view, remote_host_);
+  if (found == nullptr) return;
+  member_address_ = found->address;
+  member_ = found->name;
+}
+
 void Http2Server::on_view() {
   const api::View& view = *context_.view;
-  const api::MemberView* const found = member_.empty() ? api::only_member_on(view, remote_host_) : nullptr;
-  if (liveness_of(found) != Liveness::dead) {
-    member_address_ = found->address;
-    member_ = found->name;
-  }
+  if (member_.empty()) identify_sender();
   if (context_.is_stale(origin_, member_address_, member_)) return watch_.set_liveness(Liveness::dead);
   watch_.set_liveness(member_.empty() ? Liveness::alive : liveness_of(api::member_at(view, member_address_)));
 }
 
 // If a dead or stale connection still works, its sender may have been mistaken for a former member at its address.
+// The connection stays under watch otherwise, because an old address may work for a while and then be removed.
 void Http2Server::on_heard() {
   watch_.heard();
-  if (!watch_.may_be_cut_off()) return;
-  origin_ = context_.self_address;
-  member_.clear();
+  if (watch_.liveness() == Liveness::alive) return;
+  identify_sender();
   on_view();
 }
 
@@ -282,7 +285,6 @@ void Http2Server::flush() {
 void Http2Server::on_bytes() {
   if (closed_) return;
   moved_ = true;
-  on_heard();
   const auto bytes = stream_.buffered();
   if (sender_ == Sender::client) context_.metrics.bytes_in.add(bytes.size());
   const bool good = session_.receive(
@@ -292,6 +294,7 @@ void Http2Server::on_bytes() {
     flush();
     return close();
   }
+  if (!closed_) on_heard();  // after the input, because the watch starts only on a connection with a request
   wants_flush();
 }
 

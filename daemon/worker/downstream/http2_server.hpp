@@ -125,6 +125,7 @@ class Http2Server final : public net::StreamEvents,
   void count_out(std::size_t bytes);
   [[nodiscard]] bool awaits_answer() const override { return false; }
   [[nodiscard]] bool in_use() const override { return !streams_.empty(); }
+  void identify_sender();
   void on_heard();
   void ask() override;
   void give_up() override;

@@ -1,8 +1,8 @@
-// Checks whether the member at the other end of an open link is alive, while a response is awaited from it
-// (forward/pulse.hpp). The requests on a link end only when the member is silent and the other members have
-// declared it dead: either sign alone may be wrong. A member that has left, such as a draining one, is never
-// declared dead. Its requests end after limits::left_silence. A stale link needs only to be silent.
-// Used on a worker thread.
+// Checks whether the member at the other end of an open link is alive (forward/pulse.hpp). It does so while a
+// response is awaited, and on any link in use whose Liveness is not `alive`. The requests on a link end only when
+// the member is silent and the other members have declared it dead: either sign alone may be wrong. A member that
+// has left, such as a draining one, is never declared dead. Its requests end after limits::left_silence. A stale
+// link needs only to be silent. Used on a worker thread.
 #pragma once
 
 #include <cstdint>
@@ -65,6 +65,7 @@ class PeerWatch {
     begin();
   }
 
+  [[nodiscard]] Liveness liveness() const { return liveness_; }
   [[nodiscard]] bool silent() const { return pulse_.silent(); }
   // Whether the kernel may still hold requests that could not be delivered, so that the link must end with a reset.
   [[nodiscard]] bool may_be_cut_off() const { return silent() || liveness_ == Liveness::dead; }

@@ -34,6 +34,16 @@ TEST_CASE("a session whose host has drained follows the ring, and gets the new m
   CHECK(caller["Session"] == "7~cccccccc");
 }
 
+TEST_CASE("a waiting request of a session follows its host to a new address") {
+  Rig rig(with_header);
+  rig.set_ring("c");
+  rig.send({.fields = {{"Session", "7~bbbbbbbb"}}});
+  rig.at(0).detach().failed(forward::Outcome::not_executed, "connection refused");
+  rig.change_view([](api::View& view) { view.members[1].address = "b:2"; });
+  rig.run_until([&] { return rig.sent() != "b/"; });
+  CHECK(rig.sent() == "b/ b/");  // the old address has no name any more
+}
+
 TEST_CASE("ringside's own cookie is set by an app's response, and not by a member's refusal") {
   Rig rig([](Config& config) { config.routes = {{.match = "/**", .session = routes::Session{}}}; });
   rig.set_ring("b");

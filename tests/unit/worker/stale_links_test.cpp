@@ -76,6 +76,29 @@ TEST_CASE("a stale HTTP link takes no new request, and ends after its last respo
   eventually([&] { return pair.a.counters().peer_links.value() == 1; });
 }
 
+TEST_CASE("an owner keeps a stale link while the entry answers, and ends it when the entry is silent") {
+  const bool is_stale_before_request = GENERATE(false, true);
+  CAPTURE(is_stale_before_request);
+  const ScriptedApp app([](Peer& peer, int) { (void)peer.read_all(); });
+  Host owner("a", app.address());
+  owner.open();
+  owner.start({owner.server()});
+  Http2Client entry(owner.peer_port());
+  entry.flush();
+  eventually([&] { return owner.counters().peer_links.value() == 1; });
+  if (is_stale_before_request) move_alone(owner);
+  REQUIRE(is_served(owner, get("/v1/self")));  // the worker has the view
+  http::RequestHead head = post_head("/x");
+  head.fields.push_back({"ringside-key", "k"});
+  entry.ask(head, "half", false);
+  eventually([&] { return app.connections() == 1; });
+  if (!is_stale_before_request) move_alone(owner);
+  // The first read returns all frames so far. Each later one is a PING, which the entry answers.
+  CHECK(entry.until([reads = 0]() mutable { return reads++ == 4; }));
+  CHECK(owner.counters().peer_links.value() == 1);
+  eventually([&] { return owner.counters().peer_links.value() == 0; });
+}
+
 TEST_CASE("the connection to an HTTP app is renewed when this node has a new address") {
   const bool is_h2c = GENERATE(false, true);
   CAPTURE(is_h2c);
