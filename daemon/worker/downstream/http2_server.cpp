@@ -250,7 +250,7 @@ void Http2Server::on_view() {
 }
 
 // If a dead or stale connection still works, its sender may have been mistaken for a former member at its address.
-// The connection stays under watch otherwise, because an old address may work for a while and then be removed.
+// A connection to this node's former address stays stale: that address may work for a while, and then be removed.
 void Http2Server::on_heard() {
   watch_.heard();
   if (watch_.liveness() == Liveness::alive) return;

@@ -93,7 +93,7 @@ TEST_CASE("an owner keeps a stale link while the entry answers, and ends it when
   entry.ask(head, "half", false);
   eventually([&] { return app.connections() == 1; });
   if (!is_stale_before_request) move_alone(owner);
-  // The first read returns all frames so far. Each later one is a PING, which the entry answers.
+  // The first read returns all frames so far. The later ones wait for a PING, which the entry answers.
   CHECK(entry.until([reads = 0]() mutable { return reads++ == 4; }));
   CHECK(owner.counters().peer_links.value() == 1);
   eventually([&] { return owner.counters().peer_links.value() == 0; });
