@@ -44,7 +44,8 @@ function ask(client, question) {
 }
 
 async function main() {
-  const {to, calls} = JSON.parse(require('fs').readFileSync(0, 'utf8'));
+  // A synchronous read fails with EAGAIN if the pipe is non-blocking and still empty.
+  const {to, calls} = await require('stream/consumers').json(process.stdin);
   const client = new Client(to, grpc.credentials.createInsecure(), {'grpc.enable_retries': 0});
   console.log(JSON.stringify(await Promise.all(calls.map((each) => ask(client, each)))));
   client.close();
