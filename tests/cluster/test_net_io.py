@@ -52,6 +52,7 @@ class NetIo(ClusterTest):
         self.cluster.wait_agreed()
         for host in hosts:
             self.assert_uses(host, "epoll")
+            self.assert_logs(host.daemon, "using_epoll")
             self.assertRegex(host.daemon.log(), "using_epoll.*the kernel refuses io_uring")
 
     def test_uring_does_not_start_without_it_and_names_the_remedy(self):

@@ -123,6 +123,8 @@ class Troubles(ScenarioTest):
         a, _, _ = self.three(flags=[*USUAL, "--observability-access-log-file", "/dev/full"])
         for key in KEYS:
             self.assertEqual(a.get(route(key, "/echo")).status, 200)
+        # Another thread writes the access log, so a write fails after its request has ended.
+        wait_until(lambda: metric(a, "ringside_access_log_dropped_total") >= len(KEYS), 10, "every write is counted", [a.daemon])
+        self.assert_logs(a.daemon, "access_log_not_written")
         self.timeline.look()
         self.assertEqual(len(self.timeline.times["a", "access_log_not_written"]), 1)  # the log's disk may be the same
-        self.assertGreaterEqual(metric(a, "ringside_access_log_dropped_total"), len(KEYS))
