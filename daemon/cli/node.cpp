@@ -14,6 +14,8 @@ namespace ringside::cli {
 namespace {
 
 constexpr Millis poll_interval{100};
+// A healthy node on a busy machine can need this long, so a shorter timeout says nothing about the node.
+constexpr Millis slow_poll{1000};
 constexpr Millis drain_poll_interval{200};
 constexpr Millis stable_time{3'000};  // 15 gossip periods by default: enough to reach every member
 
@@ -197,7 +199,9 @@ void wait(const Context& cli) {
     const auto left = std::chrono::ceil<Millis>(deadline - cli.now());
     const auto checked = attempt([&] { return condition(at, std::clamp(left, Millis{1}, ask_timeout)); });
     // A failed request does not end the wait, because the node may not have started yet.
-    const std::string why_not = checked ? *checked : checked.error().what();
+    std::string why_not = checked ? *checked : checked.error().what();
+    const bool cut_short = !checked && checked.error().code() == timed_out && left < slow_poll;
+    if (cut_short && !printed.empty()) why_not = printed;
     if (why_not.empty()) return;
     if (std::exchange(printed, why_not) != why_not) cli.err << "waiting: " << why_not << "\n" << std::flush;
     if (cli.now() + poll_interval >= deadline)

@@ -1,5 +1,6 @@
 // The commands against the API of a sample node, over real sockets: what they print and their exit codes.
 #include <catch2/catch.hpp>
+#include <latch>
 
 #include "daemon/api/stats.hpp"
 #include "tests/support/api_server.hpp"
@@ -120,6 +121,20 @@ TEST_CASE("wait tells each new reason once, and ends when it is so") {
   CHECK(run.exit == 0);
   CHECK(asked == 4);
   CHECK(run.err == "waiting: not ready: no seed has answered yet; check join.seeds\n");
+}
+
+TEST_CASE("wait keeps its reason when its own deadline ends the last poll") {
+  std::latch ended(1);
+  int asked = 0;
+  const test::HttpServer server([&](const std::string& request) {
+    if (++asked >= 20) ended.wait();  // 2 s are 20 polls
+    return test::answer_as(test::sample_view(), request);
+  });
+  const auto run = run_cli({"wait", "--for=members=3", "--timeout", "2s", "--addr", server.address()});
+  ended.count_down();
+  CHECK(run.exit == 5);
+  CHECK(run.err ==
+        "waiting: 1 of 3 members are ready\nringside: gave up after 2s: 1 of 3 members are ready\n");
 }
 
 TEST_CASE("wait gives up with exit 5 and the last reason") {
