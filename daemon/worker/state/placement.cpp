@@ -69,7 +69,8 @@ forward::Cluster cluster_of(const Context& context, const keys::Place& place) {
                            .is_holder = place.rule == keys::Place::Rule::holder,
                            .awaits_handover = place.awaits_handover,
                            .stands_in = place.rule == keys::Place::Rule::stand_in};
-  if ((!cluster.joined || view.ring->servers().empty()) && expects_owner(view))
+  // A joining node does not know the members yet, so it expects an owner even if it has no app.
+  if (!cluster.joined || (view.ring->servers().empty() && expects_owner(view)))
     cluster.owner_until = context.owner_until;
   return cluster;
 }

@@ -231,6 +231,22 @@ TEST_CASE("a request that comes before its node has joined, or before there is a
              StartsWith("HTTP/1.1 503") && Contains("not_joined") && Contains("\"executed\":\"no\""));
 }
 
+TEST_CASE("a request waits for its node to join even if that node cannot own keys") {
+  const ScriptedApp app(answering(ok_reply("from b")));
+  Host gateway("gateway", app.address()), b("b", app.address());
+  gateway.app_state = GENERATE(api::AppState::none, api::AppState::down);
+  gateway.open();
+  b.open();
+  gateway.start({});
+  b.start({b.server()});
+  gateway.set_view(gateway.view({}, api::Phase::joining));
+  Peer client = Peer::connect(gateway.port());
+  client.send(post("/v1/route/k/x", "body"));
+  wait_for([&] { return gateway.counters().owner_waiting.value() == 1; });
+  gateway.set_ring({b.server()});
+  CHECK_THAT(client.read_all(), StartsWith("HTTP/1.1 200") && EndsWith("from b"));
+}
+
 TEST_CASE("the last leaving member serves requests with its own app while that app is up") {
   const ScriptedApp app(answering(ok_reply("from a")));
   Host a("a", app.address());

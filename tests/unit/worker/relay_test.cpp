@@ -177,7 +177,8 @@ TEST_CASE("a call that cannot reach the app gets an error frame with the cause")
   host.start(ring);
   host.set_view(host.view(ring, row.phase));
   TchannelClient client(host.tchannel_port());
-  const auto call = call_for("k");
+  auto call = call_for("k");
+  if (row.phase == api::Phase::joining) call.ttl_ms = 200;  // the call waits this long for the join
   const auto answer = client.ask(5, call);
   REQUIRE(answer.error);
   CHECK(answer.error->code == row.code);
