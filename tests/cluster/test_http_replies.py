@@ -139,23 +139,25 @@ class KeptConnection(HttpCaseTest):
 
     def test_an_unexpected_reply_of_the_app_reaches_no_client(self):  # R19
         for way, port in self.each_way():
-            with self.subTest(**way):
-                self.app.reset()
-                connections = []
+            # The connection of a GET is kept. After a POST the daemon waits for the app to close it.
+            for request in (AFTER, GOOD):
+                with self.subTest(**way, request=request[:4]):
+                    connections = []
 
-                def answer(message, connection):
-                    connections.append(connection)
-                    connection.sendall(OK)
+                    def answer(message, connection):
+                        connections.append(connection.dup())  # stays open if the daemon closes its end first
+                        self.addCleanup(connections[-1].close)
+                        connection.sendall(OK)
 
-                self.app.reset(answer)
-                with Client(port) as client:
-                    client.send(GOOD)
-                    self.assertEqual(client.reply()[::2], (200, b"ok"))
-                    connections[0].sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil")
-                    used = self.app.taken()[0].connection
-                    wait_until(lambda: used in self.app.ended, PATIENCE, "the app sees its connection end")
-                    client.send(GOOD)
-                    self.assertEqual(client.reply()[::2], (200, b"ok"))
+                    self.app.reset(answer)
+                    with Client(port) as client:
+                        client.send(request)
+                        self.assertEqual(client.reply()[::2], (200, b"ok"))
+                        connections[0].sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil")
+                        used = self.app.taken()[0].connection
+                        wait_until(lambda: used in self.app.ended, PATIENCE, "the app sees its connection end")
+                        client.send(request)
+                        self.assertEqual(client.reply()[::2], (200, b"ok"))
 
 
 class Timing(HttpCaseTest):

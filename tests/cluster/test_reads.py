@@ -95,10 +95,13 @@ class Bench(ClusterTest):
         self.cluster.start()
         self.cluster.wait_agreed()
         host = self.cluster.hosts[0]
-        code, out, err = run("bench", "--connections", "64", "--duration", "3s", "--keys", "500", "--path", "/x", "-o", "json",
-                             "--addr", host.api_address, timeout=60)
-        self.assertEqual(code, 0, out + err)
-        done = json.loads(out)
+        for duration in ("3s", "10s"):  # a busy machine needs longer for 100 requests
+            code, out, err = run("bench", "--connections", "64", "--duration", duration, "--keys", "500", "--path", "/x", "-o", "json",
+                                 "--addr", host.api_address, timeout=60)
+            self.assertEqual(code, 0, out + err)
+            done = json.loads(out)
+            if done["requests"] > 100:
+                break
         self.assertEqual(done["failed"], 0)
         self.assertEqual(done["results"], {"200": done["requests"]})
         self.assertGreater(done["requests"], 100)

@@ -164,7 +164,7 @@ class Tls(SecurityTest):
             for flags in steps:
                 for host in self.cluster.hosts:
                     others = [h for h in self.cluster.hosts if h is not host]
-                    load.stop_at = None
+                    load.stop_at, before = None, len(load.results)
                     load.send_forever([(f"k{i}", h) for i in range(60) for h in others], 3, pause=0.005)
                     host.daemon.kill(signal.SIGTERM)
                     self.assertEqual(host.daemon.wait(15), 0, host.daemon.tail())
@@ -172,10 +172,10 @@ class Tls(SecurityTest):
                     host.start_daemon()
                     self.cluster.wait_ready(host)
                     self.cluster.wait_agreed()
+                    wait_until(lambda: len(load.results) > before + 60, 30, "60 more requests")
                     load.finish_soon(0.2)
                     for thread in load.threads:
                         thread.join()
-        self.assertGreater(len(load.results), 500)
         self.assertEqual([r for r in load.results if r.status != 200], [])
         for host in self.cluster.hosts:
             self.assertGreater(metric(host, handshakes("accepted")), 0)
@@ -196,8 +196,8 @@ class Tls(SecurityTest):
                     wait_until(lambda: host.daemon.log().count(" reloaded ") == times, 5, "reloaded", [host.daemon])
             wait_until(lambda: all(metric(h, handshakes("accepted")) >= 2 for h in self.cluster.hosts), 10,
                        "requests of both others come in TLS", [h.daemon for h in self.cluster.hosts])
+            wait_until(lambda: len(load.results) > 300, 30, "300 requests")
             load.finish_soon(3)  # several rounds of gossip, in which a refused connection would be noticed
-        self.assertGreater(len(load.results), 300)
         self.assertEqual([r for r in load.results if r.status != 200], [])
         self.cluster.wait_agreed()
         for host in self.cluster.hosts:

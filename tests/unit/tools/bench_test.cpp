@@ -5,6 +5,7 @@
 #include <mutex>
 #include <set>
 
+#include "daemon/base/text.hpp"
 #include "daemon/tools/latencies.hpp"
 #include "tests/support/api_server.hpp"
 #include "tests/support/cli_run.hpp"
@@ -29,6 +30,17 @@ test::HttpServer::Handler ready_and(const test::HttpServer::Handler& handler) {
 
 std::string answer(const std::string& status, const std::string& fields) {
   return "HTTP/1.1 " + status + "\r\n" + fields + "Connection: close\r\nContent-Length: 2\r\n\r\nok";
+}
+
+// Runs bench with `words` and twice the duration each time, until a run has `enough`. The number of requests
+// in a given time depends on the machine. Returns that run, and its duration.
+auto run_until(const std::vector<std::string>& words, const auto& enough) {
+  for (Millis time = 100ms;; time *= 2) {
+    auto with_time = words;
+    with_time.insert(with_time.end(), {"--duration", print_duration(time)});
+    auto run = run_cli(with_time);
+    if (time > 10s || enough(run)) return std::pair{std::move(run), time};
+  }
 }
 
 }  // namespace
@@ -63,13 +75,14 @@ TEST_CASE("bench counts answers by status and code, and owners, and asks for dif
     return targets.size() % 2 == 0 ? answer("200 OK", "Ringside-Owner: a\r\n")
                                    : answer("201 Created", "Ringside-Owner: b\r\n");
   }));
-  const auto run = run_cli({"bench", "-c", "2", "--duration", "300ms", "--keys", "1000", "--path", "/x?y=1",
-                            "-X", "POST", "-o", "json", "--addr", server.address()});
+  const auto [run, time] = run_until({"bench", "-c", "2", "--keys", "1000", "--path", "/x?y=1", "-X", "POST",
+                                      "-o", "json", "--addr", server.address()},
+                                     [](const auto& each) { return Json::parse(each.out)["requests"] > 10; });
   CHECK(run.exit == 0);
   const Json done = Json::parse(run.out);
   CHECK(done["requests"].get<int>() > 10);
   CHECK(done["failed"] == 0);
-  CHECK(done["duration"] == "300ms");
+  CHECK(done["duration"] == print_duration(time));
   CHECK(done["results"]["200"].get<int>() + done["results"]["201"].get<int>() == done["requests"]);
   CHECK(done["owners"]["a"].get<int>() + done["owners"]["b"].get<int>() == done["requests"]);
   for (const char* name : {"p50", "p90", "p99", "max"}) CHECK_THAT(done["latency"][name], Contains("ms"));
@@ -86,8 +99,8 @@ TEST_CASE("what fails is counted by its kind, and is exit 1") {
     return turn == 1 ? answer("503 Service Unavailable", "Ringside-Error: no_owner\r\n")
                      : answer("500 No", "");
   }));
-  const auto run =
-      run_cli({"bench", "--connections", "1", "--duration", "500ms", "--addr", server.address()});
+  const auto [run, time] = run_until({"bench", "--connections", "1", "--addr", server.address()},
+                                     [&](const auto&) { return asked.exchange(0) >= 3; });
   CHECK(run.exit == 1);
   CHECK_THAT(run.out, Contains("503 no_owner ") && Contains("no answer ") && Contains("500 "));
   CHECK_THAT(run.out, !Contains("OWNER"));

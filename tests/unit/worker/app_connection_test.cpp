@@ -40,21 +40,23 @@ std::string request(std::string_view method, std::string_view fields = {}) {
 }  // namespace
 
 TEST_CASE("only a request that may run twice goes over a kept connection") {
+  const auto [second, connections] = GENERATE(table<std::string, int>({
+      {request("GET"), 1},
+      {request("DELETE"), 1},
+      {request("PUT", "Content-Length: 0\r\n"), 1},
+      {request("POST", "Content-Length: 0\r\n"), 2},
+      {request("PATCH", "Content-Length: 0\r\n"), 2},
+      {request("POST", "Content-Length: 0\r\nIdempotency-Key: 7\r\n"), 1},
+      {request("GET", "Ringside-Retry: 0\r\n"), 2},
+  }));
+  INFO(second);
   ScriptedApp app(answering(ok_reply("ok")));
+  // Each row has its own daemon, because a slow response on a new connection closes a kept one.
   Alone alone(app.address());
-  const auto fresh = [&](const std::string& second) {
-    const int before = app.connections();
-    CHECK(statuses(alone.host.port(), {request("GET"), second}) == "200 200");
-    return app.connections() - before;
-  };
-  (void)fresh(request("GET"));
-  CHECK(fresh(request("GET")) == 0);
-  CHECK(fresh(request("DELETE")) == 0);
-  CHECK(fresh(request("PUT", "Content-Length: 0\r\n")) == 0);
-  CHECK(fresh(request("POST", "Content-Length: 0\r\n")) == 1);
-  CHECK(fresh(request("PATCH", "Content-Length: 0\r\n")) == 1);
-  CHECK(fresh(request("POST", "Content-Length: 0\r\nIdempotency-Key: 7\r\n")) == 0);
-  CHECK(fresh(request("GET", "Ringside-Retry: 0\r\n")) == 1);
+  Peer client = Peer::connect(alone.host.port());
+  client.send(request("GET") + second);  // pipelined, so that the kept connection has no time to expire
+  for (int i = 0; i < 2; ++i) CHECK_THAT(client.read_until("\r\n\r\nok"), StartsWith("HTTP/1.1 200 "));
+  CHECK(app.connections() == connections);
 }
 
 TEST_CASE("every POST succeeds at an app that closes its connections unannounced") {
