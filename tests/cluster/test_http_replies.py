@@ -8,7 +8,7 @@ import unittest
 import pytest
 
 from http_cases import GOOD, KEY_LINE, OK, PATIENCE, Client, HttpCaseTest, bytes_of, cases, keyed
-from support import resident_bytes, sanitized, wait_until
+from support import metric, resident_bytes, sanitized, wait_until
 
 pytestmark = pytest.mark.data_plane
 
@@ -138,6 +138,9 @@ class KeptConnection(HttpCaseTest):
     """Has a cluster of its own: an app that closes kept connections, as the app in Replies does, can pause their reuse for a minute."""
 
     def test_an_unexpected_reply_of_the_app_reaches_no_client(self):  # R19
+        def reads():
+            return metric(self.cluster.hosts[0], "ringside_app_reads_total")
+
         for way, port in self.each_way():
             # The connection of a GET is kept. After a POST the daemon waits for the app to close it.
             for request in (AFTER, GOOD):
@@ -153,11 +156,14 @@ class KeptConnection(HttpCaseTest):
                     with Client(port) as client:
                         client.send(request)
                         self.assertEqual(client.reply()[::2], (200, b"ok"))
+                        used, before = self.app.taken()[0].connection, reads()
                         connections[0].sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil")
-                        used = self.app.taken()[0].connection
-                        wait_until(lambda: used in self.app.ended, PATIENCE, "the app sees its connection end")
+                        # Waiting only for the connection's end would let the idle timeout hide a fault.
+                        wait_until(lambda: reads() > before or used in self.app.ended, PATIENCE, "the daemon has read it, or closed")
                         client.send(request)
                         self.assertEqual(client.reply()[::2], (200, b"ok"))
+                        self.assertEqual([message.connection == used for message in self.app.taken()], [True, False])
+                        wait_until(lambda: used in self.app.ended, PATIENCE, "the app sees its connection end")
 
 
 class Timing(HttpCaseTest):

@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/base/time.hpp"
 
 namespace log_tap_test {
 
@@ -40,7 +41,8 @@ class QuietLog {
 // Reads until `end` has arrived; the log has a thread of its own.
 std::string read_until(LogTap& tap, const std::string& end) {
   std::string all;
-  for (int i = 0; i < 10'000 && all.find(end) == std::string::npos; ++i) {
+  const Instant deadline = Clock::now() + std::chrono::seconds(10);
+  while (all.find(end) == std::string::npos && Clock::now() < deadline) {
     all += tap.take(1'000'000).text;
     std::this_thread::yield();
   }
