@@ -26,7 +26,7 @@
 namespace ringside::api {
 
 enum class Phase : std::uint8_t {
-  joining,  // the node has not joined the cluster yet; requests get 503 not_joined
+  joining,  // the node has not joined the cluster yet; requests wait, or get 503 not_joined
   ready,
   draining,  // leaving; requests in flight are completed
 };
@@ -129,6 +129,7 @@ struct Process {
   std::vector<std::string> api_listeners;
   std::string io = "epoll";  // or "uring": the effective value of net.io
   WallTime started{};
+  Instant join_deadline = never;  // the process exits then, unless it has joined (join.timeout)
   std::int64_t pid = 0;
   bool dev = false;             // accepts fault injection commands
   routes::Callbacks callbacks;  // paths of the app that only ringside calls
@@ -155,6 +156,7 @@ struct View : Process {
   std::uint64_t index = 1;
   std::shared_ptr<const EventLog> events;  // the history; the last event produced this view
   Phase phase = Phase::joining;
+  bool was_ready = false;  // the phase is ready, or has been since the start
   AppView app;
   std::string app_id;                // the id from PUT /v1/app; empty: app_settings.id applies
   config::AppSettings app_settings;  // an empty address means that there is no app

@@ -119,7 +119,10 @@ void ControlPlane::start() {
   seeds->start();
   first_member_at = Clock::now() + limits::first_member_time;
   first_member_timer_.at(first_member_at);
-  if (config.join.timeout != Millis::zero()) join_timer_.after(config.join.timeout);
+  if (config.join.timeout != Millis::zero()) {
+    view_maker.base.join_deadline = Clock::now() + config.join.timeout;
+    join_timer_.at(view_maker.base.join_deadline);
+  }
   publish();
 }
 

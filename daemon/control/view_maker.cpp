@@ -334,6 +334,7 @@ void ViewMaker::set_phase(const swim::Node& node, const Circumstances& circumsta
   input.min_members = config_.join.min_members;
   auto [phase, reason] = judge_phase(input);
   view.phase = phase;
+  view.was_ready = was_ready_ || phase == api::Phase::ready;
   view.phase_reason = std::move(reason);
   metrics_.ready.set(phase == api::Phase::ready ? 1 : 0);
   if (phase != api::Phase::ready || std::exchange(was_ready_, true)) return;

@@ -87,7 +87,7 @@ struct Cluster {
   bool awaits_handover = false;  // `owner` is this node, but another member may still use the key
   bool stands_in = false;        // there is no owner, and this node's app serves
 
-  Instant owner_until{};  // with an empty ring, requests wait for an owner until this time
+  Instant owner_until{};  // before the join or with an empty ring, requests wait until this time
   // The present address of a sticky request's member, for which the request waits. Empty: that member is
   // neither alive nor suspect.
   std::string_view host_address{};

@@ -3,7 +3,7 @@ import signal
 import socket
 import time
 
-from support import ClusterTest, ECHO, cpu_seconds, fetch, free_port, resident_bytes, route, run, sanitized, wait_until
+from support import ClusterTest, ECHO, cpu_seconds, fetch, free_port, metric, resident_bytes, route, run, sanitized, wait_until
 
 
 class Lifecycle(ClusterTest):
@@ -51,6 +51,16 @@ class Lifecycle(ClusterTest):
         host = self.cluster.add("a", app_command=ECHO)
         self.cluster.start()
         host.daemon.kill(signal.SIGINT)
+        self.assertEqual(host.daemon.wait(10), 0, host.daemon.tail())
+
+    def test_a_node_that_leaves_before_it_has_joined_serves_no_key(self):
+        host = self.start_host("a", seeds=[f"127.0.0.1:{free_port()}"])
+        wait_until(lambda: host.get("/v1/app").json()["state"] == "up", 10, "the app is up", [host.daemon])
+        with socket.create_connection(("127.0.0.1", host.api_port), timeout=10) as client:
+            client.sendall(f"GET {route('k', '/echo')} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+            wait_until(lambda: metric(host, "ringside_owner_waiting") == 1, 10, "the request waits", [host.daemon])
+            host.daemon.kill(signal.SIGTERM)
+            self.assertRegex(client.recv(4096), rb"(?s)^HTTP/1.1 503.*Ringside-Error: draining")
         self.assertEqual(host.daemon.wait(10), 0, host.daemon.tail())
 
     def test_a_daemon_that_must_join_in_time_ends_with_an_error_when_nobody_answers(self):

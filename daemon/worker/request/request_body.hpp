@@ -54,9 +54,11 @@ class RequestBody {
   [[nodiscard]] bool replayable() const { return replayable_; }       // all received bytes are buffered
   [[nodiscard]] bool empty() const { return ended_ && kept_.empty() && trailers_.get().empty(); }
   [[nodiscard]] std::size_t room() const { return most_ - std::min(most_, kept_.size()); }
-  [[nodiscard]] std::size_t bytes() const {
-    return ended_ ? kept_.size() : most_;
-  }  // upper bound of the buffer's size while the request waits
+  // Upper bound of the buffer's size while the request waits. `framing`: as the request's head announced it.
+  [[nodiscard]] std::size_t bytes(const http::Framing& framing) const {
+    if (ended_) return kept_.size();
+    return framing.kind == http::BodyKind::length ? std::min<std::uint64_t>(most_, framing.length) : most_;
+  }
   [[nodiscard]] const std::string& kept() const { return kept_; }
   [[nodiscard]] const http::Trailers& trailers() const { return trailers_.get(); }
 

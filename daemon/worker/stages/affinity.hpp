@@ -33,7 +33,7 @@ class AffinityStage final : public Stage {
     const keys::Place place =
         place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);
     request_.goes_to_host = place.rule == keys::Place::Rule::host;
-    facts.cluster = cluster_of(context_, place);
+    facts.cluster = cluster_of(context_, place, metadata.hops);
   }
 
   Next on_action(const forward::Action&) override {

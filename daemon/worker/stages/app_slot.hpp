@@ -18,7 +18,7 @@ namespace ringside::worker {
 // The maximum number of bytes that the request holds in memory while it waits.
 [[nodiscard]] inline std::size_t bytes_held_by(HttpExchange& exchange) {
   const http::RequestHead& head = exchange.request().http();
-  std::size_t bytes = head.target.size() + exchange.request_body().bytes();
+  std::size_t bytes = head.target.size() + exchange.request_body().bytes(head.framing);
   for (const auto& field : head.fields) bytes += field.name.size() + field.value.size();
   return bytes;
 }

@@ -32,9 +32,10 @@ keys::Member serving(const api::View& view, const keys::Holder& holder) {
 }
 
 // Whether this node serves keys although the ring is empty. The last member has no successor, and the
-// handlers that its drain waits for may still use state and call keys.
+// handlers that its drain waits for may still use state and call keys. A node that has never joined is not the
+// last member: the owners may be running without its knowledge.
 bool stands_in(const api::View& view, const PlaceWish& wish) {
-  if (!wish.may_stand_in) return false;
+  if (!wish.may_stand_in || !view.was_ready) return false;
   const bool drains = view.drain.state != api::DrainState::none && !api::has_drained(view.drain);
   return (view.drain.leaving && view.app.state == AppState::up) || (wish.is_of_handler && drains);
 }
@@ -58,7 +59,7 @@ keys::Place place_of(const Context& context, std::string_view key) {
   return place_of(context, key, ring::fingerprint32(key), {.by_holder = keys::StayUse::visit}, Clock::now());
 }
 
-forward::Cluster cluster_of(const Context& context, const keys::Place& place) {
+forward::Cluster cluster_of(const Context& context, const keys::Place& place, int hops) {
   const api::View& view = *context.view;
   const AppState app = view.app.state;
   const bool down = app == AppState::starting || app == AppState::restarting || app == AppState::down;
@@ -69,9 +70,12 @@ forward::Cluster cluster_of(const Context& context, const keys::Place& place) {
                            .is_holder = place.rule == keys::Place::Rule::holder,
                            .awaits_handover = place.awaits_handover,
                            .stands_in = place.rule == keys::Place::Rule::stand_in};
-  // A joining node does not know the members yet, so it expects an owner even if it has no app.
-  if (!cluster.joined || (view.ring->servers().empty() && expects_owner(view)))
+  // A joining entry does not know the members yet, so it expects an owner whatever the state of its own app.
+  const bool entry_joins = !cluster.joined && hops == 0;
+  if (entry_joins || ((!cluster.joined || view.ring->servers().empty()) && expects_owner(view)))
     cluster.owner_until = context.owner_until;
+  if (!view.was_ready)  // the requests get their answer before the process exits
+    cluster.owner_until = std::min(cluster.owner_until, view.join_deadline - limits::wait_margin);
   return cluster;
 }
 

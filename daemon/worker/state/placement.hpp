@@ -23,6 +23,7 @@ struct PlaceWish {
 // Where the key's app runs now, with the adapter's rules. For timers, erasures and lookups.
 [[nodiscard]] keys::Place place_of(const Context&, std::string_view key);
 
-[[nodiscard]] forward::Cluster cluster_of(const Context&, const keys::Place&);
+// What the routing of a request needs to know. `hops`: members that have forwarded it; 0 at the entry.
+[[nodiscard]] forward::Cluster cluster_of(const Context&, const keys::Place&, int hops);
 
 }  // namespace ringside::worker

@@ -147,7 +147,7 @@ forward::Facts RelayCall::facts() const {
   const Instant now = Clock::now();
   const keys::Place place =
       place_of(context_, key_, request_.routing().key_hash(), {.may_stand_in = true}, now);
-  return {now, cluster_of(context_, place), keeping_};
+  return {now, cluster_of(context_, place, hops_), keeping_};
 }
 
 // Carries out an action of forward::Request. Those that concern only HTTP requests are ignored.

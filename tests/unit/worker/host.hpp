@@ -279,6 +279,8 @@ class Host {
     made->tenure = tenure_ = std::make_shared<const ring::Tenure>(
         tenure_->after(*made->ring, server().address, first_moment + static_cast<std::int64_t>(version_), 0));
     made->phase = phase;
+    made->was_ready = phase != api::Phase::joining;
+    made->join_deadline = join_deadline;
     made->app.state = app_state;
     made->app_settings = config.app;
     if (const auto app = parse_address(config.app.address)) made->app_at = net::known_addresses(*app);
@@ -306,6 +308,7 @@ class Host {
   std::function<void(net::IncomingCall)> to_control;          // on the worker's thread
   std::function<void()> app_refused;                          // the same
   std::function<void(api::Command, api::Reply)> run_command;  // the same
+  Instant join_deadline = never;                              // in the next views
   api::AppState app_state = api::AppState::none;              // in the next views
   api::DrainView drain_view;                                  // the same
   std::string app_id;                                         // the same

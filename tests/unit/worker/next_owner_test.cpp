@@ -247,6 +247,29 @@ TEST_CASE("a request waits for its node to join even if that node cannot own key
   CHECK_THAT(client.read_all(), StartsWith("HTTP/1.1 200") && EndsWith("from b"));
 }
 
+TEST_CASE("a request that waits for the join is answered before join.timeout ends the process") {
+  const ScriptedApp app(answering(ok_reply("ok")));
+  Alone alone(app.address());
+  alone.host.join_deadline = Clock::now() + 300ms;
+  alone.host.set_view(alone.host.view({}, api::Phase::joining));
+  Peer client = Peer::connect(alone.host.port());
+  client.send(post("/v1/route/k/x", "body", "Ringside-Timeout: 25s\r\n"));
+  wait_for([&] { return alone.host.counters().errors_executed_no.value() == 1; });
+  CHECK_THAT(client.read_all(), StartsWith("HTTP/1.1 503") && Contains("not_joined"));
+}
+
+TEST_CASE("a joining node that cannot own keys refuses a forwarded request, so that its entry decides") {
+  const ScriptedApp app(answering(ok_reply("ok")));
+  Pair pair(app, app);
+  const std::string path = "/v1/route/" + pair.key_of(pair.b) + "/x";
+  pair.b.app_state = GENERATE(api::AppState::none, api::AppState::down);
+  pair.b.set_view(pair.b.view({}, api::Phase::joining));
+  Peer client = Peer::connect(pair.a.port());
+  client.send(post(path, "body", "Ringside-Timeout: 25s\r\n"));
+  wait_for([&] { return pair.b.counters().errors_executed_no.value() > 0; });
+  CHECK(pair.b.counters().owner_waiting.value() == 0);
+}
+
 TEST_CASE("the last leaving member serves requests with its own app while that app is up") {
   const ScriptedApp app(answering(ok_reply("from a")));
   Host a("a", app.address());

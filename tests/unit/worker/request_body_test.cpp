@@ -24,4 +24,15 @@ TEST_CASE("a large body that was kept for another attempt leaves no memory behin
   CHECK(body.kept().capacity() < 100);
 }
 
+TEST_CASE("a waiting request counts with the announced length of its body, at most with the whole buffer") {
+  worker::RequestBody body;
+  body.begin(false, 100);
+  CHECK(body.bytes({http::BodyKind::length, 1}) == 1);
+  CHECK(body.bytes({http::BodyKind::length, 101}) == 100);
+  CHECK(body.bytes({http::BodyKind::chunked}) == 100);
+  body.add("abc");
+  body.end({});
+  CHECK(body.bytes({http::BodyKind::chunked}) == 3);
+}
+
 }  // namespace request_body_test
