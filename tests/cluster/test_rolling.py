@@ -66,6 +66,23 @@ class Rolling(ClusterTest):
             self.restart(hosts, load)
         self.settle(load)
 
+    def test_a_member_that_leaves_while_the_balancer_is_paused_costs_no_request(self):
+        """A busy machine can pause the test's balancer for longer than a drain takes."""
+        a, b = self.add("a"), self.add("b")
+        load = self.begin([a, b])
+        choose = load._connection
+
+        def pause_and_choose():
+            if next(iter(load.ready), None) == "a" and a.daemon.running():
+                a.daemon.kill(signal.SIGTERM)
+                a.daemon.wait(30)  # blocks the balancer's loop
+            return choose()
+
+        load._connection = pause_and_choose
+        self.assertEqual(a.daemon.wait(30), 0, a.daemon.tail())
+        self.go_on(load)
+        self.settle(load)
+
     def restart(self, hosts, load):
         for host in hosts:
             host.daemon.kill(signal.SIGTERM)

@@ -8,14 +8,24 @@ tests/support/ledger.py and tests/support/counts.py.
 import asyncio
 import collections
 import json
+import select
 import threading
 import time
 from urllib.parse import quote
 
 KEYS = [f"user:{i}" for i in range(200)]
 ASK_EVERY = 0.1
-UNDER_WAY = 2000  # more are not sent but counted as failed: the load is too much for this machine
+UNDER_WAY = 2000  # further requests wait, which shows in their latency
 TIMEOUT = 15
+
+
+def is_open(writer):
+    """Asks the kernel, because after a pause of this process asyncio has not seen the server's close yet."""
+    if writer.is_closing():
+        return False
+    poll = select.poll()
+    poll.register(writer.get_extra_info("socket"), select.POLLRDHUP)
+    return not poll.poll(0)
 
 
 class OpenLoad:
@@ -67,6 +77,8 @@ class OpenLoad:
             due = first + number / self.rate
             if due > time.monotonic():
                 await asyncio.sleep(due - time.monotonic())
+            while len(tasks) >= UNDER_WAY:
+                await asyncio.sleep(0.01)
             task = asyncio.create_task(self._send(number, due))
             tasks.add(task)
             task.add_done_callback(tasks.discard)
@@ -107,7 +119,7 @@ class OpenLoad:
             await asyncio.sleep(ASK_EVERY)
 
     async def _connection(self):
-        """To the next ready host. One that refuses is passed over: nothing was sent to it."""
+        """To the next ready host. One that refuses or closes is passed over: nothing was sent to it."""
         for _ in range(len(self.hosts) + 1):
             if not self.ready:
                 break
@@ -116,13 +128,17 @@ class OpenLoad:
             pool = self.pools[name]
             while pool:
                 reader, writer = pool.pop()
-                if not reader.at_eof():
+                if is_open(writer):
                     return name, reader, writer
                 writer.close()
             try:
-                return name, *await asyncio.open_connection("127.0.0.1", port)
+                reader, writer = await asyncio.open_connection("127.0.0.1", port)
+                if is_open(writer):
+                    return name, reader, writer
+                writer.close()
             except OSError:
-                self._not_ready(name)
+                pass
+            self._not_ready(name)
         raise ConnectionError("no host is ready")
 
     async def _send(self, number, due):
@@ -130,8 +146,6 @@ class OpenLoad:
                    "due": due, "status": 0, "executed": "no"}
         self.sent += 1
         try:
-            if self.sent - self.ended > UNDER_WAY:
-                raise ConnectionError(f"more than {UNDER_WAY} are under way")
             async with asyncio.timeout(TIMEOUT):
                 await self._exchange(request)
         except (OSError, asyncio.IncompleteReadError, TimeoutError) as error:
