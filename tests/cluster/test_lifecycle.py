@@ -54,14 +54,16 @@ class Lifecycle(ClusterTest):
         self.assertEqual(host.daemon.wait(10), 0, host.daemon.tail())
 
     def test_a_node_that_leaves_before_it_has_joined_serves_no_key(self):
-        host = self.start_host("a", seeds=[f"127.0.0.1:{free_port()}"])
-        wait_until(lambda: host.get("/v1/app").json()["state"] == "up", 10, "the app is up", [host.daemon])
-        with socket.create_connection(("127.0.0.1", host.api_port), timeout=10) as client:
-            client.sendall(f"GET {route('k', '/echo')} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
-            wait_until(lambda: metric(host, "ringside_owner_waiting") == 1, 10, "the request waits", [host.daemon])
-            host.daemon.kill(signal.SIGTERM)
-            self.assertRegex(client.recv(4096), rb"(?s)^HTTP/1.1 503.*Ringside-Error: draining")
-        self.assertEqual(host.daemon.wait(10), 0, host.daemon.tail())
+        # While b waits for its app's response to the drain notice, it is still in its own ring.
+        for name, flags in {"a": [], "b": ["--drain-app-path", "/slow/1"]}.items():
+            host = self.start_host(name, *flags, seeds=[f"127.0.0.1:{free_port()}"])
+            wait_until(lambda: host.get("/v1/app").json()["state"] == "up", 10, "the app is up", [host.daemon])
+            with socket.create_connection(("127.0.0.1", host.api_port), timeout=10) as client:
+                client.sendall(f"GET {route('k', '/echo')} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+                wait_until(lambda: metric(host, "ringside_owner_waiting") == 1, 10, "the request waits", [host.daemon])
+                host.daemon.kill(signal.SIGTERM)
+                self.assertRegex(client.recv(4096), rb"(?s)^HTTP/1.1 503.*Ringside-Error: draining")
+            self.assertEqual(host.daemon.wait(10), 0, host.daemon.tail())
 
     def test_a_daemon_that_must_join_in_time_ends_with_an_error_when_nobody_answers(self):
         host = self.cluster.add("a", app_command=ECHO, flags=["--join-timeout", "1s"])
