@@ -71,7 +71,8 @@ forward::Cluster cluster_of(const Context& context, const keys::Place& place, in
                            .awaits_handover = place.awaits_handover,
                            .stands_in = place.rule == keys::Place::Rule::stand_in};
   // Until its drain is announced, a node that has never joined may still be in its own ring.
-  if (cluster.joined && !view.was_ready && place.member.address == view.address) cluster.owner = {};
+  const bool drains_unjoined = view.phase == api::Phase::draining && !view.was_ready;
+  if (drains_unjoined && place.member.address == view.address) cluster.owner = {};
   // A joining entry does not know the members yet, so it expects an owner whatever the state of its own app.
   const bool entry_joins = !cluster.joined && hops == 0;
   if (entry_joins || ((!cluster.joined || view.ring->servers().empty()) && expects_owner(view)))
