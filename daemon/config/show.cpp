@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <boost/algorithm/string/case_conv.hpp>
+#include <boost/algorithm/string/replace.hpp>
 #include <cctype>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -29,7 +30,9 @@ std::string yaml_text(const std::string& text) {
                      !text.ends_with(':') && std::ranges::find(reserved, lower) == reserved.end();
   const bool address = text.find_first_not_of("0123456789.:") == text.npos &&
                        std::ranges::count(text, '.') == 3 && !text.ends_with(':') && !text.starts_with('.');
-  return plain || address ? text : Json(text).dump(-1, ' ', false, Json::error_handler_t::replace);
+  if (plain || address) return text;
+  const std::string quoted = Json(text).dump(-1, ' ', false, Json::error_handler_t::replace);
+  return boost::replace_all_copy(quoted, "\x7f", "\\u007f");  // JSON allows a bare DEL, load_yaml() does not
 }
 
 Json json_of(const routes::Rule& rule) {

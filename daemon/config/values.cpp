@@ -5,6 +5,7 @@
 
 #include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/base/utf8.hpp"
 #include "daemon/config/options.hpp"
 #include "daemon/config/yaml.hpp"
 
@@ -224,6 +225,9 @@ std::string range_of(const Option& option) {
 }
 
 std::optional<std::string> assign(const Option& option, Config& config, const Raw& raw) {
+  // The settings are shown as YAML and JSON, which hold only UTF-8. load_yaml() has checked the other shapes.
+  if (const auto* text = std::get_if<std::string>(&raw); text != nullptr && !is_utf8(*text))
+    return "the value is not UTF-8; convert it";
   return std::visit([&](auto access, const auto& value) { return read(option, value, access(config)); },
                     option.field, raw);
 }

@@ -11,6 +11,7 @@
 #include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/base/utf8.hpp"
 
 namespace ringside::config {
 namespace {
@@ -32,14 +33,20 @@ void check_text(const std::string& text) {
   }
 }
 
-// Records where a document begins.
-class Beginning : public YAML::EventHandler {
+// Records where a document begins, and refuses scalars that are not UTF-8. A check of the file's bytes would
+// miss the escapes \_ and \N, which yaml-cpp 0.7 decodes to Latin-1.
+class DocumentCheck : public YAML::EventHandler {
  public:
   void OnDocumentStart(const YAML::Mark& mark) override { at = mark; }
   void OnDocumentEnd() override {}
   void OnNull(const YAML::Mark&, YAML::anchor_t) override {}
   void OnAlias(const YAML::Mark&, YAML::anchor_t) override {}
-  void OnScalar(const YAML::Mark&, const std::string&, YAML::anchor_t, const std::string&) override {}
+  void OnScalar(const YAML::Mark& mark, const std::string&, YAML::anchor_t,
+                const std::string& text) override {
+    if (!is_utf8(text))
+      throw YAML::ParserException(mark,
+                                  "a text that is not UTF-8; convert it, or use escapes such as \\u00a0");
+  }
   void OnSequenceStart(const YAML::Mark&, const std::string&, YAML::anchor_t,
                        YAML::EmitterStyle::value) override {}
   void OnSequenceEnd() override {}
@@ -56,7 +63,7 @@ std::pair<YAML::Node, YAML::Mark> load_yaml(const std::string& text) {
   check_text(text);
   std::istringstream stream(text);
   YAML::Parser parser(stream);
-  Beginning first, other;
+  DocumentCheck first, other;
   if (parser.HandleNextDocument(first)) parser.HandleNextDocument(other);
   return {YAML::Load(text), other.at};
 }

@@ -38,6 +38,18 @@ std::string of_variable(const std::string& name, const std::string& value) {
 
 }  // namespace
 
+TEST_CASE("a text in the file must be UTF-8, also after its escapes are decoded; a comment need not") {
+  const auto& [yaml, place] = GENERATE(table<const char*, const char*>({
+      {"listen: {peer: 'h\xb1:1'}", "r.yaml:1:16: "},
+      {"listen: {api: ['h\xb1:1']}", "r.yaml:1:16: "},
+      {"node: {labels: {\xb1: x}}", "r.yaml:1:17: "},
+      {"routes: [{match: /, key: \xb1}]", "r.yaml:1:26: "},
+      {R"(node: {data_dir: "/x\_y"})", "r.yaml:1:18: "},
+  }));
+  CHECK_THAT(of_file(yaml), Catch::StartsWith(place) && Catch::Contains("a text that is not UTF-8"));
+  CHECK(of_file("# caf\xe9\nnode: {data_dir: \"/caf\xc3\xa9\\u00a0\"}").empty());
+}
+
 TEST_CASE("an error in the file is reported with line, column and remedy") {
   const auto& [yaml, expected] = GENERATE(table<const char*, const char*>({
       // names
@@ -274,7 +286,9 @@ TEST_CASE("an option with a required format names the format in its error") {
        "observability.statsd.prefix: 'a:b' is not a prefix: up to 200 letters, digits, '.', '_' or '-', the "
        "last of them no dot"},
       {"node-labels", "=x", "node.labels: a label needs a key, e.g. zone=eu"},
-      {"node-labels", "a=\xff\xfe", "node.labels: a label is not UTF-8, which is all that gossip carries"},
+      {"node-labels", "a=\xff\xfe", "node.labels: the value is not UTF-8; convert it"},
+      {"listen-peer", "h\xb1:1", "listen.peer: the value is not UTF-8; convert it"},
+      {"join", "a:1,h\xb1:1", "join.seeds: the value is not UTF-8; convert it"},
       {"node-labels", "a=1,a=2", "node.labels: 'a' is given twice"},
   }));
   const auto flag = "--" + std::string(option);
