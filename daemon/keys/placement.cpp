@@ -27,6 +27,8 @@ Place place_in(const ring::Snapshot& ring, std::string_view key, std::uint32_t h
 
 Place place(std::string_view key, std::uint32_t hash, const Knowledge& known) {
   Place found = place_in(known.ring, key, hash, known);
+  if (!known.has_joined && (found.rule == Place::Rule::stand_in || found.member.address == known.self))
+    found = {Place::Rule::no_owner};
   if (!known.holder.address.empty())
     return {known.holder.address == found.member.address ? found.rule : Place::Rule::holder, known.holder};
 

@@ -30,6 +30,8 @@ struct Knowledge {
   bool may_stand_in = false;
   // Restricts the ring to the members, by address, whose app can serve the key. Null: all can.
   std::function<bool(std::string_view address)> can_host{};
+  // False: this node has never joined. It serves no key, because the owners may run without its knowledge.
+  bool has_joined = true;
 };
 
 struct Place {
@@ -40,7 +42,7 @@ struct Place {
     host,      // the next member in the ring, because the owner's app cannot serve the key
     no_host,   // no app in the ring can
     stand_in,  // this node, because the ring is empty
-    no_owner,  // the ring is empty
+    no_owner,  // the ring is empty, or names this node before it has joined
   };
 
   Rule rule = Rule::no_owner;

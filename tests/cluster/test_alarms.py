@@ -14,7 +14,7 @@ import unittest
 
 import pytest
 
-from support import ROOT, ClusterTest, route, run, serve, wait_until
+from support import ROOT, ClusterTest, metric, route, run, serve, wait_until
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 from due_alarms import write_alarms  # noqa: E402
@@ -95,6 +95,19 @@ class Alarms(ClusterTest):
         self.assertEqual(due, listed["due"])
         self.assertGreaterEqual(came, began + 0.3)
         self.assertEqual(host.get("/v1/alarms").json(), {"alarms": []})
+
+    def test_a_node_begins_no_alarm_before_it_has_joined(self):
+        self.app = Recorder(self)
+        flags = ["--state-store", f"file:{self.folder}/state.db", "--join-min-members", "2"]
+        a, b = (self.cluster.add(name, app_address=self.app.address, flags=flags) for name in "ab")
+        a.seeds, b.seeds = [], [f"127.0.0.1:{a.peer_port}"]
+        a.start_daemon()
+        wait_until(lambda: a.answers("/v1/alarms") == 200, PATIENCE, "a has opened the store", [a.daemon])
+        write_alarms(f"{self.folder}/state.db", ["k"], 0)
+        time.sleep(2.5)  # two polls of the store, in which nothing may happen
+        self.assertEqual((metric(a, "ringside_owner_waiting"), self.app.alarms), (0, {}))
+        b.start_daemon()
+        self.wait_state(a, "k", b"1")
 
     def test_an_alarm_can_be_cancelled_moved_and_set_by_put(self):
         host = self.start()

@@ -47,7 +47,8 @@ RingpopAnswer lookup(std::string_view body, const View& view) {
   const auto request = PlainJson::parse(body, nullptr, false);
   if (!request.contains("key") || !request["key"].is_string())
     return refused("ringside.bad-request", "the body must be {\"key\": \"...\"}");
-  if (view.phase == Phase::joining) return refused("ringpop.not-ready", "ringpop is not bootstrapped");
+  if (view.phase == Phase::joining || !view.was_ready)
+    return refused("ringpop.not-ready", "ringpop is not bootstrapped");
   const auto owner = view.ring->owner(request["key"].get_ref<const std::string&>());
   if (!owner) return refused("ringside.no-owner", "the ring is empty");
   PlainJson answer{{"dest", view.ring->server(*owner).address}};

@@ -53,7 +53,8 @@ keys::Place place_of_actor(const api::View& view, std::string_view key) {
                      {.ring = *view.ring,
                       .self = view.address,
                       .handover_rings = view.holder_rings,
-                      .can_host = has_its_type});
+                      .can_host = has_its_type,
+                      .has_joined = view.was_ready});
 }
 
 std::optional<Document> document_in(const keys::Seen& seen) {

@@ -32,10 +32,9 @@ keys::Member serving(const api::View& view, const keys::Holder& holder) {
 }
 
 // Whether this node serves keys although the ring is empty. The last member has no successor, and the
-// handlers that its drain waits for may still use state and call keys. A node that has never joined is not the
-// last member: the owners may be running without its knowledge.
+// handlers that its drain waits for may still use state and call keys.
 bool stands_in(const api::View& view, const PlaceWish& wish) {
-  if (!wish.may_stand_in || !view.was_ready) return false;
+  if (!wish.may_stand_in) return false;
   const bool drains = view.drain.state != api::DrainState::none && !api::has_drained(view.drain);
   return (view.drain.leaving && view.app.state == AppState::up) || (wish.is_of_handler && drains);
 }
@@ -47,7 +46,10 @@ keys::Place place_of(const Context& context, std::string_view key, std::uint32_t
   if (wish.is_exclusive && context.adapter != nullptr)
     if (const auto host = context.adapter->place(key); host && !host->member.address.empty()) return *host;
   const api::View& view = *context.view;
-  keys::Knowledge known{.ring = *view.ring, .self = view.address, .may_stand_in = stands_in(view, wish)};
+  keys::Knowledge known{.ring = *view.ring,
+                        .self = view.address,
+                        .may_stand_in = stands_in(view, wish),
+                        .has_joined = view.was_ready};
   if (wish.by_holder) known.holder = serving(view, context.key_service->holder(key, *wish.by_holder, now));
   if (wish.is_exclusive) known.handover_rings = view.holder_rings;
   return keys::place(key, hash, known);
@@ -70,9 +72,6 @@ forward::Cluster cluster_of(const Context& context, const keys::Place& place, in
                            .is_holder = place.rule == keys::Place::Rule::holder,
                            .awaits_handover = place.awaits_handover,
                            .stands_in = place.rule == keys::Place::Rule::stand_in};
-  // Until its drain is announced, a node that has never joined may still be in its own ring.
-  const bool drains_unjoined = view.phase == api::Phase::draining && !view.was_ready;
-  if (drains_unjoined && place.member.address == view.address) cluster.owner = {};
   // A joining entry does not know the members yet, so it expects an owner whatever the state of its own app.
   const bool entry_joins = !cluster.joined && hops == 0;
   if (entry_joins || ((!cluster.joined || view.ring->servers().empty()) && expects_owner(view)))

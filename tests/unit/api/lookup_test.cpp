@@ -108,6 +108,15 @@ TEST_CASE("a lookup fails with 503 before the node has joined and while the ring
   CHECK(code_of(call_api(test::empty_ring_view(), "GET", "/v1/lookup/k")) == "503 no_owner");
 }
 
+TEST_CASE("a node that drains before it has joined names no owner, although it is still in its own ring") {
+  api::View draining = test::sample_view();
+  draining.phase = api::Phase::draining;
+  CHECK(call_api(draining, "GET", "/v1/lookup/k").status == 200);
+  draining.was_ready = false;
+  CHECK(code_of(call_api(draining, "GET", "/v1/lookup/k")) == "503 draining");
+  CHECK(code_of(call_api(draining, "POST", "/v1/lookup", R"({"keys":["k"]})")) == "503 draining");
+}
+
 TEST_CASE("explain walks the ring as lookups do") {
   for (int i = 0; i < 200; ++i) {
     const std::string key = "key-" + std::to_string(i);

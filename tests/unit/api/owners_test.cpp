@@ -55,6 +55,14 @@ TEST_CASE("the owner query is Ringpop's /admin/lookup, and a ringside adds its r
   CHECK_FALSE(api::owners_question("\xFF"));
 }
 
+TEST_CASE("a node that drains before it has joined refuses the owner query") {
+  auto view = test::sample_view();
+  view.phase = api::Phase::draining;
+  view.was_ready = false;
+  const auto answer = api::answer_ringpop_admin("/admin/lookup", R"({"key":"k"})", view, nullptr);
+  CHECK(Json::parse(answer->body)["type"] == "ringpop.not-ready");
+}
+
 TEST_CASE("members that name the same owner agree, with or without a ring version") {
   const Json all = answer_to({{"laptop-1", "127.0.0.1:7601", by_one},
                               {"laptop-2", "127.0.0.1:7603", R"({"dest":"127.0.0.1:7601"})"}});

@@ -39,6 +39,7 @@ struct Given {
   bool needs_handover = !earlier.empty();
   bool may_stand_in = false;
   const char* hosts = nullptr;  // null: all
+  bool has_joined = true;
 };
 
 struct Case {
@@ -72,6 +73,12 @@ const std::vector<Case> cases{
     {"only the last member can host the key", {.hosts = "b"}, host, "b"},
     {"no member of the ring can host the key", {.hosts = "d"}, no_host},
 
+    {"a node that has never joined owns no key", {.has_joined = false}, no_owner},
+    {"it hosts no key", {.self = "c", .hosts = "c", .has_joined = false}, no_owner},
+    {"it does not stand in", {.ring = "", .may_stand_in = true, .has_joined = false}, no_owner},
+    {"it names another owner", {.self = "b", .has_joined = false}, owner, "a"},
+    {"it names another holder", {.holder = "b", .has_joined = false}, holder, "b"},
+
     {"the members have reported for this ring", {.needs_handover = true}, owner, "a"},
     {"the members have never reported", {.earlier = {nullptr}}, owner, "a", true},
     {"the key has moved to this node", {.earlier = {"bc"}}, owner, "a", true},
@@ -100,6 +107,7 @@ TEST_CASE("the first rule of placement that applies decides where a key is serve
     if (given.needs_handover) rings.push_back(ring);
     const std::string self = address_of(given.self), holder_address = address_of(given.holder);
     keys::Knowledge known{*ring, self, {given.holder, holder_address}, rings, given.may_stand_in};
+    known.has_joined = given.has_joined;
     if (given.hosts != nullptr)
       known.can_host = [&](std::string_view address) { return address.find_first_of(given.hosts) == 0; };
 

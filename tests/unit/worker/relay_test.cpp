@@ -188,6 +188,18 @@ TEST_CASE("a call that cannot reach the app gets an error frame with the cause")
   CHECK(host.counters().errors_executed_no.value() == 1);
 }
 
+TEST_CASE("a node that drains before it has joined declines a call, although it is still in its own ring") {
+  const ScriptedApp app(echoing("a"));
+  TchannelAlone alone(app.address());
+  auto view = std::make_shared<api::View>(*alone.host.view({alone.host.server()}, api::Phase::draining));
+  view->was_ready = false;
+  alone.host.set_view(view);
+  const auto answer = TchannelClient(alone.host.tchannel_port()).ask(5, call_for("k"));
+  REQUIRE(answer.error);
+  CHECK(answer.error->code == ErrorCode::declined);
+  CHECK_THAT(answer.error->message, StartsWith("ringside: draining: "));
+}
+
 TEST_CASE("HTTP for an app that speaks TChannel is refused with the option's name") {
   const ScriptedApp app(echoing("a"));
   TchannelAlone alone(app.address());
