@@ -10,7 +10,7 @@ Member member_of(const ring::Snapshot& ring, std::optional<MemberId> id) {
   return id ? Member{ring.server(*id).name, ring.server(*id).address} : Member();
 }
 
-// The rules that need only a ring.
+// Places the key in the given ring, without regard to holders, handover or whether this node has joined.
 Place place_in(const ring::Snapshot& ring, std::string_view key, std::uint32_t hash, const Knowledge& known) {
   const Member owner = member_of(ring, ring.owner_of(hash));
   if (owner.address.empty()) return {known.may_stand_in ? Place::Rule::stand_in : Place::Rule::no_owner};
@@ -27,12 +27,12 @@ Place place_in(const ring::Snapshot& ring, std::string_view key, std::uint32_t h
 
 Place place(std::string_view key, std::uint32_t hash, const Knowledge& known) {
   Place found = place_in(known.ring, key, hash, known);
-  if (!known.has_joined && (found.rule == Place::Rule::stand_in || found.member.address == known.self))
-    found = {Place::Rule::no_owner};
+  // `no_host` is kept, because the adapter then waits for a member to announce that it can host the key.
+  if (!known.has_joined) return {found.rule == Place::Rule::no_host ? found.rule : Place::Rule::no_owner};
   if (!known.holder.address.empty())
     return {known.holder.address == found.member.address ? found.rule : Place::Rule::holder, known.holder};
 
-  // No other member can have a key that has been placed here in all rings since the members last reported.
+  // No handover is needed if every ring since the members last reported their keys places the key here.
   const auto was_ours = [&](const ring::SnapshotPtr& ring) {
     return ring.get() == &known.ring ||
            (ring && place_in(*ring, key, hash, known).member.address == known.self);

@@ -11,7 +11,7 @@
 
 namespace ringside::keys {
 
-// Views into the ring or into the member list. An empty address: nobody.
+// A member's name and address, as views into the ring or the member list. An empty address: no member.
 struct Member {
   std::string_view name, address;
 };
@@ -24,13 +24,13 @@ struct Knowledge {
   // The key's holder (stay.hpp), if one is known and still serves its keys.
   Member holder{};
   // For a key that has state or stays: the last ring for which all members have reported their keys
-  // (handover.hpp), and the later ones. Null: they have never reported. Empty: the key needs no handover.
+  // (handover.hpp), then the later rings. A null first ring: no report yet. Empty: no handover is needed.
   std::span<const ring::SnapshotPtr> handover_rings{};
-  // This node's app serves while the ring is empty: all members leave, but this one still runs.
+  // Whether this node's app may serve the key if the ring is empty, as when all members are leaving.
   bool may_stand_in = false;
   // Restricts the ring to the members, by address, whose app can serve the key. Null: all can.
   std::function<bool(std::string_view address)> can_host{};
-  // False: this node has never joined. It serves no key, because the owners may run without its knowledge.
+  // False: this node has never joined. It places no key, because its ring may lack the real owners.
   bool has_joined = true;
 };
 
@@ -38,17 +38,17 @@ struct Place {
   // The first rule that applies decides.
   enum class Rule : std::uint8_t {
     holder,    // the key stays at a member that is not its owner in the ring
-    owner,     // of the ring
+    owner,     // the key's owner in the ring
     host,      // the next member in the ring, because the owner's app cannot serve the key
-    no_host,   // no app in the ring can
+    no_host,   // no app of a member in the ring can serve the key
     stand_in,  // this node, because the ring is empty
-    no_owner,  // the ring is empty, or names this node before it has joined
+    no_owner,  // the ring is empty, or this node has never joined
   };
 
   Rule rule = Rule::no_owner;
-  Member member{};  // with `holder`, `owner` and `host`
+  Member member{};  // the member that serves the key; set for the rules `holder`, `owner` and `host`
   // This node is the owner or the host, but another member may still hold or use the key. Requests wait until
-  // that is known.
+  // the other members have reported their keys (handover.hpp).
   bool awaits_handover = false;
 };
 

@@ -127,7 +127,8 @@ struct Worker::State {
   }
 
   void set_view(api::ViewPtr view) {
-    if (view->ring != context.view->ring) context.past_rings.note(Clock::now(), context.view->ring);
+    if (view->ring != context.view->ring && context.view->was_ready)
+      context.past_rings.note(Clock::now(), context.view->ring);
     if (view->app.required && view->app.state != api::AppState::up) context.past_rings.forget();
     const bool new_routes = view->routes != context.view->routes;
     const bool app_moved = view->app_at != context.view->app_at;
@@ -141,7 +142,8 @@ struct Worker::State {
     upstream_heads.release_views();
     if (new_routes) context.take_routes();
     if (app_moved) leave_app();
-    // The app may be on another host. A TChannel app keeps its connections, because it may call over them.
+    // This node's address changed: reconnect, as the app may be on another host. A TChannel app keeps its
+    // connections, because it may send its own calls over them.
     if (self_moved) connections.leave_app();
     connections.on_view();
     relay.on_view();
@@ -151,7 +153,7 @@ struct Worker::State {
     load.forget_absent(*context.view);
     if (ring_moved || holders_known || may_stand_in) context.ring_waiters.wake();
     if (ring_moved) leases.ring_changed();
-    // Until the other members know that this one is leaving, they would route reconnecting clients back here.
+    // Tunnels and streams end only once the others know of the leave, or clients would be routed back here.
     if (ring_moved && context.view->drain.state == api::DrainState::announcing)
       after_announcement.after(limits::announced_time);
     else if (ring_moved)

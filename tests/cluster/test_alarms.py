@@ -103,6 +103,7 @@ class Alarms(ClusterTest):
         a.seeds, b.seeds = [], [f"127.0.0.1:{a.peer_port}"]
         a.start_daemon()
         wait_until(lambda: a.answers("/v1/alarms") == 200, PATIENCE, "a has opened the store", [a.daemon])
+        wait_until(lambda: a.get("/v1/app").json()["state"] == "up", PATIENCE, "the app is up", [a.daemon])
         write_alarms(f"{self.folder}/state.db", ["k"], 0)
         time.sleep(2.5)  # two polls of the store, in which nothing may happen
         self.assertEqual((metric(a, "ringside_owner_waiting"), self.app.alarms), (0, {}))

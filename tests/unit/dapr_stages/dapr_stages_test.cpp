@@ -63,6 +63,18 @@ TEST_CASE("calls of an actor take turns, and only a call of the running chain en
   CHECK(rig.held() == "");
 }
 
+TEST_CASE("a node that drains before it has joined sends an actor's call nowhere") {
+  ActorRig rig("a");
+  rig.set_ring("ab");
+  rig.choose_hosted_actor();
+  rig.change_view([](api::View& view) {
+    view.phase = api::Phase::draining;
+    view.was_ready = false;
+  });
+  CHECK(rig.call()["Ringside-Error"] == "draining");
+  CHECK(rig.sent() == "");
+}
+
 TEST_CASE("an ordinary request with an actor's key does not reach the app") {
   ActorRig rig;
   CHECK(rig.send({.key = "dapr/T/x"})["Ringside-Error"] == "bad_key");

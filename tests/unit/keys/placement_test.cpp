@@ -75,9 +75,10 @@ const std::vector<Case> cases{
 
     {"a node that has never joined owns no key", {.has_joined = false}, no_owner},
     {"it hosts no key", {.self = "c", .hosts = "c", .has_joined = false}, no_owner},
+    {"it reports that it knows no host", {.hosts = "d", .has_joined = false}, no_host},
     {"it does not stand in", {.ring = "", .may_stand_in = true, .has_joined = false}, no_owner},
-    {"it names another owner", {.self = "b", .has_joined = false}, owner, "a"},
-    {"it names another holder", {.holder = "b", .has_joined = false}, holder, "b"},
+    {"it names no other owner", {.self = "b", .has_joined = false}, no_owner},
+    {"it names no holder", {.holder = "a", .has_joined = false}, no_owner},
 
     {"the members have reported for this ring", {.needs_handover = true}, owner, "a"},
     {"the members have never reported", {.earlier = {nullptr}}, owner, "a", true},

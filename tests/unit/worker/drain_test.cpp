@@ -57,6 +57,16 @@ TEST_CASE("a request that no member accepts while views differ is served by the 
   }
 }
 
+TEST_CASE("a ring from before the join does not make a node the recent owner of a key") {
+  ScriptedApp app_a(answering(ok_reply("from a"))), app_b(answering(ok_reply("from b")));
+  Pair pair(app_a, app_b);
+  const std::string path = "/v1/route/" + pair.key_of(pair.b) + "/x";
+  pair.b.set_view(pair.b.view({pair.b.server()}, api::Phase::joining));  // no app yet: forgets the past rings
+  pair.b.app_state = api::AppState::up;
+  pair.b.set_ring({pair.a.server()});
+  CHECK_THAT(exchange(pair.a.port(), get_text(path)), StartsWith("HTTP/1.1 503"));
+}
+
 TEST_CASE("a drain counts and cuts open responses of its own app, not those that pass through the node") {
   ScriptedApp app(beginning("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n"));
   ScriptedApp nobody(answering(ok_reply("")));
