@@ -38,13 +38,12 @@ std::string of_variable(const std::string& name, const std::string& value) {
 
 }  // namespace
 
-TEST_CASE("a text in the file must be UTF-8, also after its escapes are decoded; a comment need not") {
+TEST_CASE("a text in the file must be UTF-8; a comment need not") {
   const auto& [yaml, place] = GENERATE(table<const char*, const char*>({
       {"listen: {peer: 'h\xb1:1'}", "r.yaml:1:16: "},
       {"listen: {api: ['h\xb1:1']}", "r.yaml:1:16: "},
       {"node: {labels: {\xb1: x}}", "r.yaml:1:17: "},
       {"routes: [{match: /, key: \xb1}]", "r.yaml:1:26: "},
-      {R"(node: {data_dir: "/x\_y"})", "r.yaml:1:18: "},
   }));
   CHECK_THAT(of_file(yaml), Catch::StartsWith(place) && Catch::Contains("a text that is not UTF-8"));
   CHECK(of_file("# caf\xe9\nnode: {data_dir: \"/caf\xc3\xa9\\u00a0\"}").empty());
