@@ -40,7 +40,7 @@ TEST_CASE("loopback and wildcard are recognized in both families") {
     INFO(text);
     CHECK(parse_address(text)->is_loopback());
   }
-  for (const char* text : {"10.0.0.1:1", "0.0.0.0:1", "example.org:1"})
+  for (const char* text : {"10.0.0.1:1", "0.0.0.0:1", "example.org:1", "127.example.org:1"})
     CHECK(!parse_address(text)->is_loopback());
   CHECK(parse_address("0.0.0.0:1")->is_wildcard());
   CHECK(parse_address("[::]:1")->is_wildcard());
