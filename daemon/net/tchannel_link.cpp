@@ -1,5 +1,5 @@
 // Calls of this process and their responses, and the output queues for gossip and app frames. Calls for other
-// services are passed on.
+// services ("foreign calls") are passed on to a worker.
 #include "daemon/net/tchannel_link.hpp"
 
 #include <netinet/in.h>
@@ -60,8 +60,8 @@ void TchannelLink::dial(const Address& to, security::TlsSessionPtr tls) {
 }
 
 void TchannelLink::on_connected(int fd) {
-  // A host that vanished acknowledges nothing. Without a limit the kernel would go on for a quarter of an
-  // hour, and calls would still be put on this connection after the host is back.
+  // A host that vanished acknowledges nothing. Without a limit the kernel would retransmit for a quarter of
+  // an hour, and calls would still be put on this connection after the host is back.
   set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, unacknowledged_ms);
   // Keeps few unsent bytes in the kernel: a ping cannot overtake them and would wait behind a large body.
   set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, unsent_bytes);
@@ -142,7 +142,7 @@ bool TchannelLink::on_frame(const FrameView& frame) {
     case FrameType::ping_res:
     case FrameType::error: break;  // handled by the connection
   }
-  // Gossip must not wait: a peer that sends too fast is refused, its frames are never left unread.
+  // Reading never pauses, because gossip must not wait. If a peer sends too fast, its calls are refused.
   return true;
 }
 
@@ -336,7 +336,7 @@ void TchannelLink::flush() {
   flush_posted_ = false;
   if (is_open() && connection_.backlog() == 0) take_app_frames();
   connection_.flush();
-  // write_bytes limits only calls, not responses. A peer that reads no responses is disconnected here.
+  // call() enforces write_bytes, but responses bypass it. So a peer that reads none is disconnected here.
   if (connection_.backlog() <= 2 * options_->write_bytes) return;
   on_misbehaved("the peer does not read");
   close({Errc::connection_lost, "the peer does not read: too much is queued", is_open()});
@@ -347,7 +347,7 @@ void TchannelLink::on_written() {
   if (app_bytes() > 0) wants_flush();
 }
 
-// Takes one chunk of whole frames. Frames of different calls may be interleaved, parts of frames may not.
+// Moves a chunk of app_out_ to the connection. It ends on a frame boundary, because gossip may follow.
 void TchannelLink::take_app_frames() {
   std::size_t end = app_taken_;
   while (end < app_out_.size()) {
@@ -360,9 +360,8 @@ void TchannelLink::take_app_frames() {
   foreign_writing_ = std::min(foreign_unwritten_, end - app_taken_);
   foreign_unwritten_ -= foreign_writing_;
   app_taken_ = end;
-  if (app_taken_ < app_out_.size()) return;
-  app_out_ = {};
-  app_taken_ = 0;
+  // A busy link's queue may never become empty, so the taken bytes are dropped once they are half of it.
+  if (app_taken_ >= app_bytes()) app_out_.erase(0, std::exchange(app_taken_, 0));
 }
 
 }  // namespace ringside::net

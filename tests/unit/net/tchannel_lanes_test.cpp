@@ -1,5 +1,7 @@
 // Gossip and forwarded bodies on one connection: app traffic waits behind gossip, and has a limit of
 // its own.
+#include <malloc.h>
+
 #include <catch2/catch.hpp>
 
 #include "tests/unit/net/tchannel_support.hpp"
@@ -63,6 +65,34 @@ TEST_CASE("an app's bytes over their cap are refused unsent, and a ping goes on"
   CHECK(refused->error().code == Errc::too_large);
   CHECK_FALSE(refused->error().maybe_executed);
   CHECK(ping->result->has_value());
+}
+
+TEST_CASE("a link whose queue of bodies never becomes empty does not keep what it has sent") {
+  constexpr std::size_t mib = 1024 * 1024;
+  const auto heap = [] { return ::mallinfo2().uordblks + ::mallinfo2().hblkhd; };  // 0 under a sanitizer
+  boost::asio::io_context io{1};
+  TchannelOptions options;
+  options.app_bytes = mib;
+  TestHost caller(io, options), callee(io);
+  std::size_t received = 0;
+  callee.on_call = [&](IncomingCall call) {
+    received += call.request.arg3.size();
+    call.responder.answer(0, {});
+  };
+  const auto opened = caller.call(callee.address, "");
+  REQUIRE(run_until(io, [&] { return opened->times == 1; }));
+  const std::size_t before = heap();
+  const Instant deadline = Clock::now() + 60s;
+  while (received < 32 * mib && Clock::now() < deadline) {
+    // More is offered than the link sends. It refuses the excess.
+    caller.peers->call(
+        callee.address, call_of("body", std::string(mib / 4, 'x')), deadline, [](const CallResult&) {},
+        Lane::app);
+    io.restart();
+    for (int i = 0; i < 3; ++i) io.poll_one();
+  }
+  REQUIRE(received >= 32 * mib);
+  CHECK(heap() < before + 16 * mib);
 }
 
 TEST_CASE("a failure says whether the call may have been executed") {
