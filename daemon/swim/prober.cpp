@@ -73,6 +73,8 @@ std::uint64_t Prober::begin(Instant now, Target target, Instant answer_due) {
   phase_ = Phase::pinging;
   began_ = now;
   target_ = std::move(target);
+  witnesses_.clear();
+  silent_helpers_ = 0;
   answer_due_ = answer_due;
   return ++number_;
 }
@@ -83,8 +85,6 @@ void Prober::ask(Instant now, std::size_t helpers, Instant answers_due) {
   asked_ = now;
   hurry_until_ = never;
   helpers_left_ = helpers;
-  witnesses_.clear();
-  silent_helpers_ = 0;
   answer_due_ = answers_due;
 }
 

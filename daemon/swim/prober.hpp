@@ -72,19 +72,19 @@ class Rotation {
 // answered for as long as a faulty member is remembered becomes a tombstone (Ringpop would keep it for ever).
 class LeftMembers {
  public:
-  // `pause`: between two pings of a member that does not answer or does not gossip.
+  // `pause`: the interval between pings to a member that does not answer or does not gossip.
   LeftMembers(Millis pause, Millis remembered) : pause_(pause), remembered_(remembered) {}
 
-  // Adds a member with status `leave`. `gossips`: its label says that only its app is down. `ping_now`: the
-  // first ping is not delayed. Without labels (with ringpop-node), a member that has just started looks as if
-  // it had left.
+  // Adds a member with status `leave`. `gossips`: its label says that it still runs, e.g. with its app down.
+  // `ping_now`: the first ping is not delayed. This is needed without labels (with ringpop-node), where a
+  // member that has just started looks as if it had left.
   void add(Instant now, std::string_view address, bool gossips, std::int64_t incarnation, bool ping_now);
   void remove(std::string_view address);
   [[nodiscard]] bool wants_ping(Instant now, std::string_view address) const;
   void answered(Instant now, std::string_view address);
   // Call when a connection to the member has failed. The member may have exited, so it is pinged soon.
   void doubt(Instant now, std::string_view address);
-  // The next ping of each member that has answered the last one is not delayed.
+  // Makes a ping due now for every member, except those that missed their last ping.
   void ping_all_soon(Instant now);
   // Records a failed ping. Returns true if the member has been silent for so long that it can be forgotten.
   [[nodiscard]] bool failed(Instant now, std::string_view address);
@@ -144,13 +144,13 @@ class Prober {
   [[nodiscard]] bool overdue(Instant now) const { return phase_ == Phase::asking && now >= hurry_until_; }
   void stop_waiting() { silent_helpers_ += static_cast<int>(helpers_left_); }
   [[nodiscard]] const Target& target() const { return target_; }
-  // The last ping-reqs' results: how many helpers were silent, and which could not reach the target either.
+  // The latest probe's results: how many helpers were silent, and which could not reach the target either.
   [[nodiscard]] int silent_helpers() const { return silent_helpers_; }
   [[nodiscard]] const std::vector<std::string>& witnesses() const { return witnesses_; }
-  // Ends the period. The next one starts after the delay, and not before `stretch` minimum periods.
-  // `reached`: the target is alive. Only then is the duration a measure of the network.
+  // Ends the period. The next one starts after delay(), but no sooner than `stretch` minimum periods.
+  // `reached`: the target is alive. Only then does the period's duration count as a latency sample.
   void end(Instant now, bool reached, int stretch = 1);
-  // Like end(), while no peer is heard: the next period starts soon, and this duration is not recorded.
+  // Replaces end() while this node is cut off: the next period starts soon, and no duration is recorded.
   void end_unheard(Instant now);
   [[nodiscard]] std::span<const Duration> times() const { return took_; }  // durations of recent periods
   // Median duration of the periods so far; the minimum period until there are three.

@@ -39,6 +39,19 @@ TEST_CASE("one successful helper means reachable, else a failed ping unreachable
   }
 }
 
+TEST_CASE("a probe without helpers does not inherit the helpers' results of the previous probe") {
+  const Instant now{};
+  Prober prober(200ms);
+  prober.begin(now, {"a:1", 1}, now + 1s);
+  prober.ask(now, 2, now + 1s);
+  prober.on_helper(now, "b:1", swim::HelperSays::unreachable);
+  prober.on_helper(now, "c:1", swim::HelperSays::nothing);
+  prober.end(now, false);
+  prober.begin(now, {"b:1", 1}, now + 1s);
+  CHECK(prober.witnesses().empty());
+  CHECK(prober.silent_helpers() == 0);
+}
+
 TEST_CASE("a successful helper ends the wait for the other helpers") {
   Prober prober(200ms);
   prober.start(Instant{});
