@@ -27,12 +27,12 @@ bool Session::finished() const {
   return failed_ || ((draining_ || goaway_received_) && streams_.empty());
 }
 
-// ---- calls of the owner
+// ---- functions that the session's owner calls
 
 std::optional<StreamId> Session::submit_request(const http::RequestHead& head, bool end) {
   if (!takes_requests() || streams_.size() >= peer_streams_max_) return std::nullopt;
   const StreamId id = next_stream_;
-  next_stream_ += 2;
+  next_stream_ = id == INT32_MAX ? 0 : id + 2;  // RFC 9113, 5.1.1: ids have 31 bits and are never reused
   Stream& stream = open(id);
   stream.known = true;
   stream.to_head = head.method == "HEAD";
@@ -180,7 +180,7 @@ void Session::unschedule(Stream& stream) {
   *std::find(ready_.begin() + static_cast<std::ptrdiff_t>(ready_at_), ready_.end(), &stream) = nullptr;
 }
 
-// Drops all queued output except the GOAWAY.
+// Fails the connection: drops the queued output of all streams, and queues a GOAWAY with `code`.
 void Session::fail(Code code) {
   if (std::exchange(failed_, true)) return;
   for (Stream* stream : ready_)

@@ -4,8 +4,8 @@
 // Flow control: the connection's window is reopened on receipt, so that one slow stream does not stall the
 // others. A stream's window is reopened when the owner calls consume() after passing the bytes on.
 //
-// Reentrancy: Events are called by receive() and take_output(). They may submit, but must not call those two
-// or destroy the session. The destructor calls no on_close for open streams.
+// Reentrancy: receive() and take_output() call the Events. A handler may submit, but must not call these two
+// functions or destroy the session. The destructor calls no on_close for open streams.
 //
 // Bodies: a head's Framing is {length, n} with Content-Length, chunked without it, and none when the head
 // ends the stream. A response to HEAD has {none, announced length or length_unknown}. Trailers arrive with
@@ -41,7 +41,7 @@ enum class Role : std::uint8_t { client, server };
 struct ClusterMark {
   std::uint32_t cluster = 0;
   std::uint32_t app = 0;
-  std::uint32_t member = 0;  // hash of the server's name; a client sends the one that it expects
+  std::uint32_t member = 0;  // hash of the server's member name; a client hashes the name that it expects
   friend bool operator==(const ClusterMark&, const ClusterMark&) = default;
 };
 
@@ -134,22 +134,22 @@ class Session {
   // can be sent now; use send_data().
   [[nodiscard]] std::size_t open_frame(StreamId, std::size_t size, std::string& out);
   [[nodiscard]] std::size_t send_window(StreamId) const;  // bytes of a body that flow control allows now
-  // From now on, on_writable() also comes whenever the queue has become empty.
+  // From now on, on_writable() is also called whenever the stream's send queue has become empty.
   void report_empty_queue(StreamId);
   void send_end(StreamId, const http::Trailers&);  // ends the local half after the queued bytes
-  void tell_client_ended(StreamId id) { clients_ended_.push_back(id); }  // client: to another ringside only
+  void tell_client_ended(StreamId id) { clients_ended_.push_back(id); }  // client role; only to a ringside
   // Bytes given to send_data and not yet handed out by take_output.
   [[nodiscard]] std::size_t queued(StreamId) const;
-  void consume(StreamId, std::size_t bytes);  // received bytes have been passed on
+  void consume(StreamId, std::size_t bytes);  // reopens the window for received bytes that were passed on
   // The bytes that must come next: the rest of a DATA frame of which receive() has seen the beginning.
   struct Incoming {
     StreamId stream = 0;
     std::size_t bytes = 0;  // 0: no such frame, or its stream is not open
   };
   [[nodiscard]] Incoming incoming() const;
-  // Records that `bytes` of incoming(), but not all, were relayed without receive() and on_data().
+  // Records that `bytes` were relayed without receive() and on_data(). Must be less than incoming().bytes.
   void skip(std::size_t bytes);
-  // Drops what has been submitted and not yet taken. The only event that follows is on_close, from the
+  // Resets the stream and drops its unsent output. The only event that follows is on_close, from the
   // take_output() that sends the reset.
   void reset(StreamId, Code);
   void goaway();  // finish the open streams, take no new ones
@@ -216,7 +216,7 @@ class Session {
   void on_goaway(const FrameHeader& header, std::string_view payload);
   void on_window(const FrameHeader& header, std::string_view payload);
   void acknowledge(FrameType type, std::string_view payload);
-  // Resets a stream because of an error of the other side, and counts it.
+  // Resets a stream because of an error of the other side. The reset counts against Settings::resets_burst.
   void refuse(Stream& stream, Code code);
   void charge_reset();
   void on_remote_half_ended(StreamId id);
@@ -263,15 +263,15 @@ class Session {
   bool peer_takes_upgrades_ = false;
 
   // What is to be sent.
-  std::string control_;  // complete frames
+  std::string control_;  // encoded control frames, which are sent before the frames of streams
   HpackEncoder encoder_;
   PlainHead continue_head_;                    // 100 Continue
   std::int64_t send_window_ = window_initial;  // flow control of the whole connection
   std::vector<std::pair<StreamId, Code>> resets_queued_;
-  std::vector<StreamId> clients_ended_;  // to be reported after the heads of their requests
+  std::vector<StreamId> clients_ended_;  // streams that get a client_ended frame once their heads are sent
   std::vector<Stream*> ready_;           // streams with something to send, from ready_at_ on; null: removed
   std::size_t ready_at_ = 0;
-  StreamId next_stream_ = 1;       // client: the id for the next request
+  StreamId next_stream_ = 1;       // client: the id for the next request; 0: all ids are used
   StreamId last_sent_stream_ = 0;  // client: the last stream whose head was sent
 };
 
