@@ -35,29 +35,29 @@ struct KeyringVerb {
 // A change of this node's labels and weight. Omitted values are unchanged.
 struct SelfPatch {
   bool without_labels = false;  // removes all existing labels before `labels` is applied
-  std::vector<std::pair<std::string, std::optional<std::string>>> labels{};  // by key; no value: remove it
+  std::vector<std::pair<std::string, std::optional<std::string>>> labels{};  // no value: removes the label
   std::optional<int> weight{};
 };
 
 // An app that registers itself. Omitted settings keep their configured values.
 struct AppEntry {
   std::string id{};
-  std::vector<std::pair<std::string, std::string>> settings{};  // "app.address" and its value, as in a file
+  std::vector<std::pair<std::string, std::string>> settings{};  // option name ("app.address") and value text
 };
 
 // The configuration of the running daemon, with the secrets that its files hold. Belongs to the control
 // thread.
 class Configuration {
  public:
-  // Reads file, environment and flags again. `by` is for the log: the signal or the request.
+  // Reads file, environment and flags again. `by` names the triggering signal or request, for the log.
   virtual void reload(std::string by, Reply) = 0;
   // Sets the log level until the next reload or restart.
   [[nodiscard]] virtual Response set_log_level(obs::Level) = 0;
   // Applies a registering app's settings on top of the configured ones. Each error is one line.
   [[nodiscard]] virtual Result<config::AppSettings, std::vector<std::string>> read_app(
       const AppEntry&) const = 0;
-  // The ids of this member's cluster keys after the change is written to disk. Outgoing connections use the
-  // first. The error is one sentence and means that nothing was changed.
+  // The result of change_keys(): the ids of this member's cluster keys, once the change is on disk. Outgoing
+  // connections use the first key. The error is one sentence and means that nothing was changed.
   using KeyIds = Result<std::vector<std::string>, std::string>;
   virtual void change_keys(const KeyringVerb&, std::function<void(KeyIds)>) = 0;
 

@@ -25,7 +25,7 @@ namespace ringside::api {
 
 struct JoinedPeer {
   std::string peer;   // an address, or the seed that did not resolve
-  std::string error;  // empty: the peer is a reachable member
+  std::string error;  // why the join failed; empty: the peer is a reachable member
 };
 // The response to POST /v1/join: a row for each peer, or 503 if no peer was reached.
 [[nodiscard]] Response joined_answer(std::span<const JoinedPeer>);
@@ -61,7 +61,7 @@ struct Words {
 // Applies the patch. Fails with 409 if the result is incompatible with this node or the current members, and
 // with 422 if there are too many labels.
 [[nodiscard]] Result<Words, Response> patched(const View&, const Words&, const SelfPatch&);
-[[nodiscard]] Response self_answer(const Context&);  // as GET /v1/self
+[[nodiscard]] Response self_answer(const Context&);  // the same response as GET /v1/self
 
 // The body of GET /v1/app with the given status. Callers pass 201 if there was no app before.
 [[nodiscard]] Response app_answer(const Context&, int status);
@@ -80,6 +80,6 @@ struct SettingChange {
 
 // --- faults (cluster.cpp)
 
-[[nodiscard]] Response faults_answer(const FaultsPtr&);  // as GET /v1/faults
+[[nodiscard]] Response faults_answer(const FaultsPtr&);  // the same response as GET /v1/faults
 
 }  // namespace ringside::api

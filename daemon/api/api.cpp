@@ -17,7 +17,7 @@ std::string phase_reason(const View& view) {
   return view.phase_reason.empty() ? "the node is " + std::string(phase_name(view.phase)) : view.phase_reason;
 }
 
-// Why the app keeps this node from being ready; empty: it does not.
+// Returns why the app keeps this node from being ready, or an empty string if the app is no obstacle.
 std::string app_reason(const View& view) {
   const AppView& app = view.app;
   if (!app.required || app.state == AppState::none || app.state == AppState::up) return "";
@@ -129,7 +129,7 @@ struct Route {
   std::string_view path;  // if it ends in '/', it matches every path below; else only itself
   Page get = nullptr;
   Page post = nullptr;
-  Page erase = nullptr;  // DELETE
+  Page erase = nullptr;  // the handler for DELETE
   Page put = nullptr;
   Page patch = nullptr;
   Role to_read = Role::read;
@@ -153,7 +153,7 @@ constexpr Route routes[] = {
     {.path = "/v1/self",
      .get = self_page,
      .patch = patch_self,
-     .to_write = Role::app,  // an app describes its own node
+     .to_write = Role::app,  // the app may set the labels and weight of its own node
      .polled = true},
     {.path = "/v1/app",
      .get = app_page,
@@ -204,9 +204,9 @@ const Route* find_route(std::string_view path) {
   return nullptr;
 }
 
-// Follows Consul's convention: ?index= is the last index that the client saw. Any index other than this
-// node's gets an immediate response, even a greater one: that comes from another node, or from before a
-// restart with a faster clock. Returns nullopt to respond now.
+// Defers a read until the view changes; nullopt: respond now. As in Consul, ?index= is the last index that
+// the client saw. Only this node's current index makes the read wait. A greater index does not, because it
+// comes from another node, or from an earlier process whose clock was ahead.
 std::optional<Response> long_poll(const Context& context, const Query& query) {
   const auto known = query.get("index");
   if (!known) return std::nullopt;

@@ -45,7 +45,7 @@ enum class Later : std::uint8_t {
   no,      // the response is complete
   poll,    // no change yet: call again when the view's index changes or the wait times out
   stream,  // endless body, produced by the subscription
-  stats,   // call again with Context::stats
+  stats,   // gather the workers' statistics, then call again with Context::stats set
   logs,    // endless body: log lines at Response::log_level and above
 };
 
@@ -55,10 +55,10 @@ struct Response {
   std::string body{};
   std::vector<std::pair<std::string, std::string>> headers{};  // besides Content-Type and Content-Length
   Later later = Later::no;
-  Later full = Later::no;                         // the kind of request whose limit caused the rejection
-  Millis wait{};                                  // with Later::poll
-  std::optional<Subscription> subscription = {};  // with Later::stream
-  obs::Level log_level{};                         // with Later::logs
+  Later full = Later::no;                         // for metrics: the kind of request rejected at its limit
+  Millis wait{};                                  // with Later::poll: the longest time to wait
+  std::optional<Subscription> subscription = {};  // with Later::stream: produces the body
+  obs::Level log_level{};                         // with Later::logs: the lowest level to send
   // If `command` or `scatter` is set, all other fields are ignored.
   Command command{};                         // to be run on the control thread, which responds
   std::shared_ptr<const Scatter> scatter{};  // a request to be sent to many apps
@@ -68,7 +68,7 @@ struct Context {
   const View& view;
   const obs::Metrics& metrics;
   WallTime now;
-  bool waited = false;                              // the wait timed out: respond with the current state
+  bool waited = false;                              // the long poll timed out: return the current state
   bool polls_full = false;                          // the limit of long polls is reached
   bool streams_full = false;                        // the limit of subscriptions is reached
   const Stats* stats = nullptr;                     // gathered from all workers for GET /v1/stats

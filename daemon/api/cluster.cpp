@@ -21,7 +21,7 @@ bool is_list_of_peers(const Json& body) {
          std::ranges::all_of(peers, [](const Json& peer) { return peer.is_string() && peer != ""; });
 }
 
-// Converts a member's response to a row without its name: {"owner", ...} or {"error"}.
+// Converts a member's lookup response to {"owner", ...} or {"error"}. The caller adds the member's name.
 Json row_of(const View& view, const ToldOwner& asked) {
   if (!asked.answer) return {{"error", "no answer within " + print_duration(limits::member_ask_time)}};
   const Json answer = parse_json(*asked.answer);
@@ -32,7 +32,7 @@ Json row_of(const View& view, const ToldOwner& asked) {
   }
   const MemberView* member = member_at(view, owner);
   Json row{{"owner", member == nullptr ? owner : member->name}, {"owner_address", owner}};
-  const Json& ring = field_of(answer, "ring");  // a Ringpop node sends none
+  const Json& ring = field_of(answer, "ring");  // a Ringpop node omits this field
   if (const Json& version = field_of(ring, "version"); version.is_number_unsigned()) row["version"] = version;
   if (auto checksum = text_at(ring, "checksum"); !checksum.empty()) row["checksum"] = std::move(checksum);
   return row;

@@ -52,8 +52,8 @@ EventType type_of(const MemberView* before, const MemberView& after) {
 // Counts of the other members: faulty and reachable.
 struct Count {
   std::size_t faulty = 0, living = 0;
-  // A partition is more likely than so many simultaneous failures. A single faulty member is not a partition,
-  // although in a cluster of two it is the only other member.
+  // True if most other members are faulty: a partition is more likely than so many simultaneous failures. A
+  // single faulty member never counts as a partition, even in a cluster of two.
   [[nodiscard]] bool partition() const { return faulty >= 2 && faulty > living; }
 };
 Count count(const View& view) {

@@ -1,5 +1,5 @@
 // Events about the members, the ring and the app. They are computed from the difference of two views and kept
-// in a log. A log is immutable and is attached to the view that its last event produced. The state at one
+// in a log. A log is immutable, and each view holds the log of the events up to that view. The state at one
 // event number, plus all later events, gives the current state.
 //
 // Created on the control thread; any thread may read it.
@@ -32,7 +32,7 @@ struct News {
 [[nodiscard]] bool looks_the_same(const View&, const View&);
 
 struct Event {
-  std::uint64_t number;  // from 1, without a gap
+  std::uint64_t number;  // sequence number; starts at 1 and has no gaps
   EventType type;
   std::string data;
 };
@@ -43,7 +43,7 @@ class EventLog {
   // Returns a copy with the events appended. Drops the oldest (limits::events_kept, events_kept_bytes).
   [[nodiscard]] std::shared_ptr<const EventLog> with(std::vector<News>) const;
 
-  [[nodiscard]] std::uint64_t last() const noexcept { return last_; }              // 0: nothing has happened
+  [[nodiscard]] std::uint64_t last() const noexcept { return last_; }              // newest number; 0: none
   [[nodiscard]] std::span<const EventPtr> kept() const noexcept { return kept_; }  // oldest first
   // The events after a number. nullopt: some of them were dropped, or the number is not assigned yet.
   [[nodiscard]] std::optional<std::span<const EventPtr>> after(std::uint64_t number) const noexcept;
@@ -59,8 +59,8 @@ class EventLog {
 // Returns the number in an event's id, or nullopt if this process did not issue the id.
 [[nodiscard]] std::optional<std::uint64_t> event_number(const View&, std::string_view id);
 
-// The full state that events describe changes to, as JSON, for a client that lacks the earlier events.
-// `reason` says why it is sent.
+// Returns the full state (members, ring, app) as JSON, for a client that lacks the earlier events. `reason`
+// tells the client why the full state is sent.
 [[nodiscard]] std::string state_json(const View&, std::string_view reason, WallTime now);
 
 }  // namespace ringside::api

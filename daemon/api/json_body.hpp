@@ -40,7 +40,7 @@ inline void put_key(Json& json, std::string_view key) {
   if (shown.percent) json["key_encoding"] = "percent";
 }
 
-// Parts of several pages (state.cpp).
+// JSON fragments that several endpoints share; defined in state.cpp.
 [[nodiscard]] Json member_json(const View&, const MemberView&);  // a row of GET /v1/members
 [[nodiscard]] Json labels_json(const ringpop::Labels::List&);
 [[nodiscard]] Json app_state_json(const AppView&);
@@ -81,8 +81,8 @@ inline constexpr std::size_t json_depth_max = 16;
   return false;
 }
 
-// Invalid or too deeply nested JSON yields a value that is neither object nor array (is_discarded, is_null);
-// the caller then reports what it expects.
+// Parses JSON without throwing. Invalid or too deeply nested input yields a value that is neither object nor
+// array (is_discarded, is_null), so the caller's check of the expected form rejects it.
 [[nodiscard]] inline Json parse_json(std::string_view text) {
   return nests_too_deep(text) ? Json() : Json::parse(text, nullptr, false);
 }
@@ -94,7 +94,7 @@ inline constexpr std::size_t json_depth_max = 16;
   return found == json.end() ? none : *found;
 }
 
-// A field that is a string; empty otherwise.
+// Returns the value of a string field; empty if the field is missing or has another type.
 [[nodiscard]] inline std::string text_at(const Json& json, const char* name) {
   const Json& field = field_of(json, name);
   return field.is_string() ? field.get<std::string>() : "";

@@ -14,11 +14,11 @@
 
 namespace ringside::api {
 
-// One member's response.
+// One member's response to a keyring command.
 struct MemberKeys {
   std::string name, address;
   std::vector<std::string> ids{};  // ids of the member's keys; the first is for outgoing connections
-  std::string reason{};            // why there are no ids, one sentence; empty: it responded
+  std::string reason{};            // why `ids` is empty, in one sentence; empty on success
   bool ringside = true;            // false: the member is a Ringpop node, which has no keys
   bool left = false;               // the member has left but may rejoin, so it is listed if it responds
 };
@@ -33,7 +33,7 @@ struct MemberKeys {
 // The 409 response to a rejected change. No member has changed its keys.
 [[nodiscard]] Response keyring_refusal(std::string detail, std::vector<std::string> errors = {});
 
-// The call from one ringside to another (proto/README.md), and its response.
+// The endpoint and JSON bodies of the keyring call between ringsides (proto/README.md).
 inline constexpr std::string_view keyring_endpoint = "/keyring";
 [[nodiscard]] std::string to_json(const KeyringVerb&);
 [[nodiscard]] Result<KeyringVerb, std::string> read_keyring_verb(std::string_view json);

@@ -12,8 +12,8 @@ namespace {
 constexpr bool no = false;
 constexpr bool maybe = true;
 
-// In the order of the enum. The last two columns: may an app have run the request, and Retry-After in
-// seconds.
+// The rows are in the order of enum Code. The last two columns say whether an app may have run the request,
+// and give Retry-After in seconds.
 constexpr CodeRow table[] = {
     {Code::bad_request, "bad_request", 400, "The request is malformed",
      "Correct what the detail names and send it again.", no, 0},
@@ -179,7 +179,7 @@ std::string to_json(const Problem& problem) {
   body["executed"] = problem.executed_maybe() ? "maybe" : "no";
   if (!problem.request_id.empty()) body["request_id"] = problem.request_id;
   body["remedy"] = problem.remedy.empty() ? r.remedy : problem.remedy;
-  // Fields other than the key may also quote client bytes: invalid UTF-8 becomes U+FFFD.
+  // Any field may quote a client's bytes. dump() replaces invalid UTF-8 with U+FFFD; only the key is encoded.
   return dump(body) + "\n";
 }
 

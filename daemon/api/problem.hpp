@@ -82,7 +82,7 @@ struct Problem {
   std::optional<int> status{};         // overrides CodeRow::status (parser errors: 400, 413, 414, ...)
   std::optional<int> retry_after_s{};  // overrides CodeRow::retry_after_s
   std::string_view remedy{};           // overrides CodeRow::remedy unless empty; must be a string literal
-  bool has_reached_app = false;        // `executed: maybe`, whatever the code says
+  bool has_reached_app = false;        // true forces `executed: maybe`, overriding CodeRow::executed_maybe
 
   [[nodiscard]] bool executed_maybe() const { return has_reached_app || row(code).executed_maybe; }
 };

@@ -18,7 +18,7 @@ class Query {
 
   [[nodiscard]] std::optional<std::string_view> get(std::string_view name) const;  // the first value
   [[nodiscard]] std::vector<std::string_view> all(std::string_view name) const;
-  // True for `explain`, `explain=1` and `explain=true`. False if absent or with any other value.
+  // Reads a boolean parameter: true for `name`, `name=1` and `name=true`; false if absent or anything else.
   [[nodiscard]] bool flag(std::string_view name) const;
 
  private:

@@ -1,4 +1,4 @@
-// The pages of the API, one function each; api.cpp has the table of routes. Inside api/ only.
+// The API's endpoint handlers ("pages"); api.cpp has the table of routes. Used only inside api/.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,7 @@
 
 namespace ringside::api {
 
-// `rest` is the raw path after the route's prefix; empty if the route is not a prefix.
+// A handler's input. `rest` is the raw path after the route's prefix; empty if the route is not a prefix.
 struct Call {
   const Context& context;
   const Request& request;
@@ -37,7 +37,7 @@ Response app_page(const Call&);
 Response register_app(const Call&);  // PUT {"address": "127.0.0.1:5000"}
 Response faults_page(const Call&);
 Response set_fault(const Call&);     // PUT {"drop": true}, or {"delay": "200ms"}
-Response remove_fault(const Call&);  // DELETE
+Response remove_fault(const Call&);  // DELETE /v1/faults/{peer}
 Response events_page(const Call&);
 Response stats_page(const Call&);
 Response logs_page(const Call&);

@@ -91,7 +91,7 @@ ErrorText read_keys(const Json& value, bool percent, Scatter& scatter) {
   return "";
 }
 
-// Targets the members whose app is in the ring or will return to it; with `label`, only those that have it.
+// Targets the members whose app is up, even if damped off the ring. `label`, if given, must match too.
 ErrorText read_members(const Json* label, const View& view, Scatter& scatter) {
   const std::string wanted = label != nullptr && label->is_string() ? label->get<std::string>() : "";
   if (label != nullptr && wanted.find('=') == wanted.npos) return R"(label is NAME=VALUE, such as "zone=eu")";
@@ -119,7 +119,7 @@ ErrorText read_scatter_field(const std::string& name, const Json& value, Scatter
   if (name == "body") return read_body(value, scatter);
   if (name == "timeout") return read_time(value, scatter);
   if (name == "min_coverage") return read_min_coverage(value, scatter);
-  if (name == "keys" || name == "key_encoding" || name == "label") return "";  // for read_targets()
+  if (name == "keys" || name == "key_encoding" || name == "label") return "";  // read_targets() reads them
   return quote(name) +
          " is unknown; the fields are path, method, headers, body, timeout, min_coverage, keys, "
          "key_encoding and label";

@@ -32,7 +32,7 @@ struct Asked {
   std::string_view member, key;
 };
 
-// Whether a body is written as text. Without a type, its first bytes decide; they may end mid-character.
+// Whether a body is text rather than base64. With no type, `first_bytes` decide; they may end mid-character.
 [[nodiscard]] bool is_text(std::string_view content_type, std::string_view first_bytes);
 
 // Writes the line for one response. The body arrives in pieces of any length.
@@ -54,10 +54,10 @@ class AnswerLine {
   std::string held_;  // an incomplete character, or an incomplete three-byte base64 group
 };
 
-// The line for an app that did not respond. `code`: a ringside error; `problem`: its document, may be empty.
+// The line for an app that did not respond. `code`: ringside's error code. `problem`: its JSON body, if any.
 [[nodiscard]] std::string failure_line(const Asked&, std::string_view code, std::string_view problem);
 
 [[nodiscard]] std::string coverage(std::size_t answered, std::size_t asked);  // returns text like "47/50"
-[[nodiscard]] std::string coverage_line(std::size_t answered, std::size_t asked);  // the last line
+[[nodiscard]] std::string coverage_line(std::size_t answered, std::size_t asked);  // the final summary line
 
 }  // namespace ringside::api

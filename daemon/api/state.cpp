@@ -1,4 +1,4 @@
-// What this node sees: the ring, the members, itself.
+// The endpoints that show this node's view of the ring, the members, itself and its app.
 #include <algorithm>
 #include <array>
 

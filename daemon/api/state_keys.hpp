@@ -10,7 +10,7 @@
 
 namespace ringside::api {
 
-// Both render one page as JSON. A page with `limit` entries may not be the last, so it links to the next.
+// Each function renders one page as JSON. A full page (`limit` entries) links to a possible next page.
 [[nodiscard]] std::string state_keys(const std::vector<store::Listed>&, std::string_view prefix, int limit);
 
 [[nodiscard]] std::string state_alarms(const std::vector<keys::Alarm>&, int limit);

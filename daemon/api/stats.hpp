@@ -18,7 +18,7 @@ struct HotKey {
   std::string key;          // the key's first bytes, at most limits::hot_key_bytes
   std::uint64_t bytes = 0;  // length of the whole key
   std::uint64_t count = 0;  // upper bound of the sampled requests with this key
-  std::uint64_t error = 0;  // count - error is the lower bound
+  std::uint64_t error = 0;  // the most by which `count` may be too high
 };
 struct Stats {
   std::map<std::string, std::uint64_t> owners;  // number of requests sent to each owner, by its address
@@ -33,12 +33,12 @@ void add(Stats& sum, const Stats& one);
 // others over the service `ringside` (proto/README.md). Pure.
 inline constexpr std::string_view report_endpoint = "/report";
 
-// This member's own part, as JSON: GET /v1/self, the traffic since its start, and its hottest keys.
+// This member's report, as JSON: GET /v1/self, the traffic since its start, and its hottest keys.
 [[nodiscard]] std::string report(const Context&, const Stats&);
 
 struct Reported {
   std::string address;
-  std::optional<std::string> report{};  // nullopt: no response
+  std::optional<std::string> report{};  // the member's report() JSON; nullopt: no response
 };
 // Lists all members of the view. `reports` covers those that were queried.
 [[nodiscard]] Response cluster_answer(const View&, std::span<const Reported> reports);

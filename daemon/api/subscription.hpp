@@ -23,7 +23,7 @@ class Subscription {
   [[nodiscard]] static Subscription from_the_oldest(EventFilter, const View&);
 
   struct Piece {
-    std::string text;    // whole events; empty: there is no more
+    std::string text;    // complete events; empty: nothing to send now
     bool reset = false;  // includes the full state, because events were missed
   };
   // Returns the next output. Adds no more events once the output has `room` bytes.
@@ -34,7 +34,7 @@ class Subscription {
 
  private:
   EventFilter filter_;
-  std::optional<std::uint64_t> seen_;  // nullopt: the full state must be sent
+  std::optional<std::uint64_t> seen_;  // number of the last event handled; nullopt: send the full state
   std::string_view reason_;            // why the full state is sent
 };
 
@@ -58,11 +58,11 @@ class WebhookQueue {
 
  private:
   EventFilter filter_;
-  std::optional<std::uint64_t> seen_;       // nullopt: the full state must be sent
+  std::optional<std::uint64_t> seen_;       // number of the last event handled; nullopt: send the full state
   std::optional<std::uint64_t> in_flight_;  // the event number of the post in flight
 };
 
-// The signature field is "t=1700000000,v1=...". The signed text is the seconds, a dot and the body.
+// Webhook signatures. The header's value is "t=1700000000,v1=..."; the signed text is "{seconds}.{body}".
 [[nodiscard]] std::string signed_text(WallTime now, std::string_view body);
 [[nodiscard]] std::string signature_field(WallTime now, std::string_view hex_digest);
 

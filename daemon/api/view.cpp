@@ -1,4 +1,4 @@
-// Searches in a view and its ring, and the names of its states.
+// Lookup functions for a view and its ring, and the display names of the enums in view.hpp.
 #include "daemon/api/view.hpp"
 
 #include <algorithm>
@@ -109,7 +109,7 @@ int damp_score(const View& view, std::string_view address) noexcept {
   return measured == view.measured.end() ? 0 : measured->second.damp_score;
 }
 
-// An app that has not been probed yet may still have its sessions, because ringside may have restarted alone.
+// An app that is not probed yet counts as serving: if only ringside restarted, the app has kept its sessions.
 bool still_serves(const View& view, const MemberView& member) noexcept {
   const AppView& app = view.app;
   const bool is_missing =

@@ -52,19 +52,19 @@ struct DrainView {
 // True once the drain is complete or overdue. The app then gets no requests for its sessions or held keys.
 [[nodiscard]] bool has_drained(const DrainView&) noexcept;
 
-// The app beside this node (control/app/app_health.hpp).
+// The health state of this node's app (control/app/app_health.hpp).
 enum class AppState : std::uint8_t { none, starting, up, restarting, down };
 struct AppView {
   AppState state = AppState::none;
   WallTime since{};
   std::string reason;    // why the last probe failed; empty when up
   bool required = true;  // the node leaves the ring while the app is down
-  // Incremented on every state change, and after a check caused by a refused request.
+  // Counts state changes and passed probes after a refused request. Workers wait for a new count to retry.
   std::uint64_t answers = 0;
 };
 [[nodiscard]] std::string_view to_string(AppState) noexcept;
 
-// The state of a member's app. Known only for members in the ring, or out of it because they have no app.
+// The state of a member's app. Known if the member is in the ring, damped, or out for lack of a working app.
 enum class MemberApp : std::uint8_t { unknown, up, down, none };
 [[nodiscard]] std::string_view to_string(MemberApp) noexcept;
 
@@ -81,8 +81,8 @@ struct MemberView {
   bool damped = false;        // temporarily out of the ring because it flapped
   bool unreachable = false;   // out of the ring: it reports that nobody can connect to its address
   int weight = 1;             // multiplies its number of ring points
-  std::string app_life{};     // changes with each restart of its app; empty: unknown
-  std::string version{};      // from its handshake; empty: not contacted yet, or not a ringside
+  std::string app_life{};     // a token that changes with each restart of its app; empty: unknown
+  std::string version{};      // ringside version from the handshake; empty: no contact yet, or not a ringside
   std::string actor_types{};  // its app's actor types, in a format that only the adapter reads
   friend bool operator==(const MemberView&, const MemberView&) = default;
 };
@@ -98,7 +98,7 @@ struct Measured {
 struct SessionMark {
   std::string mark;
   std::string name;
-  bool current = false;  // used for new ids; the others belong to cluster keys that are still accepted
+  bool current = false;  // used for new ids; false: made with another cluster key that is still accepted
   friend bool operator==(const SessionMark&, const SessionMark&) = default;
 };
 
@@ -109,23 +109,23 @@ struct Warning {
   friend bool operator==(const Warning&, const Warning&) = default;
 };
 
-// What the adapter has learned from this node's app. Only the adapter reads it.
+// What the actor adapter (worker/state/adapter.hpp) has learned from this node's app. Opaque to other code.
 struct AdapterView {
   virtual ~AdapterView() = default;
 };
 
 class EventLog;  // events.hpp
 
-// Constant for the life of the process.
+// Facts about this process. All but `address` are constant for its lifetime.
 struct Process {
   bool serves_metrics = true;
-  std::string name;     // of this node
-  std::string address;  // its advertised peer address
+  std::string name;     // this node's name
+  std::string address;  // this node's advertised peer address
   std::string cluster;
   std::string boot_id;   // 8 hex digits, new at each start; prefixes Ringside-Version
   std::string identity;  // "name" or "address": what the ring hashes
   int points = 100;
-  int local_health_max = 0;  // 0: local health is not tracked
+  int local_health_max = 0;  // upper bound of View::local_health; 0: local health is not tracked
   std::vector<std::string> api_listeners;
   std::string io = "epoll";  // or "uring": the effective value of net.io
   WallTime started{};
@@ -140,23 +140,24 @@ struct View : Process {
   std::string ring_version;  // "{boot_id}-{version of the ring}": the header Ringside-Version
   // Since when this node has owned each of its ranges; never null.
   ring::TenurePtr tenure = std::make_shared<const ring::Tenure>();
-  // The last time that a server joined the ring or that others declared this node dead, on the clock of
-  // `tenure`. Since then no other node can have served this node's keys, ring changes aside. 0: this node
-  // cannot reach a majority of the members, which may have reassigned its keys.
+  // When a server last joined the ring or this node last refuted its death, on the clock of `tenure`. Other
+  // nodes may have served this node's keys before then, so state cached earlier is stale. 0: this node cannot
+  // reach a majority of the members, which may have reassigned its keys.
   std::int64_t alone_since = 0;
   std::vector<MemberView> members;                        // sorted by address, self included
-  std::map<std::string, Measured, std::less<>> measured;  // of members, by address
+  std::map<std::string, Measured, std::less<>> measured;  // measurements of each member, by address
   std::vector<SessionMark> session_marks;                 // sorted by mark; empty if no route has sessions
-  // For keys that stay (keys/stay.hpp): the last ring for which all members reported their held keys,
-  // followed by the later rings. The first is null until then. Empty without `stay` and state.store.
+  // The rings whose owners may still hold keys (keys/stay.hpp). The first is the latest ring for which all
+  // members reported their held keys, or null if there is none yet. Later rings follow. The list is empty
+  // unless a route has `stay` or state.store is set.
   std::vector<ring::SnapshotPtr> holder_rings;
   int local_health = 0;  // Lifeguard's score of this node; 0 is healthy
   std::uint32_t membership_checksum = 0;
-  // Increases with every visible change of the view, and across restarts if the clock does.
+  // Rises with every visible change of the view. It also rises across restarts, unless the clock is set back.
   std::uint64_t index = 1;
-  std::shared_ptr<const EventLog> events;  // the history; the last event produced this view
+  std::shared_ptr<const EventLog> events;  // recent events, up to those that led to this view
   Phase phase = Phase::joining;
-  bool was_ready = false;  // the phase is ready, or has been since the start
+  bool was_ready = false;  // the phase has been `ready` at some time since the process started
   AppView app;
   std::string app_id;                // the id from PUT /v1/app; empty: app_settings.id applies
   config::AppSettings app_settings;  // an empty address means that there is no app
@@ -177,7 +178,7 @@ struct View : Process {
   // A sentence with the remedy, if this node left the ring because a live member has its name; else empty.
   std::string name_conflict;
   std::vector<Warning> warnings;
-  std::string cluster_app;  // app.id of the cluster's members, once one is known
+  std::string cluster_app;  // app.id of the cluster's members; empty: not known yet
 };
 
 using ViewPtr = std::shared_ptr<const View>;
@@ -191,7 +192,7 @@ using ViewPtr = std::shared_ptr<const View>;
 // The member with that name or address, or null. A name may appear twice while its member moves to another
 // address. The one in the ring is preferred.
 [[nodiscard]] const MemberView* find_member(const View&, std::string_view name) noexcept;
-// The member at that address, or null. Takes log(members).
+// The member at that address, or null. Uses a binary search.
 [[nodiscard]] const MemberView* member_at(const View&, std::string_view address) noexcept;
 // The member at that IP address (without brackets and port); null if there is none, or more than one.
 // Dead members do not count.

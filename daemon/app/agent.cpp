@@ -170,7 +170,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   // Runs until the node has left. Returns false if it could not join.
   bool serve() {
     wait_for_signal();
-    control_->start();  // publishes the first view, which makes the workers
+    control_->start();  // publishes the first view; publish() then starts the workers
     service_manager_.ready();
     net::run_until_stopped(io_, "ringside");
     stop_threads();
@@ -296,7 +296,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
       });
   }
 
-  // --- worker::Control, from the workers' threads
+  // --- worker::Control; these functions are called on the workers' threads
 
   void run(api::Command command, api::Reply reply) override {
     control_->run(std::move(command), std::move(reply));
@@ -404,7 +404,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
 
   boost::asio::io_context io_{1};
   RunningConfig settings_;
-  const config::Config config_;  // as at startup: all threads read it, so it never changes
+  const config::Config config_;  // a copy from startup; constant because all threads read it
   boost::asio::signal_set signals_;
   ServiceManager service_manager_;
   obs::Metrics metrics_;

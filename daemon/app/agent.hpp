@@ -7,7 +7,7 @@
 
 namespace ringside::app {
 
-// `args`: what follows the verb. Exit codes: 0 left cleanly, 1 failed, 2 wrong configuration.
+// `args`: the arguments after `agent`. Exit codes: 0 left cleanly, 1 failed, 2 wrong configuration.
 int run_agent(std::span<const char* const> args);
 
 }  // namespace ringside::app

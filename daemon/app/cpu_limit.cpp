@@ -28,8 +28,8 @@ double limit_of_v1(const fs::path& group) {
   return read && quota > 0 && period > 0 ? quota / period : unlimited;
 }
 
-// The lowest limit of the group and its ancestors. A container sees its own group as `top`, but may read the
-// host's path for it. A group that does not exist has no limit.
+// The lowest limit of the cgroup and its ancestors, up to the mount point `top`. In a container, `top` is the
+// container's cgroup, and `group` may be a host path that does not exist there. Missing groups have no limit.
 double lowest(const fs::path& top, fs::path group, double (*limit)(const fs::path&)) {
   double found = limit(top);
   for (; group.has_relative_path(); group = group.parent_path())
@@ -42,7 +42,7 @@ double lowest(const fs::path& top, fs::path group, double (*limit)(const fs::pat
 unsigned usable_cpus(const fs::path& root) {
   double cpus = std::max(1U, std::thread::hardware_concurrency());
   std::ifstream groups(root / "proc/self/cgroup");
-  for (std::string line; std::getline(groups, line);) {  // number:controllers:path
+  for (std::string line; std::getline(groups, line);) {  // each line is "number:controllers:path"
     const auto first = line.find(':'), second = line.find(':', first + 1);
     if (second == std::string::npos) continue;
     const std::string controllers = "," + line.substr(first + 1, second - first - 1) + ",";

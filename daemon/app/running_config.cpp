@@ -18,7 +18,7 @@ namespace {
 
 using obs::Level;
 
-// `log_change` logs the change while the lower of the two levels is in force, so that either level shows it.
+// Sets the log level. `log_change` runs under the more verbose of the old and new levels, so either shows it.
 void change_level(Level level, const auto& log_change) {
   obs::set_log_level(std::min(level, obs::log_level()));
   log_change();
@@ -35,8 +35,8 @@ std::vector<std::string> lines(std::span<const config::Problem> problems) {
   return all;
 }
 
-// Refuses what Ringpop nodes do not support before a restart applies it. Values that are in force already do
-// not block other changes. Returns an error if `wanted` is incompatible with `peer`; empty: compatible.
+// Returns an error if `wanted` changes ring.points or node.weight to a value that the Ringpop node `peer`
+// does not support; else empty. This catches the value before a restart applies it. Unchanged values pass.
 std::string check_ringpop_members(const config::Config& present, const config::Config& wanted,
                                   const std::string& peer) {
   const bool points =
@@ -109,7 +109,7 @@ Result<RunningConfig::Read, std::vector<std::string>> RunningConfig::read(const 
   return Read{std::move(*wanted), std::move(*merged), std::move(*secrets)};
 }
 
-// Open connections stay; new ones use the new secrets.
+// Applies a reloaded configuration. Open connections are kept; new connections use the new secrets.
 api::Response RunningConfig::apply(std::string_view by, Read read) {
   std::vector<api::SettingChange> applied, waiting;
   for (const auto& change : config::changes(in_force_, read.wanted))

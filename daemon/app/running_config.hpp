@@ -20,7 +20,7 @@ namespace ringside::app {
 
 [[nodiscard]] obs::Level log_level(config::LogLevel) noexcept;
 
-// The rest of the daemon, to which changes are applied.
+// The interface through which RunningConfig applies changes to the rest of the daemon.
 class ConfigUser {
  public:
   virtual void use_secrets(const Secrets&) = 0;
@@ -45,7 +45,7 @@ class RunningConfig final : public api::Configuration {
   // Reads the secrets at startup; blocks. The error is one sentence.
   [[nodiscard]] Result<void, std::string> open_secrets();
 
-  // Also reopens the log files, which may have been rotated.
+  // Reloads the configuration. Also reopens the log files, which may have been rotated.
   void reload(std::string by, api::Reply) override;
   [[nodiscard]] api::Response set_log_level(obs::Level) override;
   [[nodiscard]] Result<config::AppSettings, std::vector<std::string>> read_app(

@@ -38,7 +38,7 @@ Result<std::optional<security::StoredKeyring>, std::string> read_stored(const co
   return Stored(std::move(*stored));
 }
 
-// Reads the cluster keys from security.cluster_key_file. A stored keyring derived from it takes priority.
+// Reads the keys in security.cluster_key_file. A stored keyring derived from those keys takes priority.
 Result<TlsPtr, std::string> read_keys(const config::Config& config, Secrets& into) {
   const auto& file = config.security.cluster_key_file;
   const auto text = security::read_secret_file(file);
@@ -75,7 +75,7 @@ Result<security::CertificateFiles, std::string> read_certificate(const std::stri
                                     .key_file = key_file};
 }
 
-// Records the certificate's expiry. Logs a warning from notice_days before it, so that it is renewed in time.
+// Records the certificate's expiry. Warns if at most notice_days remain, so that it is renewed in time.
 void check_expiry(const security::CertificateFiles& files, Secrets& into) {
   const auto end = security::end_of_certificate(files.cert);
   if (!end) return;

@@ -22,7 +22,7 @@ struct Secrets {
   std::optional<security::Keyring> keyring;  // nullopt: members use plaintext or certificates
   std::vector<std::string> file_ids;         // ids of the keys in security.cluster_key_file
   std::string outdated;                      // path of a stored keyring that is no longer valid; empty: none
-  security::TlsPtr clients;                  // null: no listener speaks TLS to clients
+  security::TlsPtr clients;                  // TLS context for clients; null: no listener offers TLS
   std::int64_t certificates_end = 0;         // earliest certificate expiry, in seconds since 1970; 0: none
   security::TokensPtr tokens;                // null: API clients need no token
   security::AppTokenPtr app_token;           // null: no token is sent to the app
@@ -31,7 +31,7 @@ struct Secrets {
 // Reads all secrets. `config.node.name` must be set. The error names option, file, cause and remedy.
 [[nodiscard]] Result<Secrets, std::string> read_secrets(const config::Config&);
 
-// Deletes the outdated keyring. Call it when these secrets are in force.
+// Deletes the keyring file that Secrets::outdated names. Call it once the given secrets are in force.
 void forget_outdated(Secrets&);
 
 // Returns the secrets with one change to the keyring, after writing it to disk. The error is one sentence and

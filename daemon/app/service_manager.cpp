@@ -21,7 +21,7 @@ std::string variable(const char* name) {
 }  // namespace
 
 ServiceManager::ServiceManager(boost::asio::io_context& io) : socket_(variable("NOTIFY_SOCKET")), timer_(io) {
-  // A child process inherits these variables, but the parent's watchdog does not apply to it.
+  // Child processes inherit these variables, so the watchdog is ignored if WATCHDOG_PID is another process.
   const std::string pid = variable("WATCHDOG_PID");
   const auto period = parse_integer(variable("WATCHDOG_USEC"));
   if (period && *period > 0 && (pid.empty() || pid == std::to_string(::getpid())))
@@ -37,7 +37,7 @@ void ServiceManager::status(std::string_view text) {
   if (text == status_) return;
   status_ = text;
   std::string line = "STATUS=" + status_;
-  std::ranges::replace(line, '\n', ' ');  // each line is one assignment
+  std::ranges::replace(line, '\n', ' ');  // systemd would read a newline as the start of another assignment
   notify(line);
 }
 

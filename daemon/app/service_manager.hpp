@@ -30,7 +30,7 @@ class ServiceManager {
 
   std::string socket_;
   std::string status_;
-  std::chrono::microseconds watchdog_{0};  // 0: disabled
+  std::chrono::microseconds watchdog_{0};  // systemd's watchdog timeout; 0: disabled
   boost::asio::steady_timer timer_;
 };
 

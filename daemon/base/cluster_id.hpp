@@ -10,8 +10,8 @@ namespace ringside {
 struct ClusterId {
   std::string cluster;  // in each field, empty means unknown
   std::string app;
-  // On a connection for requests, the name of the member that accepts it. The dialler sends the name that it
-  // expects at the address (decision 0081).
+  // The name of the accepting member; set only on connections that carry requests. The dialling side sends
+  // the name that it expects at the address (decision 0081).
   std::string member{};
   friend bool operator==(const ClusterId&, const ClusterId&) = default;
 };

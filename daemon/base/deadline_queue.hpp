@@ -1,5 +1,5 @@
 // Deadlines in a 4-ary heap. Each entry knows its position, so moving or cancelling one costs O(log n) and
-// leaves no stale entry. Used by the workers' timers and by those of keys.
+// leaves no stale entry. Used for the workers' timers and the keys' timers.
 #pragma once
 
 #include <cstddef>
@@ -29,7 +29,7 @@ class DeadlineQueue {
 
   [[nodiscard]] Instant next() const { return heap_.empty() ? never : heap_.front()->at_; }
 
-  // Queues the entry, or moves it. It must stay where it is in memory until it is cancelled or popped.
+  // Queues or reschedules the entry. The entry must not move in memory until it is cancelled or popped.
   void set(Entry& entry, Instant at) {
     entry.at_ = at;
     if (!entry.queued()) {

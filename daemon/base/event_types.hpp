@@ -20,15 +20,15 @@ enum class EventType : std::uint8_t {
   member_left,     // a member that left was removed
   member_update,   // a suspicion was refuted, or labels, name, app or incarnation have changed
   member_reaped,   // a faulty member was removed
-  ring_changed,    // keys have other owners
+  ring_changed,    // the ring changed, so keys may have new owners
   app_up,
   app_down,
-  draining,            // this node leaves
+  draining,            // this node has started to drain
   partition_detected,  // this node considers most members gone
   partition_healed,    // the members that were considered gone have returned
 };
 inline constexpr std::size_t event_types = 14;
-[[nodiscard]] std::string_view to_string(EventType) noexcept;  // "member-join"
+[[nodiscard]] std::string_view to_string(EventType) noexcept;  // returns a name such as "member-join"
 
 // A set of event types, written as names and beginnings of names: "ring-*,app-up".
 class EventFilter {

@@ -14,8 +14,8 @@
 namespace ringside {
 
 struct Fault {
-  bool drop = false;  // nothing arrives
-  Millis delay{};     // without `drop`, everything arrives this much later
+  bool drop = false;  // requests and gossip to the member are dropped
+  Millis delay{};     // delay added to requests and gossip; ignored with `drop`
   friend bool operator==(const Fault&, const Fault&) = default;
 };
 

@@ -14,7 +14,7 @@ struct Id {
 
 using CallId = Id<struct CallTag>;                     // an outgoing call of the SWIM core
 using ReplyId = Id<struct ReplyTag>;                   // an incoming call that waits for its answer
-using TicketId = Id<struct TicketTag>;                 // a task of the SWIM core that ends later
+using TicketId = Id<struct TicketTag>;                 // a SWIM command that completes later, such as a heal
 using MemberId = Id<struct MemberTag, std::uint32_t>;  // index, valid within one ring snapshot only
 
 }  // namespace ringside

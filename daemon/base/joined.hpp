@@ -8,7 +8,7 @@
 
 namespace ringside {
 
-// Returns `text_of` each item, with `separator` between them. An empty range gives an empty text.
+// Concatenates text_of(item) for all items, with `separator` between them. An empty range gives "".
 template <class Range, class TextOf = std::identity>
 [[nodiscard]] std::string joined(const Range& items, std::string_view separator, TextOf text_of = {}) {
   std::string out;

@@ -18,9 +18,9 @@ inline constexpr std::size_t method_bytes = 32;
 inline constexpr std::size_t chunk_line_bytes = 256;
 inline constexpr std::size_t trailer_fields = 20;
 inline constexpr std::size_t trailer_bytes = 4 * 1024;
-inline constexpr std::size_t h2_trailer_bytes = 16 * 1024;  // larger: gRPC puts status details in trailers
+inline constexpr std::size_t h2_trailer_bytes = 16 * 1024;  // larger than in HTTP/1, for gRPC status details
 inline constexpr int interim_replies = 100;
-inline constexpr auto continue_time = 1s;  // ringside sends 100 Continue if the app has not by then
+inline constexpr auto continue_time = 1s;  // wait for the app's 100 Continue; then ringside sends its own
 inline constexpr auto head_time = 10s;
 inline constexpr auto idle_time = 60s;
 inline constexpr auto body_grace = 20s;                    // body_bytes_a_second applies after this time
@@ -36,7 +36,7 @@ inline constexpr auto announced_time = 250ms;   // time for the news of a leave 
 inline constexpr std::size_t request_id_bytes = 128;  // a longer X-Request-Id is not kept
 inline constexpr auto accept_queue_pause = 5ms;       // retry delay if a unix socket's accept queue is full
 inline constexpr auto silent_peer_time = 20s;         // longest wait for a TCP ACK on a dialled connection
-inline constexpr auto out_of_descriptors_pause = 100ms;  // accept loops pause this long without descriptors
+inline constexpr auto out_of_descriptors_pause = 100ms;  // delay of accept() when out of file descriptors
 inline constexpr std::size_t host_name_bytes = 253;      // longest name in ingress.hosts, as in DNS
 
 // Keys
@@ -54,13 +54,13 @@ inline constexpr std::size_t route_key_parts = 16;     // most texts and variabl
 // Forwarding
 inline constexpr std::size_t waiting = 8192;  // most requests waiting for an owner or the app, per worker
 inline constexpr std::size_t waiting_bytes = 64 * 1024 * 1024;  // most bytes that waiting requests hold
-inline constexpr auto wait_margin = 100ms;  // a wait ends this long before the deadline, to report its cause
+inline constexpr auto wait_margin = 100ms;  // waits end this long before the deadline, to report the reason
 // How long requests wait for an owner after this node has started or the ring has become empty.
 inline constexpr auto owner_expected = 30s;
 // Requests in flight to a member that has left are ended once it has been silent this long.
 inline constexpr auto left_silence = 5s;
 inline constexpr auto pulse_time = 500ms;  // interval of the check that a member answers on a link
-// Requests go through another member once their owner has been unreachable this long, but counts as alive.
+// If an owner is alive in gossip but unreachable for this long, requests to it go through another member.
 inline constexpr auto detour_time = 2s;
 inline constexpr auto greeting_time = 2s;     // longest wait for a member's first bytes on a new link
 inline constexpr auto owned_lately = 10s;     // a key's former owner may serve it this long after a move
@@ -72,7 +72,7 @@ inline constexpr std::size_t stream_window_bytes = 256 * 1024;  // buffer of one
 inline constexpr std::size_t stream_window_most_bytes = 1024 * 1024;
 inline constexpr std::uint64_t stream_window_grows_after = 16 * 1024 * 1024;  // more than socket buffers hold
 inline constexpr std::size_t replay_bytes = 64 * 1024;  // most bytes of a request body kept for a retry
-inline constexpr auto stream_grace = 1s;                // a reply counts as a stream this long after its head
+inline constexpr auto stream_grace = 1s;                // a response is a stream this long after its head
 inline constexpr std::size_t via_same = 8;  // a request whose Via names this node this often is in a loop
 inline constexpr std::size_t api_body_bytes = 1024 * 1024;  // largest API body; it is buffered whole
 inline constexpr std::size_t read_ahead_bytes = 32 * 1024;  // input buffer size beyond head_bytes
@@ -98,8 +98,8 @@ inline constexpr auto app_body_time = 100ms;
 // An idle connection may block a single-threaded app. It is closed if the first response on a new connection
 // takes this much longer than usual.
 inline constexpr auto app_room_time = 10ms;
-inline constexpr auto app_room_time_max = 1s;  // upper bound of that wait, for apps that are usually slow
-// How long connections to the app are not reused after idle ones have delayed requests.
+inline constexpr auto app_room_time_max = 1s;  // longest wait for that first response, even for a slow app
+// Reuse of connections to the app is suspended for this long after idle connections have delayed requests.
 inline constexpr auto app_reuse_pause = 60s;
 inline constexpr unsigned app_measured = 16;  // one in this many responses on reused connections is timed
 inline constexpr std::size_t app_links = 16;  // most HTTP/2 connections to the app, per worker
@@ -109,7 +109,7 @@ inline constexpr std::uint64_t client_resets_per_second = 100;  // sustained rat
 // Most bytes of API responses that a client may leave unread on one HTTP/2 connection.
 inline constexpr std::size_t api_unread_bytes = 1024 * 1024;
 
-// /proxy/req, ringpop-node's HTTP: one message each way, so bodies are held whole
+// /proxy/req, ringpop-node's HTTP over TChannel: one message each way, so bodies are buffered whole
 inline constexpr std::size_t proxy_body_bytes = 4 * 1024 * 1024;  // ringpop-node accepts 1 MB by default
 // Most bytes buffered for outgoing requests (per worker), and separately for incoming requests.
 inline constexpr std::size_t proxy_held_bytes = 64 * 1024 * 1024;
@@ -122,23 +122,24 @@ inline constexpr std::size_t tchannel_in_flight = 1024;  // most unanswered call
 // Most bytes of frames that are buffered between the control thread and a worker, each way.
 inline constexpr std::size_t tchannel_foreign_bytes = 1024 * 1024;
 inline constexpr std::size_t tchannel_write_bytes = 16 * 1024 * 1024;  // send queue of one connection
-inline constexpr std::size_t tchannel_app_bytes = 8 * 1024 * 1024;     // the app frames' share of that queue
+inline constexpr std::size_t tchannel_app_bytes = 8 * 1024 * 1024;     // most app bytes in that queue
 inline constexpr std::size_t relay_calls = 4096;  // most open calls on a relayed connection, each way
 inline constexpr std::size_t relay_queue_bytes = 256 * 1024;  // senders pause at this send queue size
 inline constexpr auto relay_stall_time = 10s;  // a peer that reads nothing this long is disconnected
 inline constexpr std::size_t relay_app_connections = 4;  // most TChannel connections to the app, per worker
 inline constexpr std::size_t relay_app_calls = 64;       // calls per app connection before another is opened
-inline constexpr std::size_t tchannel_tool_bytes = 64 * 1024;  // largest body of a tool's request
+inline constexpr std::size_t tchannel_tool_bytes = 64 * 1024;  // largest request body of a Ringpop tool
 inline constexpr auto tchannel_init_time = 5s;
 inline constexpr auto tchannel_drain_time = 10s;    // time for open calls to end after a drain notice
 inline constexpr auto tchannel_farewell_time = 1s;  // time to send the last frame before the close
 
 // The app's health
-inline constexpr auto app_probe_fast = 200ms;   // probe interval while the app does not answer
-inline constexpr auto app_quiet_time = 4s;      // an app that is up is probed after this long a silence
-inline constexpr auto app_ask_again_time = 5s;  // an unanswered probe is then repeated, if the app is not up
+inline constexpr auto app_probe_fast = 200ms;  // probe interval while the app does not answer
+inline constexpr auto app_quiet_time = 4s;     // an app that is up is probed after this long a silence
+// While the app is not up, a probe that is unanswered for this long is replaced by a new probe.
+inline constexpr auto app_ask_again_time = 5s;
 inline constexpr auto app_answer_time = 10min;  // probe timeout if the app is up: a long request may block it
-inline constexpr auto app_half_close_time = 700ms;  // an unanswered probe half-closes after this time
+inline constexpr auto app_half_close_time = 700ms;  // an unanswered probe sends a FIN after this time
 // Some probes open a second, idle connection, to detect an app that serves several connections at once. That
 // connection stays idle for this long.
 inline constexpr auto app_silence_time = 300ms;
@@ -166,20 +167,20 @@ inline constexpr std::size_t served_keys_bytes = 128 * 1024;
 inline constexpr int leave_periods = 10;       // most gossip periods spent on announcing a leave
 inline constexpr auto drain_close_time = 2s;   // time for aborted requests to end after drain.timeout
 inline constexpr auto own_address_time = 1s;   // interval of the check that this host still has its address
-inline constexpr auto own_address_trial = 3s;  // time to try a new own address before the next one
+inline constexpr auto own_address_trial = 3s;  // wait before an unreachable node tries its next address
 inline constexpr auto first_member_time = 5s;  // time to wait for a seed before starting a new cluster
 inline constexpr auto seed_look_up_time = 5s;
 inline constexpr std::size_t seed_look_ups = 32;  // most concurrent look-ups, each on a helper thread
-inline constexpr auto late_address_time = 1s;     // time for more addresses to arrive once every seed has one
+inline constexpr auto late_address_time = 1s;     // extra wait once each seed look-up has a first result
 
 // Host names of the app and of webhooks (net/host_watch.hpp)
 inline constexpr auto host_look_up_time = 5s;
 inline constexpr auto host_refresh_time = 5s;  // look-up interval: a restarted container changes its address
 inline constexpr auto host_retry_time = 1s;    // minimum time between two look-ups
-inline constexpr auto host_gone_time = 30s;    // a name that is gone keeps its last addresses this long
+inline constexpr auto host_gone_time = 30s;    // addresses are dropped after this long of "no such name"
 inline constexpr std::size_t seed_file_bytes = 1024 * 1024;
 inline constexpr std::size_t srv_targets = 64;
-// Largest file of saved members in node.data_dir. The addresses of `members` members fit.
+// Largest file of saved members in node.data_dir. It has room for limits::members addresses.
 inline constexpr std::size_t members_file_bytes = 512 * 1024;
 inline constexpr auto members_file_pause = 1s;          // delay from a change until the file is written
 inline constexpr auto members_file_retry = 30s;         // delay before a failed write is repeated
@@ -198,12 +199,13 @@ inline constexpr std::size_t keyring_asks = 32;     // most members asked at onc
 inline constexpr auto keyring_ask_time = 2s;        // time for each member to answer
 inline constexpr auto tls_handshake_time = 5s;      // timeout of a handshake with a peer, dialled or accepted
 inline constexpr std::size_t tls_handshakes = 256;  // most incoming handshakes of peers at once, per worker
-inline constexpr std::uint64_t tls_records_per_key = 1U << 23;  // a third of the limit in RFC 8446 5.5
-inline constexpr std::size_t api_tokens_per_role = 2;           // two are valid at once, to allow rotation
+// Most TLS records under one traffic key: a third of the limit in RFC 8446 5.5.
+inline constexpr std::uint64_t tls_records_per_key = 1U << 23;
+inline constexpr std::size_t api_tokens_per_role = 2;  // two are valid at once, to allow rotation
 inline constexpr std::size_t api_token_bytes_min = 16;
 inline constexpr std::size_t api_token_bytes = 256;
 
-// Traces (spec B.4)
+// Ringpop's traces (proto/spec/ringpop.md, B.4)
 inline constexpr std::size_t traces = 16;  // each trace costs a call or a log line per membership change
 inline constexpr std::size_t trace_text_bytes = 256;
 inline constexpr auto trace_time = 24h;  // longest life of a trace that is not renewed
@@ -219,12 +221,12 @@ inline constexpr std::size_t statsd_early = 1024;  // most statistics kept until
 inline constexpr std::size_t events_kept = 1024;
 inline constexpr std::size_t events_kept_bytes = 4 * 1024 * 1024;  // above this, old events are dropped
 inline constexpr std::size_t event_streams = 256;                  // most open event streams, per worker
-inline constexpr std::size_t event_backlog_bytes = 256 * 1024;     // a stream pauses at this much unread
+inline constexpr std::size_t event_backlog_bytes = 256 * 1024;     // unread bytes at which a stream pauses
 inline constexpr auto event_comment_time = 15s;    // a stream that is silent this long gets a comment line
 inline constexpr auto event_stall_time = 60s;      // a reader that reads nothing this long is disconnected
 inline constexpr std::size_t long_polls = 1024;    // most waiting long polls, per worker
-inline constexpr auto long_poll_time = 30s;        // duration of a long poll whose request names none
-inline constexpr auto long_poll_time_max = 10min;  // longest duration that a request may name
+inline constexpr auto long_poll_time = 30s;        // timeout of a long poll without ?wait=
+inline constexpr auto long_poll_time_max = 10min;  // a longer ?wait= is reduced to this
 inline constexpr std::size_t webhooks = 8;
 // Most events queued for one webhook. Beyond that, it gets the whole state instead (a reset).
 inline constexpr std::size_t webhook_queue = 1024;
@@ -255,7 +257,7 @@ inline constexpr auto stay_idle = 60s;        // a key with `stay` follows the r
 inline constexpr auto holders_ask_time = 3s;  // time for other members to report the keys that they hold
 // After a ring change, a new owner waits this long for former owners to finish with a key's state.
 inline constexpr auto keys_in_use_time = 250ms;
-// Then it tracks for this long the keys whose state a request at a former owner may still change.
+// After keys_in_use_time, keys still in use at a former owner are reread from the store for up to this long.
 inline constexpr auto keys_doubted_time = 60s;
 inline constexpr auto keys_doubted_pause = 100ms;  // poll interval during keys_doubted_time
 inline constexpr auto keys_in_use_pause = 5ms;     // poll interval during keys_in_use_time
@@ -263,7 +265,7 @@ inline constexpr auto holders_ask_pause = 50ms;    // delay before a member with
 // Slots in the table of active sessions. It takes 1 MiB, and exists only with session routes.
 inline constexpr std::size_t session_slots = std::size_t{1} << 17;
 
-// API. POST /v1/lookup returns up to keys x owners names; these two bound the response at 8 MiB
+// API. The next two limits bound the response of POST /v1/lookup (keys times owners entries) at 8 MiB.
 inline constexpr std::size_t lookup_keys = 10'000;
 inline constexpr std::size_t lookup_many_owners = 8;
 inline constexpr std::size_t plan_changes = 256;  // most members added and removed in one ring plan
@@ -286,20 +288,21 @@ inline constexpr std::size_t scatter_kept_bytes = std::size_t{16} << 20;
 // Calls among keys that wait for each other
 inline constexpr auto deadlock_check = 5ms;  // delay of the first check, and check interval in a deadlock
 inline constexpr auto deadlock_check_usual = 20ms;  // the check interval doubles up to this
-inline constexpr auto deadlock_check_longest = 1s;  // longest interval once half of deadlock_changes are sent
-inline constexpr int deadlock_changes = 80;  // most updates sent to the caller's node; below interim_replies
+inline constexpr auto deadlock_check_longest = 1s;  // longest interval after deadlock_changes / 2 updates
+// Most Ringside-Waits updates that a call sends to the caller's node. Must be below interim_replies.
+inline constexpr int deadlock_changes = 80;
 inline constexpr std::size_t deadlock_key_bytes = 64;      // most bytes of a key named in a deadlock
 inline constexpr std::size_t deadlock_paths_bytes = 2048;  // Ringside-Waits stops growing at this size
 
 // Turns: the requests of one key run one after another
 // A request that has waited this long for its key counts only against that key's limit.
 inline constexpr auto queued_grace = 100ms;
-// Interval of the check whether other requests wait for a key whose turn a slow upload has used up.
+// An upload may outlast its turn until another request waits for the key. This is the interval of that check.
 inline constexpr auto upload_check_pause = 250ms;
 // How long to wait for the end of a gRPC request after its first message, to recognize a unary call.
 inline constexpr auto grpc_end_time = 10ms;
 // A response that is committed as a whole (Idempotency-Key, gRPC) has this time from its head to its end. A
-// slower one is a stream.
+// slower response is treated as a stream.
 inline constexpr auto answer_gather_time = 2s;
 // Replaces answer_gather_time while the client of a gRPC call is still sending.
 inline constexpr auto duplex_gather_time = 100ms;
@@ -307,7 +310,7 @@ inline constexpr auto duplex_gather_time = 100ms;
 // State of keys
 inline constexpr std::size_t key_shards = 16;     // number of key tables, each with its own lock; at most 32
 inline constexpr std::size_t keys_scanned = 128;  // most keys that a scan visits while it holds a lock
-inline constexpr std::size_t keys_memory = 4 * 1024 * 1024;  // replaces state.memory without a store
+inline constexpr std::size_t keys_memory = 4 * 1024 * 1024;  // memory limit for keys if there is no store
 // Largest value that is sent in Ringside-State. Larger ones are written with PUT.
 inline constexpr std::size_t state_header_bytes = 4 * 1024;
 // Longest key with state, as written in Ringside-Key; a PostgreSQL index allows no more.
@@ -315,7 +318,7 @@ inline constexpr std::size_t state_key_bytes = 2600;
 inline constexpr auto store_pause = 100ms;      // delay before a store that has failed is tried again
 inline constexpr auto store_timeout = 1s;       // a store that is silent this long counts as unavailable
 inline constexpr auto state_pause = 750ms;      // if the process stalls longer, its keys may have moved
-inline constexpr auto state_doubt = 1s;         // time after such a stall to learn whether keys have moved
+inline constexpr auto state_doubt = 1s;         // cached state is distrusted this long after a stall
 inline constexpr std::size_t state_lists = 64;  // most listings of keys or alarms waiting for the store
 inline constexpr int state_list = 1000;         // most keys on one page of GET /v1/state
 // Upper bounds of the options state.answer_max and state.value_max, in bytes.

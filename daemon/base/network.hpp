@@ -1,4 +1,4 @@
-// A range of IP addresses in the form of the options: 10.0.0.0/8, 2001:db8::/32, or a single address.
+// A range of IP addresses, written in the configuration as 10.0.0.0/8, 2001:db8::/32, or a single address.
 #pragma once
 
 #include <array>
@@ -30,7 +30,7 @@ class Network {
   int prefix_ = 0;
 };
 
-// Whether others can dial this IP address. It must have the system's spelling, not 127.1 or ::ffff:10.0.0.1.
+// Whether others can dial this IP address. It must be in canonical form, unlike 127.1 or ::ffff:10.0.0.1.
 // Wildcard, multicast and link-local addresses are refused.
 [[nodiscard]] bool is_plain_unicast(const std::string& address) noexcept;
 

@@ -1,5 +1,5 @@
-// The software at a member's address. The peer names it when a TChannel connection opens
-// (control/membership/peer_kinds). It decides how requests for the member's app are sent
+// The software that runs at a member's address. A peer identifies its software when a TChannel connection
+// opens (control/membership/peer_kinds). The kind decides how requests for the member's app are sent
 // (proto/spec/forwarding.md).
 #pragma once
 

@@ -15,8 +15,9 @@ class [[nodiscard]] Result : public boost::system::result<T, E> {
   using Base = boost::system::result<T, E>;
   using Base::Base;
 
-  // Boost accepts an error only if T cannot be *constructed* from it. In C++20 that excludes every aggregate
-  // whose first member fits (Address from a string). Here a value that converts only to E is an error.
+  // Treats an argument that converts to E, but not to T, as an error. Boost does so only if T cannot be
+  // *constructed* from the argument. In C++20 an aggregate can be constructed from its first member, so Boost
+  // would not take a string as the error of Result<Address, std::string>.
   template <class A>
     requires(std::is_convertible_v<A, E> && !std::is_convertible_v<A, T>)
   Result(A&& error) : Base(Base::in_place_error, std::forward<A>(error)) {}

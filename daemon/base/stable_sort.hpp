@@ -1,5 +1,5 @@
-// std::stable_sort without its temporary buffer: that of libstdc++ 12 is deprecated, and clang refuses to
-// compile it. Equal elements keep their order, so the result is the same in every library.
+// Replaces std::stable_sort, whose temporary buffer in libstdc++ 12 is deprecated and fails to compile with
+// clang. Equal elements keep their order, so the result is the same in every library.
 #pragma once
 
 #include <algorithm>

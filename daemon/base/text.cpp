@@ -13,12 +13,12 @@ struct Unit {
   std::string_view name;
   std::int64_t factor;
 };
-// Longest first, so that the largest unit that divides a value is found first.
+// Units are in descending order, so that the largest unit that divides a value is found first.
 constexpr std::array<Unit, 3> whole_times{{{"h", 3'600'000}, {"m", 60'000}, {"s", 1000}}};
 constexpr std::array<Unit, 4> sizes{
     {{"TiB", std::int64_t{1} << 40}, {"GiB", std::int64_t{1} << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}}};
 
-// Multiplies a decimal such as "1.25" by `factor`. nullopt: no number, or the product is no whole int64.
+// Multiplies a decimal such as "1.25" by `factor`. nullopt: malformed, or the product is not an exact int64.
 std::optional<std::int64_t> scaled(std::string_view number, std::int64_t factor) {
   const auto dot = number.find('.');
   const auto whole = parse_integer(number.substr(0, dot));

@@ -22,11 +22,10 @@ namespace ringside {
 // A fraction of a millisecond is rounded up, so only zero gives zero. The error is one sentence. A negative
 // duration is an error, and so is one beyond duration_max.
 [[nodiscard]] Result<Millis, std::string> parse_duration(std::string_view);
-// Like parse_duration(), for a computed time until a deadline. The result is negative if the text
-// is, as in "-0.25s" and "-1 day, 23:59:59.750000". More than duration_max, in either direction, is reduced
-// to it.
+// Like parse_duration(), for a computed time until a deadline. Negative durations are accepted, such as
+// "-0.25s" and "-1 day, 23:59:59.750000". The result is clamped to plus or minus duration_max.
 [[nodiscard]] Result<Millis, std::string> parse_time_left(std::string_view);
-// 200 years. The clocks count nanoseconds in 63 bits, which is 292 years.
+// The longest duration, 200 years. It fits the clocks, whose 63 bits of nanoseconds cover 292 years.
 inline constexpr Millis duration_max = std::chrono::hours(200 * 365 * 24);
 [[nodiscard]] std::string print_duration(Millis);  // "1.5s"; parse_duration reads it back
 
@@ -48,7 +47,7 @@ using TimeText = std::array<char, 24>;
 
 // Counts the insertions, deletions, replacements and swaps of neighbours that turn one word into the other.
 [[nodiscard]] std::size_t edit_distance(std::string_view, std::string_view);
-// The most similar candidate: at most a third of the word (and at least one letter) may differ. Empty: none.
+// The candidate most similar to `word`, within max(1, a third of its length) edits. Empty: none is so close.
 [[nodiscard]] std::string closest(std::string_view word, std::span<const std::string> candidates);
 
 // Removes `prefix` from the front of `text`. False: the text begins with something else.
@@ -72,7 +71,7 @@ inline std::string_view take_until(std::string_view& text, char separator) noexc
 // Decodes base64 (RFC 4648 section 4), with or without padding. nullopt: an invalid character or length.
 [[nodiscard]] std::optional<std::string> decode_base64(std::string_view);
 [[nodiscard]] std::string encode_base64(std::string_view);         // without padding, as gRPC writes it
-[[nodiscard]] std::string encode_padded_base64(std::string_view);  // as JSON encodes bytes
+[[nodiscard]] std::string encode_padded_base64(std::string_view);  // with padding, for bytes in JSON
 
 // Puts the text in single quotes, for messages.
 [[nodiscard]] inline std::string quote(std::string_view text) {

@@ -13,8 +13,8 @@ __extension__ using Nanos = __int128;
 
 constexpr Nanos nanos_ms = 1'000'000, nanos_s = 1000 * nanos_ms, nanos_m = 60 * nanos_s,
                 nanos_h = 60 * nanos_m, nanos_d = 24 * nanos_h;
-// Longer terms are clamped to this, so that no sum overflows. It is a day more than the maximum, because a
-// timedelta adds hours to negative days.
+// Each part of a duration is clamped to this, so that no sum overflows. It is a day more than duration_max,
+// because Python's timedelta adds hours to negative days.
 constexpr Nanos too_many_nanos = duration_max.count() * nanos_ms + nanos_d;
 
 struct TimeUnit {
@@ -37,7 +37,7 @@ constexpr std::array<TimeUnit, 12> time_units{{
     {"\xce\xbcs", 1000},  // the Greek letter mu
 }};
 
-// digits * 10^exponent
+// A number with the value digits * 10^exponent.
 struct Decimal {
   std::int64_t digits = 0;
   std::int64_t exponent = 0;
@@ -66,7 +66,7 @@ std::optional<Decimal> take_decimal(std::string_view& text) {
   return number;
 }
 
-// Takes "e-05" from the front; 0 if there is no exponent. A double has at most three digits there.
+// Takes "e-05" from the front; 0 if there is no exponent. Allows three digits, the most that a double needs.
 std::optional<std::int64_t> take_exponent(std::string_view& text) {
   if (!take_prefix(text, "e") && !take_prefix(text, "E")) return 0;
   const bool negative = !take_prefix(text, "+") && take_prefix(text, "-");

@@ -67,7 +67,7 @@ using config::Flag;
 
 struct Arguments {
   std::vector<std::string> words;                          // the positional arguments
-  std::vector<std::pair<std::string, std::string>> flags;  // by long name, in the given order
+  std::vector<std::pair<std::string, std::string>> flags;  // pairs of long name and value, in order
   std::vector<std::string> rest;     // with Command::settings: all arguments but the command's own flags
   std::vector<std::string> command;  // with Command::starts: the arguments after --
 
@@ -93,7 +93,7 @@ struct Command {
   // Selects the common flags that the command's help shows. Every command accepts all of them.
   enum class Common : std::uint8_t { help, output, node };
 
-  Run* run = nullptr;  // null: the daemon, which reads its flags itself
+  Run* run = nullptr;  // null for `agent`, which parses its own flags (Handlers::agent)
   // The --help text, which also defines the command's name and flags. It has a usage line ("lookup KEY"), a
   // summary line, paragraphs, and a line for each flag with at least two spaces before its description.
   std::string_view text{};

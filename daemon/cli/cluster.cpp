@@ -42,7 +42,7 @@ std::string render_plan(const Json& json) {
          percent(json.at("moved").at("fraction").get<double>(), 2) + " of the keys would move\n";
 }
 
-// Parses "d", "d:2" (weight 2), "host:port" or "host:port:2". A number too large for a weight is a port.
+// Parses "d", "d:WEIGHT", "host:port" or "host:port:WEIGHT". A number above limits::plan_weight is a port.
 Json joining_member(const std::string& text) {
   const auto colon = text.rfind(':');
   if (colon == text.npos) return {{"name", text}, {"weight", 1}};

@@ -16,7 +16,7 @@ constexpr std::string_view common_flags =
   -h, --help                  print this text
 )";
 
-// Appends the flags of lines such as "  -n, --owners N    show N owners".
+// Appends to `out` a flag for each help line in `text`, such as "  -n, --owners N    show N owners".
 std::vector<Flag> with_flags(std::string_view text, std::vector<Flag> out = {}) {
   while (!text.empty()) {
     const std::string_view line = text.substr(0, text.find('\n'));
@@ -38,7 +38,7 @@ std::string unknown_flag(const Command& command, const std::vector<Flag>& flags,
          std::string(command.name()) + " --help` lists all)";
 }
 
-// Checks the usage line: "KEY /path" takes two words, "[NAME]" at most one, "PEER..." one or more.
+// Checks the argument count by the usage line: "KEY /path" is two, "[NAME]" 0 or 1, "PEER..." at least one.
 void check_count(const Command& command, const std::vector<std::string>& words) {
   std::size_t least = 0, most = 0;
   for (const std::string& word : split(command.words(), ' ')) {

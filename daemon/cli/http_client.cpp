@@ -117,7 +117,7 @@ sys::error_code Connection::dial() {
 sys::error_code Connection::handshake() {
   tls_ = at_.tls->dial_server(at_.address.host);
   for (;;) {
-    if (const Error error = send({})) return error;  // also sends the TLS alert to an untrusted server
+    if (const Error error = send({})) return error;  // also sends the alert if the certificate is rejected
     if (tls_->state() == TlsState::open) return {};
     if (tls_->state() == TlsState::failed) return tls_->error();
     if (const Error error = receive())

@@ -21,7 +21,7 @@ inline constexpr Millis ask_timeout{10'000};
 struct Endpoint {
   Address address;
   security::TlsPtr tls = nullptr;  // verifies the server's certificate; null: no TLS
-  std::string token{};             // API token; not sent in Authorization, which the app may need
+  std::string token{};             // API token; sent in Ringside-Token, as the app may need Authorization
 };
 
 using Fields = std::vector<std::pair<std::string, std::string>>;
@@ -47,7 +47,7 @@ struct HttpResponse {
 
 // Receives the body piece by piece, as it arrives.
 struct Sink {
-  std::function<bool(const HttpResponse&)> head{};  // called first; false: HttpResponse::body gets the body
+  std::function<bool(const HttpResponse&)> head{};  // gets the head; false: buffer the body in the response
   std::function<void(std::string_view)> body{};
   std::function<bool()> over{};  // polled after each piece and at `end`; true: stop reading the body
   Instant end = never;
@@ -93,15 +93,15 @@ HttpResponse fetch(const Endpoint&, const HttpRequest&, Millis timeout = ask_tim
 
 // --- Requests to a node's API, and the error messages for their failures.
 
-// Also accepts http://host:port/, https://host:port/ and unix:///path.
+// Parses host:port or unix:/path. Also accepts http://host:port/, https://host:port/ and unix:///path.
 [[nodiscard]] Result<Address, std::string> parse_api_address(std::string_view text);
-// At https:// the server needs a certificate signed by --ca-file, else RINGSIDE_CA_FILE, else by an authority
-// that this machine trusts. Throws Stop.
+// Builds the endpoint for the address `text`. With https://, the server's certificate must be signed by
+// --ca-file, else RINGSIDE_CA_FILE, else by an authority that this machine trusts. Throws Stop.
 [[nodiscard]] Endpoint api_endpoint(const Context&, std::string_view text, const std::string& error_prefix);
 // Returns the API endpoint: --addr, else RINGSIDE_ADDR, else 127.0.0.1:7600. Throws Stop if it is malformed.
 [[nodiscard]] Endpoint api_address(const Context&);
-// Loads the token from --token-file, else from RINGSIDE_API_TOKEN_FILE. If the file has no token, it throws
-// Stop for the flag and only warns for the variable.
+// Loads the token from --token-file, else from RINGSIDE_API_TOKEN_FILE. A file without a token causes a Stop
+// if the flag named the file, and only a warning if the variable did.
 [[nodiscard]] std::string load_token(const Context&);
 
 // Returns the body of a response with a 2xx status. Throws Stop for any other.

@@ -14,7 +14,7 @@ namespace ringside::cli {
 namespace {
 
 constexpr Millis poll_interval{100};
-// A healthy node on a busy machine can need this long, so an earlier timeout of a poll says nothing about it.
+// A healthy node on a busy machine can take this long to respond, so a shorter timeout shows no fault.
 constexpr Millis slow_poll{1000};
 constexpr Millis drain_poll_interval{200};
 constexpr Millis stable_time{3'000};  // 15 gossip periods by default: enough to reach every member

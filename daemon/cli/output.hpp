@@ -41,7 +41,7 @@ struct Column {
   const char* title;
   Cell cell;
 };
-[[nodiscard]] Column::Cell percent_at(const char* field, int decimals = 1);  // shows 0.5 as a percentage
+[[nodiscard]] Column::Cell percent_at(const char* field, int decimals = 1);  // shows 0.5 as "50.0%"
 [[nodiscard]] std::string table_of(const Json& rows, const std::vector<Column>&);
 
 // Formats columns two spaces apart, without trailing spaces. Control characters, which labels may contain,

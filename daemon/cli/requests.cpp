@@ -120,7 +120,7 @@ struct AnswerPrinter {
     show("", source_name(line) + ": " + printable(why) + "\n" + progress);
   }
 
-  // Erases the progress line before it prints.
+  // Prints to standard output and standard error. On a terminal, erases the progress line first.
   void show(const std::string& out, const std::string& err) const {
     if (cli.live) cli.err << "\r\033[K" << std::flush;
     cli.out << out << std::flush;

@@ -32,8 +32,8 @@ class Runner {
          run::Slot* slot, std::ostream& err)
       : daemon_command_(daemon), app_command_(app), supervisor_(settings), slot_(slot), err_(err) {}
 
-  // Returns when both have ended: the app's exit code, 128 + n if signal n ended it, 126 or 127 if it could
-  // not be started, 125 if the daemon failed.
+  // Returns when daemon and app have ended. The result is the app's exit code, 128 + n if signal n ended the
+  // app, 126 or 127 if the app could not be started, or 125 if the daemon failed.
   int supervise() {
     const run::Descriptor signals = run::take_signals(supervised_signals);
     // Orphans of the app become children of this process, so that they end with the app and are collected.
@@ -134,14 +134,14 @@ class Runner {
   bool app_stopping_ = false;  // the app was told to exit
   bool app_killed_ = false;
   std::optional<run::End> app_end_;  // how the app's first process ended, while others of its group still run
-  // A dead process belongs to the group until its parent collects it. The parent may be another process, so
-  // the wait is limited.
+  // End of the wait for a killed app's process group. The wait is limited because a dead process stays in the
+  // group until its parent reaps it, and the parent may be another process.
   Instant group_deadline_ = never;
   std::optional<int> code_;
 };
 
-// Returns the app id, and the group in which this machine's instances find each other: the app id or, without
-// one, the current folder. The group distinguishes folders of the same name by their paths.
+// Returns the app id, and the group name by which this machine's instances find each other. Both are `app_id`
+// or, if it is empty, the current folder's name. The group name then also has a hash of the folder's path.
 std::pair<std::string, std::string> app_id_and_group(const std::string& app_id) {
   if (!app_id.empty()) return {app_id, app_id};
   std::error_code ignored;

@@ -92,7 +92,7 @@ struct Copy {
     }
   }
 
-  // Reads `listed` page by page, with the same keys' rows in `other`, and performs the writes of `changes`.
+  // For each row of `listed` and the same key's row in `other`, `changes` adds writes, which go to `to`.
   void for_each_page(store::Store& listed, store::Store& other, auto changes) {
     for (Rows rows = must(listed.list("", "", page, now)); !rows.empty();
          rows = must(listed.list("", rows.back().key, page, now))) {
@@ -106,7 +106,7 @@ struct Copy {
     }
   }
 
-  // A key that exists in the target gets a version above both, so that no former owner can overwrite it.
+  // Copies a row. If the target has the key, the new version exceeds both, so former owners' writes fail.
   void add(const store::Listed& source, const keys::Row& there, std::vector<keys::Write>& writes) {
     if (has_state(there, now) && !replaces)
       throw Stop(failed,

@@ -20,7 +20,7 @@ const char* on(bool is_on) {
   return is_on ? "on" : "off";
 }
 
-// How connections between members are protected. A mode without a key does not protect them.
+// How connections between members are protected. The mode `auto` without a cluster key counts as "off".
 const char* tls(const Config& config) {
   const auto& security = config.security;
   if (security.tls.mode == TlsMode::certs) return "certs";

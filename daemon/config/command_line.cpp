@@ -20,7 +20,7 @@ const Flag* find_flag(std::span<const Flag> flags, const std::string& name) {
   return found == flags.end() ? nullptr : &*found;
 }
 
-// All values are declared as optional, because the library would stop at the first one that is missing.
+// Describes the flags for Boost. Every value is optional, because Boost would stop at a missing value.
 po::options_description description_of(std::span<const Flag> flags) {
   po::options_description description;
   for (const Flag& flag : flags) {

@@ -16,17 +16,17 @@ namespace ringside::config {
 struct Flag {
   std::string name;   // "--owners"
   char letter = 0;    // 'n' for -n; 0: none
-  std::string value;  // placeholder of its value, "N"; empty: it needs none
+  std::string value;  // the value's placeholder in the help, "N"; empty: the flag needs no value
   std::string_view help;
-  bool optional_value = false;  // it needs no value, but takes one: --insecure, --insecure false
+  bool optional_value = false;  // the flag may have a value or none: --insecure, --insecure false
 };
 
-// A word, or a flag with its value.
+// A word (an argument that is not a flag), or a flag with its value.
 struct Token {
   const Flag* flag = nullptr;        // null: a word or an unknown flag
   std::string name;                  // the flag's name as written, "-n"; empty: a word
   std::optional<std::string> value;  // the flag's value; may be missing although the flag needs one
-  std::vector<std::string> written;  // the one or two arguments that it consists of
+  std::vector<std::string> written;  // the token's one or two original arguments
 };
 
 struct CommandLine {

@@ -1,6 +1,6 @@
 // The configuration as one plain value. Defaults are here; meanings and ranges are in the table of options
-// (options.hpp). Only tests change a field that has no option. It is read once at startup on the main thread,
-// then shared as a constant.
+// (options.hpp). Only tests change a field that has no option. The main thread loads the configuration at
+// startup, then shares it as a constant.
 #pragma once
 
 #include <cstdint>
@@ -55,7 +55,7 @@ struct AppSettings {
   AppProtocol protocol = AppProtocol::http1;
   Millis connect_timeout{500};
   int max_concurrency = 0;            // concurrent requests at the app; 0: no limit
-  int queue = 128;                    // waiting requests, per worker
+  int queue = 128;                    // most requests per worker that wait because of max_concurrency
   int key_concurrency = 0;            // concurrent requests per key; 0: one with state.store, else no limit
   std::string alarm_path = "/alarm";  // path of the POST that delivers an alarm
   Millis grace{5000};                 // time for an app to restart before its keys move
@@ -67,7 +67,7 @@ struct AppSettings {
     Millis timeout{1000};
     int fail = 3;
     int pass = 1;
-    bool required = true;  // in the ring only while the app is up
+    bool required = true;  // this node is in the ring only while the app is up
     friend bool operator==(const Health&, const Health&) = default;
   } health;
   friend bool operator==(const AppSettings&, const AppSettings&) = default;
@@ -81,7 +81,7 @@ inline constexpr std::string_view adapter_option = "listen.dapr";
 inline constexpr std::string_view adapter_folder = "/dapr/";  // app paths only ringside may call
 
 struct Config {
-  std::string cluster = "ringside";  // Ringpop's `app` in join and ping
+  std::string cluster = "ringside";  // the cluster's name; sent as Ringpop's `app` in join and ping
   struct {
     std::string name;                                         // empty: the host name
     std::vector<std::pair<std::string, std::string>> labels;  // sorted by key
@@ -126,7 +126,7 @@ struct Config {
     Millis timeout{60'000};       // longest wait for the response head
     Millis idle_timeout{60'000};  // longest pause between two pieces of a body
     int max_hops = 2;
-    ForwardCheck check = ForwardCheck::key;       // what the receiver checks
+    ForwardCheck check = ForwardCheck::key;       // what a member verifies of a request forwarded to it
     WithoutKey without_key = WithoutKey::refuse;  // handling of a TChannel call without `sk`
     UpgradeOnMove upgrade_on_move = UpgradeOnMove::close;
     struct {
@@ -143,7 +143,7 @@ struct Config {
     int in_flight = 1024;                            // active requests, per worker
     int in_flight_per_owner = 256;                   // requests without a response head, per owner and worker
     int queue_per_key = 64;                          // unanswered requests at the owner, per key and worker
-    Millis queue_wait{50};                           // maximum wait for app.max_concurrency
+    Millis queue_wait{50};                           // longest wait for a free app.max_concurrency slot
     int streams = 10'000;                            // replies that last longer than a second, per worker
     std::int64_t body_max = std::int64_t{64} << 30;  // bytes
   } forward;
@@ -155,7 +155,7 @@ struct Config {
     Millis ttl{0};                       // lifetime of an unchanged value; 0: unlimited
     Millis answer_ttl{24 * 3'600'000};   // lifetime of a stored response; 0: responses are not stored
     std::int64_t answer_max = 64 << 10;  // bytes of one stored response
-    bool only = false;                   // a request's only effect is the state in its response
+    bool only = false;                   // true: app requests have no side effects besides their key's state
   } state;
   struct {
     std::vector<std::pair<std::string, std::string>> apps;  // id and listen.dapr of other apps
@@ -171,7 +171,7 @@ struct Config {
   bool dev = false;  // enables fault injection (/v1/faults)
   struct {
     Millis timeout{30'000};    // time for active requests to end
-    Millis notice{1'000};      // minimum time of full service after the announcement
+    Millis notice{1'000};      // minimum time of full service after this node announces that it leaves
     std::string app_path;      // path of a POST that tells the app which keys it loses; empty: none
     Millis app_timeout{5000};  // time for the app to answer that POST; keys move afterwards
     bool app_first = false;    // a leaving node waits until its app has ended

@@ -49,7 +49,7 @@ bool is_reported_before(const Problem& a, const Problem& b) {
   return std::tuple(a.line == 0, a.line, a.column) < std::tuple(b.line == 0, b.line, b.column);
 }
 
-// Applies gossip.profile. It changes only settings without an option, so it overrides nothing the user set.
+// Applies gossip.profile. The settings that it changes have no option, so no user's value is overridden.
 void apply_profile(GossipSettings& gossip) {
   if (gossip.profile != GossipProfile::ringpop) return;
   swim::use_ringpop_messages(gossip);

@@ -58,8 +58,8 @@ struct Change {
 };
 std::vector<Change> changes(const Loaded& in_force, const Loaded& wanted);
 
-// Returns the active configuration with the live options of the new one. The result may be invalid although
-// both are valid: API tokens cannot be removed while an exposed listener stays open until a restart.
+// Returns `in_force` with the reloadable options (Option::live) of `wanted`. The mix may be invalid although
+// both inputs are valid: e.g. `wanted` has no API tokens, but an exposed listener stays open until a restart.
 [[nodiscard]] Result<Loaded, std::vector<Problem>> with_live(const Loaded& in_force, const Loaded& wanted);
 
 }  // namespace ringside::config

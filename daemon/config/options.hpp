@@ -48,7 +48,7 @@ inline constexpr Syntax local_file{.placeholder = "FILE", .is_local = true};
 // A second, short flag, and perhaps a second variable.
 struct Alias {
   std::string_view name{};    // without dashes; empty: there is none
-  const char* value = "";     // the alias takes no value and stands for this one: --state means file
+  const char* value = "";     // the value that the alias implies if none is given: --state means file
   const char* prefix = "";    // added to the value of the alias: --app-port 5000 means localhost:5000
   const char* variable = "";  // a second environment variable for the option; may be empty
 };
@@ -56,7 +56,7 @@ struct Alias {
 struct Option {
   std::string_view path;  // "gossip.suspect_timeout"
   Field field;
-  std::string_view help;    // one sentence
+  std::string_view help;    // what the option does, for --help and config/ringside.yaml
   std::string_view reason;  // why the default was chosen; printed after "Default 5s: "
   Range range = {};         // allowed values of a number, duration or size
   Syntax syntax = {};
@@ -65,7 +65,7 @@ struct Option {
   // an option that they use is live only if control passes it to them (app/running_config.cpp).
   bool live = false;
   bool per_member = false;  // the value differs between members: an identity, address or path
-  // Whether members are expected to agree on it. Only these options are in the digest.
+  // Whether members are expected to have the same value. digest() (about.hpp) covers only such options.
   [[nodiscard]] bool is_shared() const { return !per_member && !syntax.is_local; }
 };
 

@@ -48,7 +48,7 @@ std::string set_field(Rule& rule, const std::string& name, const std::string& te
     if (!value) return value.error();
     if (*value > Millis(limits::timeout_max)) return text + " is out of range, 0s to 24h";
     rule.timeout = *value;
-  } else if (name == "session") {  // "cookie" alone, or "SOURCE NAME" of a map with one entry
+  } else if (name == "session") {  // `text` is "cookie", or "SOURCE NAME" for the YAML {SOURCE: NAME}
     rule.session = routes::parse_session(text);
     if (!rule.session)
       return "expected cookie, {cookie: NAME}, {header: NAME}, {query: NAME} or {own_cookie: \"NAME; "
@@ -98,7 +98,7 @@ Found<routes::Rules> read_routes(const YAML::Node& node) {
     marks.push_back(reader.read_entry(
         entry, std::bind_front(read_route_field, std::ref(reader), std::ref(rules.emplace_back()))));
   if (!reader.problems.empty()) return reader.problems;
-  // Checks the templates, and the routes together.
+  // Compiling the table checks each route's `match` and `key` templates, and the routes as a whole.
   const auto table = routes::Table::compile(rules);
   if (table) return rules;
   for (const auto& fault : table.error()) {

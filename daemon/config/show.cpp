@@ -101,7 +101,7 @@ std::string entry_yaml(Json entry) {
 std::string yaml_value(const Option& option, const Config& config, const std::string& line_break = "") {
   const Json value = json_value(option, config);
   if (value.is_string() && !has_type<std::string>(option))
-    return value.get<std::string>();  // needs no quotes
+    return value.get<std::string>();  // a duration, size, percentage or enum value needs no quotes
   if (!value.is_array() || value.empty() || has_type<List>(option)) return flow_yaml(value);
   return "[" + line_break + joined(value, line_break.empty() ? ", " : "," + line_break, entry_yaml) + "]";
 }

@@ -225,7 +225,7 @@ std::string range_of(const Option& option) {
 }
 
 std::optional<std::string> assign(const Option& option, Config& config, const Raw& raw) {
-  // The settings are shown as YAML and JSON, which hold only UTF-8. load_yaml() has checked the other shapes.
+  // Settings are shown as YAML and JSON, which need UTF-8. load_yaml() has checked lists and maps already.
   if (const auto* text = std::get_if<std::string>(&raw); text != nullptr && !is_utf8(*text))
     return "the value is not UTF-8; convert it";
   return std::visit([&](auto access, const auto& value) { return read(option, value, access(config)); },

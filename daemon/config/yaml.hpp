@@ -41,7 +41,7 @@ struct ListReader {
   void refuse(const YAML::Mark& mark, const std::string& message, const std::string& suggestion = "");
 };
 
-// The value of an option that is a list of maps. Its problems have no source yet.
+// The parsed value of an option that is a list of maps, or its problems. The caller sets Problem::source.
 template <class T>
 using Found = Result<T, std::vector<Problem>>;
 Found<routes::Rules> read_routes(const YAML::Node&);

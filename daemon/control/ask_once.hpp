@@ -23,7 +23,7 @@ class AskOnce final : public net::StreamEvents {
     std::string error{};  // why there is no response, one sentence; empty: success
     bool nobody_listens = false;
     bool hung_up = false;  // the connection was closed without a byte
-    Address at{};          // the given address that accepted the connection; empty: none
+    Address at{};          // the entry of Question::at that accepted the connection; empty: none
   };
   // Receives all bytes read so far. Returns nullopt if it needs more. `over`: the input has ended.
   using Reader = std::function<std::optional<Answer>(std::string_view bytes, bool over)>;

@@ -67,7 +67,7 @@ void ControlPlane::assemble() {
                                  .name_of = std::bind_front(&ControlPlane::name_of, this)});
   proxy.emplace(io, *peers, config, metrics, std::bind_front(&Workers::serve_proxied, &workers_));
   const auto is_for_us = [this](std::string_view addressee, const std::string& caller, bool is_join) {
-    // After an outage, the members of one cluster may have each other's addresses, or new names.
+    // A join also passes if its addressee or caller is remembered: an outage can change addresses and names.
     return addressee == config.node.name || (is_join && members_keeper->remembers(addressee, caller));
   };
   const auto on_request = [this](ReplyId id, const ringpop::Request& request) {
@@ -115,7 +115,7 @@ void ControlPlane::start() {
                 config.join.refresh, std::bind_front(&ControlPlane::join_seeds, this));
   app->start();
   address_keeper->start();
-  if (!config.advertise.empty()) check_own_address();  // a chosen address is known to be local
+  if (!config.advertise.empty()) check_own_address();  // an address that ringside chose is always local
   seeds->start();
   first_member_at = Clock::now() + limits::first_member_time;
   first_member_timer_.at(first_member_at);
@@ -167,7 +167,7 @@ void ControlPlane::on_notice(const swim::Notice& notice) {
   if (std::holds_alternative<swim::HealDue>(notice)) heal_with_seeds(nullptr);
   if (const auto* refuted = std::get_if<swim::Refuted>(&notice); refuted != nullptr && refuted->was_alive)
     check_own_address();
-  if (const auto* judged = std::get_if<swim::OwnAddressJudged>(&notice))  // deferred: it may cause a step
+  if (const auto* judged = std::get_if<swim::OwnAddressJudged>(&notice))  // posted to avoid a nested step()
     post([this, reachable = judged->reachable] { address_keeper->on_judged(reachable); });
   publish_soon();
 }
@@ -187,7 +187,7 @@ void ControlPlane::on_app() {
   if (observer) observer->on_app();
   if (!drain.leaving())
     step([&](swim::Node& core, Now time, swim::Outbox& out) {
-      // Only session ids need the app's life id. It is gossiped as a label, which needs ring.identity: name.
+      // Only sessions need AppWatch::life(). It is gossiped as a label, and labels need ring.identity: name.
       if (has_sessions && config.ring.identity == config::Identity::name)
         core.set_app_life(time, app->life(), out);
       core.set_app(time, place, out);
@@ -195,9 +195,9 @@ void ControlPlane::on_app() {
   publish_soon();
 }
 
-// Returns the name of a member with a different store for which this node must leave the ring; empty: none.
-// A key must not be served without its state, so only one of the two may be in the ring: the one that is
-// already there, or the one with the lower address if both are.
+// Returns the name of a member with a different store for which this node must leave the ring; empty: none. A
+// key must not be served without its state, so members with different stores cannot share the ring. The
+// member that is already in the ring stays; if both are, the one with the lower address stays.
 std::string ControlPlane::find_other_store() const {
   if (store.id.empty()) return {};
   for (const auto& row : node->members()) {
@@ -237,7 +237,7 @@ void ControlPlane::publish() {
   if (members_keeper->keeps()) remember_members();
 }
 
-// Includes faulty members: after a power cut, all others may have been declared faulty.
+// Saves the members for the next start, faulty ones too: a power cut can make all other members faulty.
 void ControlPlane::remember_members() {
   MemberNames names;
   for (const auto& member : view->members)

@@ -41,8 +41,8 @@ class Workers {
   // Passes a worker the calls for the app that arrived on a Ringpop peer's gossip connection.
   virtual void relay(net::TunnelNews) = 0;
 
-  // The keys that this node's app served most recently, encoded as in Ringside-Key, and whether it has served
-  // no others. Called once, on the control thread.
+  // Receives the keys that this node's app served most recently, encoded as in Ringside-Key. `complete`: the
+  // app has served no other keys. Called once, on the control thread.
   using ServedKeys = std::function<void(const std::vector<std::string>& keys, bool complete)>;
   virtual void gather_served_keys(ServedKeys) = 0;
   // Collects the keys that this node holds (keys/stay.hpp) or uses, among those that `owner` owns or hosts in
@@ -53,17 +53,17 @@ class Workers {
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
   // Records which members hold this node's keys. If several claim one key, returns the claims that lost.
   virtual std::vector<keys::HeldBy> set_holders(const std::vector<keys::HeldBy>&) = 0;
-  virtual void give_up_keys(const std::vector<std::string>&) = 0;  // another holder has won these keys
-  // Sets this node's keys whose state other members still use, replacing the previous set. Requests for them
-  // wait, or without `wait` reread the state each time.
+  virtual void give_up_keys(const std::vector<std::string>&) = 0;  // releases keys that another holder won
+  // Replaces the set of this node's keys whose state other members still use. If `wait` is true, requests for
+  // these keys wait. Otherwise each request rereads the state from the store.
   virtual void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) = 0;
-  // Returns the adapter's observer; null: it is off. `changed` gets the actor types as a label value.
+  // Returns the adapter's observer; null: no adapter. `changed` gets the app's actor types as a label value.
   virtual std::unique_ptr<AppObserver> observe_app(boost::asio::io_context&, const AppWatch&,
                                                    std::function<void(std::string)> /*changed*/) {
     return nullptr;
   }
 
-  // The drain timed out: aborts the requests at the app, or with `all` everything.
+  // Called when a drain times out. Aborts the requests at the app; with `all`, every other request too.
   virtual void cut(bool all) = 0;
   // Stops accepting new work. Calls `done` on the control thread when no connection is left.
   virtual void depart(std::function<void()> done) = 0;
@@ -88,12 +88,12 @@ class ControlPlane final : api::Admin, ControlState {
   // The addresses of the API listeners, for the view. Call before start().
   void set_api_listeners(std::vector<std::string> all) { view_maker.base.api_listeners = std::move(all); }
   void set_io(std::string kind) { view_maker.base.io = std::move(kind); }
-  // The configuration in force, for the view; before start(), and when it has changed.
+  // Sets the configuration that the view shows. Call before start() and after each change.
   void set_settings(const config::Config&);
   // The address of a member in the ring that runs Ringpop; empty: none is known. On the control thread.
   [[nodiscard]] std::string ringpop_member() const;
-  // How members talk to each other, and the token for the app; before start(), and when keys, certificates or
-  // the token have changed.
+  // Sets the TLS settings between members and the token for the app. Call before start(), and when keys,
+  // certificates or the token have changed.
   void set_security(security::PeerSecurity, security::AppTokenPtr);
   // Sets the secrets for the hashes that name members in session ids (ViewMaker), from the next view on.
   void set_mark_secrets(std::vector<std::string> secrets) { view_maker.set_mark_secrets(std::move(secrets)); }
@@ -103,7 +103,7 @@ class ControlPlane final : api::Admin, ControlState {
   // Leaves the ring, lets requests in flight complete and calls OnEnd (control/drain.hpp). Has no effect if
   // the node is already leaving.
   void leave(Millis timeout);
-  void hurry() { drain.hurry(now()); }  // aborts the requests in flight now
+  void hurry() { drain.hurry(now()); }  // moves the drain's deadline to now, which aborts open requests
   void stop();                          // closes everything; no callback comes after it
 
   // --- from any thread, after start()
@@ -161,7 +161,7 @@ class ControlPlane final : api::Admin, ControlState {
   // Whether this member may own keys.
   [[nodiscard]] bool has_place() const { return !app->settings().address.empty() || config.ring.without_app; }
 
-  // --- control_plane_peers.cpp: connections with other members, and the address that this one gives them
+  // --- control_plane_peers.cpp: connections with other members, and this node's advertised address
   void dispatch(net::IncomingCall);
   void use_security();
   void adopt(PeerProtocol, net::Stream::Released, std::string remote);
@@ -173,7 +173,7 @@ class ControlPlane final : api::Admin, ControlState {
   void meet_strangers();
   [[nodiscard]] std::string name_of(const std::string& address) const;
   void move_to(const std::string& address);
-  // Checks whether another process has this node's advertised address. Called when there is reason to doubt.
+  // Checks whether another process has this node's advertised address. Called when a conflict is possible.
   void check_own_address();
   void recheck_own_address();
   void on_address_taken(const net::TchannelIdentity& by);

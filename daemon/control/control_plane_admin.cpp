@@ -19,7 +19,7 @@ using api::Code;
 using obs::Level;
 using ringpop::Status;
 
-// Members that have left or are faulty cannot be asked.
+// Whether a survey includes the member. It excludes this node, and members that have left or are faulty.
 bool can_be_asked(const api::MemberView& member) {
   return !member.self && (reachable(member.status) || api::shown_status(member) == Status::alive);
 }
@@ -31,7 +31,7 @@ api::Response conflict(const std::string& why) {
 // Asks many members the same question, a few of them at a time. Each member has a row.
 template <class Row>
 struct Survey {
-  std::vector<Row> rows;  // the first one is this node's, which is not asked
+  std::vector<Row> rows;  // rows[0] is for this node; the caller fills it, and no question is sent
   // Sends the question to the row's member and calls back later. Returns false if it skips the member.
   std::function<bool(const Row&, net::CallDone)> ask;
   void (*take)(Row&, const net::CallResult&);

@@ -98,7 +98,7 @@ void ControlPlane::send_notice(const std::vector<std::string>& keys, bool comple
       });
 }
 
-// The other members are informed once gossip has no pending changes, or if there are no other members.
+// Collects Drain's inputs. The leave counts as announced once gossip has spread it, or if this node is alone.
 Drain::Seen ControlPlane::drain_seen() const {
   Drain::Seen seen;
   seen.app_ready = app_ready;
@@ -147,7 +147,7 @@ void ControlPlane::take(Drain::Step step) {
         obs::log(Level::info, "drained", {{"took_ms", (now().wall - drain.view().since).count()}});
       return publish_soon();
     case Drain::Step::cut_at_app:
-      publish();  // first, so that no new request follows the aborted ones
+      publish();  // before the abort, so that workers send the app no new requests afterwards
       return cut(false);
     case Drain::Step::cut_all: return cut(true);
     case Drain::Step::depart:

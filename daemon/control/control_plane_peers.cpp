@@ -29,7 +29,7 @@ void ControlPlane::dispatch(net::IncomingCall call) {
       const FaultsPtr& faults = view_maker.base.faults;
       const Fault* injected = faults ? faults->of(call.peer) : nullptr;
       if (injected != nullptr && injected->drop) return;
-      // Untrusted gossip came over a worker's connection, which does not verify its source: reject it.
+      // Untrusted gossip is rejected: it came over a worker's connection, which does not verify the source.
       if (is_trusted) return transport->receive(std::move(call));
       on_misbehaved(call.peer, "it gossips on a connection for calls");
       return reject(call.responder, "ringside.not-its-name", "gossip is taken on connections of its own");
@@ -118,7 +118,7 @@ void ControlPlane::on_turned_away(PeerPort::TurnedAway why, const std::string& p
 
 void ControlPlane::on_met(const net::TchannelIdentity& peer) {
   if (peer.host_port == self && !peer.instance.empty() && peer.instance != instance) on_address_claimed(peer);
-  // A member without an app.id takes the one of the members that it has dialled.
+  // If this node has no app.id, it adopts the app.id of a member that it has dialled.
   if (cluster.app.empty() && !peer.cluster.app.empty() && peer.dialled) {
     cluster.app = peer.cluster.app;
     post([this] { peers->introduce(self, cluster); });
@@ -153,7 +153,7 @@ void ControlPlane::on_misbehaved(const std::string& peer, const std::string& wha
   obs::log(Level::warn, "peer_misbehaved", {{"peer", peer}, {"cause", what}});
 }
 
-// Posted, because a connection may break while it is being used.
+// The step is posted, because the caller may still be using the connection that broke.
 void ControlPlane::peer_lost(const std::string& address) {
   post([this, address] { step(&swim::Node::connection_lost, address); });
 }

@@ -53,7 +53,7 @@ struct ControlState {
   obs::ControlMetrics& metrics = all_metrics.control;
   net::Timers timers{io};
 
-  // The parts, made by listen() and assemble() in this order.
+  // The components, created by ControlPlane::listen(), assemble() and start().
   std::optional<net::ListeningSocket> listening;
   std::optional<swim::Node> node;
   std::optional<net::TchannelPeers> peers;
@@ -85,12 +85,12 @@ struct ControlState {
                .app_first = config.drain.app_first,
                .prepare = config.drain.app_path.empty() ? Millis::zero() : config.drain.app_timeout}};
   std::optional<AskOnce> drain_notice;  // tells the app which keys it will lose
-  bool app_ready = false;               // the app has responded, or there is none to notify
+  bool app_ready = false;               // the app has answered drain_notice, or no answer is expected
   bool evicted = false;                 // this node evicted itself, and the others were informed
   bool workers_empty = false;           // while departing: the workers have no connection left
 
-  // Whether another process has the address that this member advertises.
-  std::string address_taken_by;  // that process; empty: none. Nothing is sent to other members meanwhile
+  // State of the check whether another process has this node's advertised address.
+  std::string address_taken_by;  // the other process's name; empty: none. While set, no gossip is sent
   obs::LogPace address_claims;
   bool address_confirmed_taken = false;  // the other process has responded since the last check
   Instant first_member_at = never;       // when this node may start a cluster if no seed responds
@@ -98,7 +98,7 @@ struct ControlState {
   api::Words words{config.node.labels, config.node.weight};  // the current labels and weight
   struct {
     std::string id, trouble;
-    std::string differs;  // the member that keeps the keys' state in another store; empty: none
+    std::string differs;  // result of ControlPlane::find_other_store(): a member's name, or empty
   } store;
   bool has_sessions = false;  // whether a route in force has sessions
 

@@ -3,7 +3,7 @@
 //
 //   preparing   The app is told which keys it will lose, and keeps them until it responds (drain.app_path).
 //   announcing  Gossip announces that this node leaves. Requests are served as before for drain.notice, and
-//               until all members are informed: those that are not still send requests for the old keys.
+//               until all members are informed, because uninformed members still send requests here.
 //   finishing   Requests at the app complete. Requests for keys that have moved are forwarded, as are the
 //               app's own requests. Sessions (routes/session.hpp) are served until they end.
 //   drained     No request is at the app. Lasts until the drain is cancelled or the node is told to leave.
@@ -26,14 +26,14 @@ class Drain {
  public:
   struct Options {
     Millis notice{1000};
-    Millis telling{2000};     // most time for informing the other members
+    Millis telling{2000};     // longest wait for gossip to tell the other members of the leave
     bool app_first = false;   // a leaving node stays until its app has ended
-    Millis prepare{0};        // most time for the app to prepare to lose its keys; 0: the app is not told
-    Millis last_turns{5000};  // how long the last member waits for Seen::turns before closing its listeners
+    Millis prepare{0};        // longest wait for the app to prepare to lose its keys; 0: it is not told
+    Millis last_turns{5000};  // longest wait of the last member for Seen::turns to be 0 before it departs
   };
   // The present state of everything that the next step depends on.
   struct Seen {
-    bool app_ready = false;      // the app has responded, or is not notified
+    bool app_ready = false;      // the app has answered Step::tell_app, or no answer is expected
     bool announced = false;      // the other members know that this node leaves, or there are none
     std::int64_t at_app = 0;     // requests in flight at the app
     std::int64_t sessions = 0;   // active sessions; their next requests come to this node

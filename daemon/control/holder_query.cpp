@@ -21,7 +21,7 @@ bool may_hold_keys(const api::MemberView& member) {
          member.status != Status::tombstone && member.app != api::MemberApp::none;
 }
 
-// The members that may use the state of keys acquired since the last query. nullopt: asks all members.
+// Addresses of members that may use the state of keys this node gained since the last round. nullopt: any.
 std::optional<std::set<std::string>> former_owners(const api::View& view, const std::string& self) {
   // If the apps differ in their actor types, a member may host keys that it does not own.
   std::set<std::string_view> types;
@@ -37,9 +37,9 @@ std::optional<std::set<std::string>> former_owners(const api::View& view, const 
   return all;
 }
 
-// Two members claim a key after one of them was declared dead or its app was down. That member has returned
-// with a new incarnation, and its app has missed the key's changes. So the oldest incarnation ranks first.
-// This is a heuristic: after a partition both have new incarnations.
+// Sorts competing claims to keys, oldest incarnation first. Two members claim a key after one of them was
+// declared dead or its app was down. That member has returned with a new incarnation, and its app has missed
+// the key's changes. This is a heuristic: after a partition both have new incarnations.
 void rank_claims(std::vector<keys::HeldBy>& claims, const api::View& view) {
   const auto incarnation = [&view](std::string_view name) {
     const api::MemberView* const member = api::find_member(view, name);
@@ -171,8 +171,8 @@ void HolderQuery::receive_loss(const net::IncomingCall& call) const {
   call.responder.answer(0, {});
 }
 
-// Makes requests wait briefly for keys whose state a former owner still uses. A longer request there may
-// change the state after that wait, so later requests reread the state each time until that request ends.
+// Makes requests wait briefly for keys whose state a former owner still uses. If the former owner's request
+// outlasts the wait, it may still change the state. Until it ends, each request here rereads the state.
 void HolderQuery::await_keys_in_use() {
   const Instant now = Clock::now();
   const bool wait = now < round_->in_use_until;
@@ -196,7 +196,7 @@ void HolderQuery::receive(const net::IncomingCall& call) const {
   const ring::SnapshotPtr ring = plane_.view->ring;
   if (ring->digest() != question->ring)
     return call.responder.answer(0, keys::to_text(keys::HeldAnswer{ring->digest(), {}, {}}));
-  // The digest does not cover addresses, so this ring may still have the asker at a former one.
+  // Finds the asker by name: the digest omits addresses, so this ring may have the asker's old address.
   std::string owner = question->owner;
   for (const auto& [header, name] : call.request.headers)
     if (const auto id = ring->find_name(name); id && header == keys::asker_header)

@@ -4,8 +4,8 @@
 // routes that have `stay`, it repeats the query after this node has refuted its death, and while a member has
 // not responded. Active only with routes that have `stay`, or with state.store. Control thread.
 //
-// If a member still uses the state of some keys, it is polled for a short time while their requests wait
-// here. Otherwise both nodes would change the state, and the store would reject one of the changes.
+// A member that still uses the state of some keys is polled for a short time, while requests for these keys
+// wait here. Otherwise both nodes would change the state, and the store would reject one of the changes.
 #pragma once
 
 #include <memory>
@@ -41,7 +41,7 @@ class HolderQuery {
   };
   struct Round {
     ring::SnapshotPtr ring;
-    std::int64_t incarnation;  // of this node
+    std::int64_t incarnation;  // this node's incarnation when the round began
     Instant until;
     Duration pause;  // delay before a member whose ring differs is asked again
     Instant in_use_until;

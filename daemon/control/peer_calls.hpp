@@ -1,4 +1,4 @@
-// Builds the TChannel calls that the control thread sends to other members, and rejects theirs.
+// Helpers of the control thread that build TChannel calls to other members and reject incoming calls.
 #pragma once
 
 #include <string>
@@ -27,7 +27,7 @@ inline tchannel::CallRequest json_call(std::string_view service, std::string_vie
   return make_call(service, endpoint, "json", "ringside", "{}", std::move(body));
 }
 
-// Responds with code 1 and {"type":"...","message":"..."}, as Ringpop does (spec B).
+// Responds with code 1 and {"type":"...","message":"..."}, as Ringpop does (proto/spec/ringpop.md, B).
 inline void reject(const net::CallResponder& responder, std::string_view type, const std::string& message) {
   responder.answer(1, ringpop::encode(ringpop::Response(ringpop::Rejection{std::string(type), message})));
 }

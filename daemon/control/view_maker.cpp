@@ -126,7 +126,7 @@ ViewMaker::ViewMaker(const config::Config& config, obs::ControlMetrics& metrics,
   base.callbacks = config::callbacks_of(config);
   base.serves_metrics = config.observability.metrics;
   base.started = net::wall_now();
-  // Exceeds every index of an earlier process, unless that averaged more than one change per millisecond.
+  // Starts at the time in ms, to exceed all indexes of an earlier run that averaged under one change per ms.
   base.index = static_cast<std::uint64_t>(base.started.time_since_epoch().count());
   base.events = std::make_shared<const api::EventLog>();
   base.pid = ::getpid();
@@ -190,9 +190,9 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
   return view;
 }
 
-// The marks by which session ids name members (routes/session.hpp): a keyed hash of the member's name and its
-// app_life. A mark reveals neither, and stays the same when only ringside restarts or moves. It changes when
-// the app loses its sessions, so that their requests are no longer routed to it. Sorted by mark.
+// Returns the marks by which session ids name members (routes/session.hpp), sorted. A mark is a keyed hash of
+// the member's name and app_life, and reveals neither. It stays the same when only ringside restarts or
+// moves. It changes when the app loses its sessions, so that their requests no longer go to that member.
 std::vector<api::SessionMark> ViewMaker::session_marks(const std::vector<api::MemberView>& members) {
   // A member that has moved to another address may appear twice.
   std::map<std::string_view, const api::MemberView*> hosts;
@@ -225,7 +225,7 @@ void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::Membe
     if (holder_rings_.size() > limits::past_rings) holder_rings_.erase(holder_rings_.begin() + 1);
     holder_rings_.push_back(ring_);
   }
-  // Incarnations are timestamps from the members' own clocks, and this node's clock may be behind them.
+  // `seen` is the newest incarnation. Incarnations are members' timestamps and may be ahead of this clock.
   std::int64_t seen = 0;
   for (const auto& row : rows) seen = std::max(seen, row.incarnation);
   const std::int64_t time = net::wall_now().time_since_epoch().count();

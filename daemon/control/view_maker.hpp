@@ -1,6 +1,6 @@
-// Builds the View for the workers and the API, including its ring snapshot, from the core's member list. A
-// new ring is derived from the previous one only when its input changed. Also sets the gauges for what it
-// counts. Control thread.
+// Builds the View for the workers and the API, including its ring snapshot, from the member list of
+// swim::Node. A new ring is derived from the previous one only when its input changed. Also sets the gauges
+// for members, ring size and readiness. Control thread.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,7 @@ struct PhaseInput {
   bool draining = false;
   bool leaving = false;            // the node leaves for good; implies `draining`
   bool was_ready = false;          // once ready, the node does not wait for seeds again
-  std::string address_taken_by{};  // another process responds at the advertised address; empty: none
+  std::string address_taken_by{};  // name of another process at this node's address; empty: none
   bool round_done = false;         // a join round over all seeds has ended, or there was nobody to join
   bool seeds_looked_up = false;    // the seeds have been resolved at least once
   std::size_t seeds = 0;           // number of entries in join.seeds
@@ -52,7 +52,7 @@ class ViewMaker {
   api::View base;  // each new view starts as a copy of this; holds the fields that seldom change
 
   void set_settings(const config::Config& in_force);
-  // `secrets`: one for each accepted cluster key, the current one first; or one text that all members know.
+  // Sets the HMAC keys of session marks: the cluster keys, current one first; without any, the cluster name.
   void set_mark_secrets(std::vector<std::string> secrets) {
     mark_secrets_ = std::move(secrets);
     marks_.clear();
@@ -69,12 +69,12 @@ class ViewMaker {
 
   struct Circumstances {
     const api::DrainView& drain;
-    const PhaseInput& joining;  // only the fields about seeds and address; the others are set here
+    const PhaseInput& joining;  // fields about seeds, address and store; set_phase() fills in the rest
     const PeerKinds& kinds;
     const AppWatch& app;
     Instant now;
     std::string cluster_app{};    // app.id of this cluster; empty: not known
-    std::string other_store{};    // the member that keeps the keys' state elsewhere; empty: none
+    std::string other_store{};    // member whose different store keeps this node off the ring; empty: none
     std::string store_trouble{};  // why the store currently fails; empty: it works
     std::shared_ptr<const api::AdapterView> adapter{};
   };
@@ -99,7 +99,7 @@ class ViewMaker {
   ring::SnapshotPtr ring_;
   bool ring_stale_ = true;
   ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();  // View::tenure
-  std::int64_t alone_since_ = 1;                                     // View::alone_since, unless that is 0
+  std::int64_t alone_since_ = 1;                                     // View::alone_since if most are alive
   std::int64_t incarnation_ = 0;                                     // this node's incarnation in last_
   api::ViewPtr last_;                                                // the previous view
 };

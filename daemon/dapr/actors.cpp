@@ -14,7 +14,7 @@ constexpr Millis undelivered_pause = std::chrono::seconds(1), refused_pause{100}
 // SDKs also return 500 for an unknown actor, so unlimited retries would block the actor forever.
 constexpr int refusals_max = 3;
 constexpr int timeouts_max =
-    2;  // after this many unanswered deactivations, the actor is activated before the next one
+    2;  // after this many unanswered deactivations, the actor is activated before the next attempt
 constexpr std::size_t timer_overhead = 400;  // bytes per timer in addition to its strings
 
 // Converts a wall time to an Instant at most 200 years ahead, because an Instant overflows after 292 years.
@@ -73,7 +73,8 @@ void Actors::deactivate(Record& record) {
   if (--count->second == 0) counts_.erase(count);
 }
 
-// Forgets a deactivated actor. Timers set before its first call stay: no inherited instance has set them.
+// Forgets a deactivated actor. If the deactivation only removed an inherited instance (History::inherited),
+// timers set before the actor's first call are kept, because that instance has not set them.
 void Actors::deactivated(Record& record) {
   const bool keeps_timers = may_be_inherited(record.key().name) && !record.timers.empty();
   if (history_ == History::inherited) {
@@ -109,8 +110,8 @@ Actors::Timer::Timer(Record& of, Due::Timer timer, const Schedule& times)
       what(std::move(timer)),
       schedule(times) {}
 
-// Only one timer of an actor is in flight: a second would wait for the actor's turn and use up the send
-// window. timer_ended() schedules the skipped timer again.
+// Only one timer of an actor is in flight: a second would wait for the actor's turn while it occupies a slot
+// of the keys::SendWindow. timer_ended() schedules the skipped timer again.
 std::optional<keys::Due> Actors::Timer::fire(Now) {
   if (record.timer_call != 0) return std::nullopt;
   record.timer_call = number = ++record.actors.last_;
@@ -162,7 +163,7 @@ void Actors::timer_ended(Record& record, const Due& due, End end, Now now) {
 
 void Actors::expire(Record& record, Instant now) {
   record.outdated = true;
-  if (record.deactivation == 0) record.set(now);  // else a second DELETE would follow the first
+  if (record.deactivation == 0) record.set(now);  // schedules a deactivation, unless one is in flight
 }
 
 void Actors::note_use(Record& record, Instant now) {
@@ -173,8 +174,8 @@ void Actors::note_use(Record& record, Instant now) {
     record.place = by_use_.insert(by_use_.end(), &record);
 }
 
-// Near the actor limit, schedules the deactivation of the least recently used actor. It starts at 90%,
-// because deactivation takes time. A call that arrives before the deactivation keeps the actor active.
+// From 90% of the actor limit on, schedules the deactivation of the least recently used actor. The margin is
+// needed because deactivation takes time. A call that arrives before the deactivation keeps the actor active.
 void Actors::make_room(Instant now) {
   if (totals_.actors < limits_.actors - limits_.actors / 10 || by_use_.empty()) return;
   Record& oldest = *by_use_.front();
@@ -234,7 +235,7 @@ void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> s
 void Actors::own_call_ended(Record& record, std::optional<int> status, Instant now) {
   const bool is_answered = status && !is_unavailable(*status);
   const bool activates = record.cleanup == Cleanup::activate;
-  // Unanswered activations count too, because one may hang behind a deactivation that never ends.
+  // Gives up after a few activations. Unanswered ones count: they may hang behind an endless deactivation.
   if (activates && (is_answered || !status) && ++record.cleanups > refusals_max) return deactivated(record);
   if (activates && is_answered) {
     record.cleanup = Cleanup::deactivate;
@@ -244,7 +245,7 @@ void Actors::own_call_ended(Record& record, std::optional<int> status, Instant n
     record.deactivation = 0;  // invalidates a repeated request that still waits for the actor's turn
     return record.set(now);
   }
-  // After repeated timeouts the actor is activated first: an app that restarted unnoticed does not have it.
+  // After repeated timeouts, activate before deactivating: the app may have restarted and lost the actor.
   if (!status) ++record.timeouts;
   if (is_answered) record.timeouts = 0;
   if (record.timeouts >= timeouts_max) {
@@ -254,7 +255,7 @@ void Actors::own_call_ended(Record& record, std::optional<int> status, Instant n
   }
   record.refusals = is_answered ? record.refusals + 1 : 0;
   if (is_answered && (is_gone(*status) || record.refusals == refusals_max)) return deactivated(record);
-  // Usually ended() schedules the retry. It has already run if the response came after the timeout.
+  // Schedules the retry if ended(), which usually does so, has already run because the request timed out.
   if (record.deactivation == 0 && !record.queued()) record.set(now + undelivered_pause);
 }
 

@@ -1,6 +1,6 @@
 // The actors that are active in this node's app, and their timers. A pure value: no clock, thread or socket.
-// An actor is the attachment of its key's record, and its deadlines are in the table's timer queue. Each table has one
-// Actors.
+// An actor is the attachment of its key's record, and its deadlines are in the table's timer queue.
+// Each keys::Table has one Actors object.
 //
 // An app caches an actor's state until the actor is deactivated (DELETE). This node therefore tracks the
 // state that each actor is based on (Document::stamp). If another member has changed the state, the actor is
@@ -49,10 +49,10 @@ class Actors {
   Actors(const Actors&) = delete;
   Actors& operator=(const Actors&) = delete;
 
-  // A request that this node itself sends to the app: keys::Due::what. ended() must be called for each.
+  // A request from this node to the app, carried in keys::Due::what. ended() must be called for each Due.
   struct Due {
     std::string key;
-    std::uint64_t number = 0;  // never 0, never reused
+    std::uint64_t number = 0;  // identifies the request; never 0, never reused
     struct Timer {
       std::string name;
       Registration registration{};
@@ -63,11 +63,11 @@ class Actors {
   enum class End : std::uint8_t {
     over,
     cancelled,    // the app has cancelled the timer
-    undelivered,  // the app certainly did not receive it: the timer is due again after a pause
+    undelivered,  // the app certainly did not get the request: the timer is due again after a pause
   };
   void ended(const Due&, End, Now);
 
-  // --- calls, with the actor's turn
+  // --- calls; the caller holds the actor's turn
   enum class Entry : std::uint8_t {
     goes,
     outdated,   // the actor has to be deactivated first
@@ -79,8 +79,8 @@ class Actors {
   // Decides whether a call may go to the app. `due`: its Due::number; 0 for a client's call or a reminder.
   [[nodiscard]] Entry enter(std::string_view key, std::uint64_t due, std::uint64_t stamp, const ActorType&,
                             Instant now);
-  // Call after Entry::goes. `status`: of the response; nullopt: none, but the app may have received the call.
-  // A deactivation is repeated unless its status shows that the app has dropped its instance.
+  // Ends a call that got Entry::goes. `status` is the response's HTTP status; nullopt: no response, but the
+  // app may have got the call. A deactivation is repeated unless `status` shows that the instance is gone.
   void leave(std::string_view key, std::uint64_t due, std::optional<int> status, Instant now);
 
   // --- the state
@@ -114,7 +114,7 @@ class Actors {
                Instant now);  // deactivates the key's actor, because another member serves it from now on
 
   using Counts = std::map<std::string, std::size_t, std::less<>>;
-  [[nodiscard]] const Counts& count() const { return counts_; }  // active actors by ActorType::keys
+  [[nodiscard]] const Counts& count() const { return counts_; }  // active actors by "dapr/TYPE/" prefix
 
  private:
   // The next step for an instance that may or may not exist after a restart of the app or the daemon. SDKs
@@ -138,19 +138,19 @@ class Actors {
 
     Actors& actors;
     keys::TimerQueue& queue;
-    std::uint64_t stamp = 0, stamp_before = 0;  // both are valid while a save is in flight
-    std::uint64_t deactivation = 0;             // Due::number of its deactivation
+    std::uint64_t stamp = 0, stamp_before = 0;  // the instance's state stamps; both are valid during a save
+    std::uint64_t deactivation = 0;             // Due::number of the pending deactivation; 0: none
     std::uint64_t deactivation_at_app = 0;      // Due::number of the last deactivation sent to the app
     std::uint64_t timer_call = 0;               // Due::number of its timer in flight; 0: none
     bool active = false;
-    bool outdated = false;  // it is deactivated before its next call
+    bool outdated = false;  // the actor must be deactivated before its next call
     bool stale = false;     // the app's instance differs from the store, so it may not save
     bool erased = false;    // see has_erased_instance()
     Cleanup cleanup = Cleanup::none;
     int calls = 0;
     int refusals = 0;  // deactivations in a row that the app has answered with an error
     int timeouts = 0;  // consecutive deactivations without a response
-    int cleanups = 0;  // activations since its last call; after a few, the instance is assumed gone
+    int cleanups = 0;  // Cleanup::activate requests since the last call; after a few, assume no instance
     std::optional<std::list<Record*>::iterator> place{};  // the record's position in by_use_
     Instant used{};
     Millis idle_timeout{};

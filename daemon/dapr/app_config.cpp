@@ -51,7 +51,7 @@ const Json* setting(const Json& from, const char* name) {
 }
 
 void ignore(Ignored& ignored, std::string_view name, const Json& value, std::string_view wanted) {
-  // Lists and objects are not quoted: dump() is recursive, so deep nesting could overflow the stack.
+  // The message shows only the type of a list or object: dump() is recursive and could overflow the stack.
   const std::string found = value.is_structured() ? std::string("a JSON ") + value.type_name()
                             : value.is_string()   ? quote(value.get_ref<const std::string&>())
                                                   : value.dump();

@@ -16,13 +16,13 @@ struct ActorType {
   std::string keys{};  // the key prefix of its actors (actor_name.hpp)
   Millis idle_timeout = std::chrono::hours(1);
   bool reentrant = false;
-  int stack_depth = 32;  // maximum of concurrent calls of one chain at an actor
+  int stack_depth = 32;  // most calls of one call chain that may be in an actor at the same time
   friend bool operator==(const ActorType&, const ActorType&) = default;
 };
 
 struct AppConfig {
   std::vector<ActorType> types;
-  // Identifies the app's process; differs for each process that has listened. Empty: unknown.
+  // Identifies the process that listens at the app's address; changes when the app restarts. Empty: unknown.
   std::string process{};
 
   // The type of an actor's key; null: the app has no such actors.
@@ -34,7 +34,7 @@ struct ParsedConfig {
   AppConfig config;
   std::vector<std::string> ignored;  // one sentence for each setting that cannot be used; at most 20
 };
-// nullopt: not a JSON object. A type with its own entry inherits nothing from the top level. A setting that
+// nullopt: not a JSON object. A type listed in entitiesConfig inherits no top-level setting. A setting that
 // is null, "" or 0 gets its default, because SDKs send these for settings that the user has not set.
 [[nodiscard]] std::optional<ParsedConfig> parse_app_config(std::string_view json);
 

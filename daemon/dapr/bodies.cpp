@@ -183,7 +183,7 @@ Result<FailurePolicy, Error> read_json_policy(std::string_view json) {
 
 // --- registrations
 
-// Parses a RegisterActorTimerRequest or RegisterActorReminderRequest. Their fields differ after the period.
+// Parses a RegisterActorTimerRequest or RegisterActorReminderRequest. The two differ from field 6 on.
 Result<Registration, Error> read_registration_message(pbf_reader message, Registered what) {
   const bool timer = what == Registered::timer;
   const auto callback = timer ? 6U : 0U, data = timer ? 7U : 6U, ttl = timer ? 8U : 7U;
@@ -192,7 +192,7 @@ Result<Registration, Error> read_registration_message(pbf_reader message, Regist
   while (message.next()) {
     const auto tag = message.tag();
     if (tag <= 3) {
-      message.skip();  // the type, id and name are in the path
+      message.skip();  // the actor's type, its id and the name are taken from the request's path
     } else if (tag == 4) {
       registration.times.due_time = text_of(message);
     } else if (tag == 5) {
@@ -216,7 +216,7 @@ Result<Registration, Error> read_registration_message(pbf_reader message, Regist
   return registration;
 }
 
-// Returns the member of `registration` for a JSON string field; null: `what` has no such field.
+// Returns the member of `registration` that stores the JSON string field `name`; null: there is none.
 std::string* text_named(std::string_view name, Registered what, Registration& registration) {
   if (is_among(name, {"dueTime"})) return &registration.times.due_time;
   if (is_among(name, {"period"})) return &registration.times.period;

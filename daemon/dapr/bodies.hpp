@@ -34,7 +34,7 @@ struct Registration {
   friend bool operator==(const Registration&, const Registration&) = default;
 };
 enum class Registered : std::uint8_t { timer, reminder };
-// The error (400) names a malformed, unknown or inapplicable field. The times are not parsed yet.
+// The error (400) names a malformed, unknown or inapplicable field. make_schedule() checks `times` later.
 [[nodiscard]] Result<Registration, Error> read_registration(std::string_view body, Encoding, Registered);
 
 // Parses a JobFailurePolicy, which Dapr's scheduler also stores. The error (400) names a field that is

@@ -13,7 +13,7 @@ namespace {
 
 enum ActorField : protozero::pbf_tag_type { stamp_field = 1, state_field = 2, reminder_field = 3 };
 
-// The fields of a reminder in the order of their numbers, from 1 on. That is the stored format: append only.
+// A reminder's fields in the order of their Protobuf numbers, from 1. This is the stored format: append only.
 auto fields_of(auto& reminder) {
   return std::tie(reminder.name, reminder.data, reminder.times.due_time, reminder.times.period,
                   reminder.times.ttl, reminder.schedule.due, reminder.schedule.calls_left,

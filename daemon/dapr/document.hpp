@@ -38,9 +38,9 @@ struct StateValue {
   friend bool operator==(const StateValue&, const StateValue&) = default;
 };
 
-// The retry policy for a reminder's failed call. After the last attempt, the next period follows.
+// How a reminder's failed call is retried. After the last attempt, the reminder waits for its next period.
 struct FailurePolicy {
-  Millis interval{};          // between two attempts; 0: a second at first, then more, up to five minutes
+  Millis interval{};          // pause between attempts; 0: one second at first, growing to five minutes
   std::int64_t attempts = 0;  // maximum, including the first attempt; 0: no limit
   friend bool operator==(const FailurePolicy&, const FailurePolicy&) = default;
 };
@@ -48,7 +48,7 @@ struct FailurePolicy {
 struct Reminder {
   std::string name;
   std::string data{};  // JSON; empty: none
-  Times times{};       // as they were registered
+  Times times{};       // due time, period and ttl, as the strings that were registered
   Schedule schedule{};
   FailurePolicy policy{};
   std::int64_t failures = 0;
@@ -67,17 +67,17 @@ struct Operation {
 };
 
 struct Document {
-  std::uint64_t stamp = 0;  // 0: there is no state
+  std::uint64_t stamp = 0;  // changes with each change of `state`; 0: there is no state
   std::vector<StateValue> state;
   std::vector<Reminder> reminders;
 
   // Applies the operations and drops expired values. `new_stamp` must not be 0.
   void apply(std::span<const Operation>, WallTime now, std::uint64_t new_stamp);
 
-  void set(Reminder);                           // replaces one of the same name
+  void set(Reminder);                           // adds the reminder, or replaces the one with the same name
   bool remove_reminder(std::string_view name);  // false: there is none
   [[nodiscard]] const Reminder* find_reminder(std::string_view name) const;
-  [[nodiscard]] const Reminder* next_reminder() const;  // null: there is none
+  [[nodiscard]] const Reminder* next_reminder() const;  // the one that is due first; null: there is none
   // Records the result of a reminder's call. False: the reminder has been changed or removed in the meantime.
   bool called(const Reminder&, bool succeeded, WallTime now);
 
@@ -88,10 +88,10 @@ struct Document {
 };
 
 [[nodiscard]] std::string encode(const Document&);
-[[nodiscard]] std::size_t bytes_of_reminders(const Document&);  // their size in the output of encode()
+[[nodiscard]] std::size_t bytes_of_reminders(const Document&);  // size of the reminders in encode()'s output
 // nullopt: the bytes are not a valid document. Empty input gives an empty document.
 [[nodiscard]] std::optional<Document> decode(std::string_view);
-// Document::stamp without reading the rest; 0 if it cannot be read.
+// Returns the stamp of an encoded document without decoding the rest; 0 if the stamp cannot be read.
 [[nodiscard]] std::uint64_t stamp_of(std::string_view) noexcept;
 
 struct Found {

@@ -36,7 +36,7 @@ inline void expect(const protozero::pbf_reader& message, protozero::pbf_wire_typ
   return message.get_int64();
 }
 
-// `T` is a text, or can be constructed from a number. A time is in milliseconds.
+// Reads the current field into `to`. `T` is a string type or is made from an integer (WallTime: in ms).
 template <class T>
 void read_value(protozero::pbf_reader& message, T& to) {
   if constexpr (std::is_assignable_v<T&, std::string_view>)

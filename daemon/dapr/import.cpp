@@ -44,12 +44,12 @@ WallTime read_time(protozero::pbf_reader message) {
   return WallTime(std::chrono::seconds(seconds) + Millis(nanos / 1'000'000));
 }
 
-// The bytes in a google.protobuf.BytesValue in a google.protobuf.Any.
+// Returns the bytes of the google.protobuf.BytesValue that a google.protobuf.Any wraps.
 std::string read_data(std::string_view bytes) {
   for (auto any = reader_of(bytes); any.next(2);) {
     auto value = part_of(any);
     if (!value.next()) continue;
-    if (value.tag() != 1) throw protozero::exception();  // a message of another type
+    if (value.tag() != 1) throw protozero::exception();  // the Any does not hold a BytesValue
     return text_of(value);
   }
   return {};
@@ -57,8 +57,8 @@ std::string read_data(std::string_view bytes) {
 
 struct Job {
   std::string schedule, app, payload, policy;
-  std::int64_t id = 0;  // the job's partition id, by which its counter refers to it
-  int repeats = 0;      // 0: any number
+  std::int64_t id = 0;  // the scheduler's "partition id" of the job; Counter::job refers to it
+  int repeats = 0;      // total number of calls; 0: no limit
   WallTime starts{}, due{}, ends{};
 };
 
@@ -99,7 +99,7 @@ void Import::add_problem(std::string_view subject, std::string_view text) {
   problems_.insert(std::string(subject).append(": ").append(text));
 }
 
-// `text`: TYPE||ID||NAME. nullopt: the item is not imported, and a problem has been added.
+// Splits `text` (TYPE||ID||NAME) into the actor's key and the name. nullopt: unusable; a problem was added.
 std::optional<Import::Named> Import::name_of(std::string_view subject, std::string_view text) {
   const auto type = take_part(text);
   const auto last = text.rfind(bars);
@@ -124,7 +124,7 @@ std::optional<Import::Named> Import::name_of(std::string_view subject, std::stri
                              "; give the actor a shorter id");
     return std::nullopt;
   }
-  // With several `||`, split at the last: ids contain `||` more often than names. `a|||b` is ambiguous, too.
+  // ID||NAME was split at the last `||`, as ids contain `||` more often than names. `a|||b` is ambiguous too.
   if (text.find(bars) != last)
     add_problem(subject, "its bars allow several readings; it is taken as " + quote(named.name) +
                              " of the actor " + quote(actor.id) +
@@ -180,7 +180,7 @@ void Import::add_key(std::string_view key, std::string_view value) {
   }
 }
 
-// Keeps the counters of all apps, because only the job that is read later names a counter's app.
+// Keeps the counters of all apps: a counter does not name its app, and its job, which does, is read later.
 void Import::add_counter(std::string_view name, std::string_view value) {
   std::optional<Counter> counter(std::in_place);
   try {

@@ -35,7 +35,7 @@ class Import {
   void add_key(std::string_view key, std::string_view value);
   // `subject` is usually a Dapr key. `text` describes the problem and contains nothing of the key's value.
   void add_problem(std::string_view subject, std::string_view text);
-  // Call after all input: adds the problems that only then show. `value_max`: state.value_max, in bytes.
+  // Call after all input: runs the checks that need complete data. `value_max`: state.value_max, in bytes.
   void finish(std::int64_t value_max);
 
   // The imported actors, by their ringside keys.
@@ -50,7 +50,7 @@ class Import {
 
  private:
   struct Counter {
-    std::int64_t job = 0;  // the partition id of its job
+    std::int64_t job = 0;  // the scheduler's "partition id" of the job whose calls are counted
     int calls = 0;
     WallTime last{};
   };
@@ -66,7 +66,7 @@ class Import {
   std::string app_;
   WallTime now_;
   std::map<std::string, Document> documents_;
-  std::map<std::string, std::optional<Counter>, std::less<>> counters_;  // nullopt: it cannot be read
+  std::map<std::string, std::optional<Counter>, std::less<>> counters_;  // by job name; nullopt: unreadable
   std::set<std::string> scheduled_, old_reminders_;                      // TYPE||ID||NAME, of all apps
   std::set<std::string> spaces_;                                         // namespaces of the app's reminders
   std::size_t expired_ = 0;

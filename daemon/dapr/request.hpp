@@ -35,10 +35,10 @@ struct Target {
 };
 
 [[nodiscard]] Target read_target(std::string_view target);
-// The path for a part of an actor: "state/KEY", "reminders/NAME".
+// Returns /v1.0/actors/TYPE/ID/`part`/`name`, which ends in "state/KEY" or "reminders/NAME", for example.
 [[nodiscard]] std::string target_of(const ActorName&, std::string_view part, std::string_view name = {});
 
-// The error code that daprd reports when such a request fails.
+// The error code that daprd reports when a request of this kind and HTTP method fails.
 [[nodiscard]] std::string_view error_code(What, std::string_view method) noexcept;
 // One sentence that names the alternative to a gRPC method that ringside does not serve.
 [[nodiscard]] std::string_view instead_of_rpc(std::string_view name) noexcept;

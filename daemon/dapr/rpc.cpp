@@ -62,7 +62,7 @@ bool is_of_connection(std::string_view name) {
          http::imitates_reserved_name(name);
 }
 
-// The metadata become request headers. No HTTP parser has validated them, so they are checked here.
+// Adds InvokeActor's data as the body and its metadata as headers. Checks the metadata: no HTTP parser has.
 Result<Rpc, Error> add_arguments(Rpc rpc, protozero::pbf_reader message) {
   std::size_t bytes = 0;
   while (message.next()) {
@@ -94,7 +94,7 @@ Result<Rpc, Error> translate(const Method& method, std::string_view message) {
   if (actor.type.empty() || actor.id.empty())
     return not_readable("the message has no actor_type or no actor_id");
   if (method.verb == "POST")
-    name.clear();  // in a transaction, this field holds the operations
+    name.clear();  // in a transaction, field 3 holds the operations, not a name
   else if (name.empty())
     return not_readable("the message has no method, key or name");
   rpc.path = target_of(actor, method.word, name);

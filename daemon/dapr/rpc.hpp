@@ -35,12 +35,12 @@ struct Rpc {
 // Returns an error (501) if the call is not served. `name` is the path after service_path. The check needs no
 // message, so it also works for streaming calls.
 [[nodiscard]] std::optional<Error> refusal_of_rpc(std::string_view name);
-// Translates a call that is served. The error (400) says what is malformed.
+// Translates a call that refusal_of_rpc() has accepted. The error (400) says what is malformed.
 [[nodiscard]] Result<Rpc, Error> read_rpc(std::string_view name, std::string_view message);
 
 // Size of the prefix before each gRPC message (gRPC over HTTP/2, "Length-Prefixed-Message").
 inline constexpr std::size_t prefix_bytes = 5;
-// Returns the message without its prefix. Errors: 501 if it is compressed, 400 if it is not exactly one.
+// Strips the prefix. Errors: 501 if the message is compressed, 400 unless `bytes` is exactly one message.
 [[nodiscard]] Result<std::string_view, Error> unframe(std::string_view bytes);
 [[nodiscard]] std::string frame(std::string_view message);
 

@@ -37,7 +37,7 @@ std::optional<std::pair<std::int64_t, std::int64_t>> take_number(std::string_vie
 // Adds `number` times `unit` to `sum`. Returns false if the sum would exceed `longest`.
 bool add(nanoseconds& sum, std::pair<std::int64_t, std::int64_t> number, nanoseconds unit) {
   if (number.first > longest / unit) return false;
-  // A unit of less than a second times the billionths fits into 64 bits.
+  // number.second is in billionths. Units of a second or more are divided first, to avoid a 64-bit overflow.
   const nanoseconds part = unit >= std::chrono::seconds(1)
                                ? nanoseconds(number.second) * (unit / std::chrono::seconds(1))
                                : nanoseconds(number.second * unit.count() / 1'000'000'000);
@@ -114,7 +114,7 @@ Result<Period, std::string> parse_period(std::string_view text) {
 // Parses a time, or a duration from `start`. Never returns the epoch, which means "never" in an alarm.
 Result<WallTime, std::string> parse_time(std::string_view text, WallTime start) {
   if (const auto time = parse_rfc3339(text)) return std::max(*time, WallTime(Millis(1)));
-  if (text.starts_with('-') && parse_step(text.substr(1))) return start;  // a time in the past means now
+  if (text.starts_with('-') && parse_step(text.substr(1))) return start;  // a negative duration counts as 0
   auto step = parse_step(text);
   if (!step) return std::move(step).error();
   return start + *step;

@@ -26,7 +26,7 @@ struct Step {
 // Parses a duration of Go or ISO 8601. The error is a one-sentence message.
 [[nodiscard]] Result<Step, std::string> parse_step(std::string_view);
 
-// The strings as they were registered; empty: unspecified.
+// The time settings of a timer or reminder, as the strings that were registered; empty: unspecified.
 struct Times {
   std::string due_time{}, period{}, ttl{};
   friend bool operator==(const Times&, const Times&) = default;
@@ -43,8 +43,8 @@ struct Schedule {
   friend bool operator==(const Schedule&, const Schedule&) = default;
 };
 
-// A ttl that is a duration starts at the due time. Without a due time, a timer begins now and a reminder
-// after its first period. The error is one sentence.
+// Begins says when the first call is if there is no due time: now (timers) or after one period (reminders).
+// make_schedule() counts a ttl duration from the due time, or from now without one. Errors are one sentence.
 enum class Begins : unsigned char { now, after_a_period };
 [[nodiscard]] Result<Schedule, std::string> make_schedule(const Times&, Begins, WallTime now);
 

@@ -15,7 +15,7 @@
 namespace ringside::forward {
 
 struct BreakerPolicy {
-  int failures = 5;                                 // consecutive failures that open it; 0: never
+  int failures = 5;                                 // consecutive failures that open the breaker; 0: never
   Duration open = std::chrono::milliseconds(1000);  // pause between two probes
   // `detour` and `hold` are measured from the first failure.
   Duration detour{};  // after this time, requests go through another member
@@ -54,7 +54,7 @@ class Breaker {
  private:
   bool open_ = false;
   int failures_ = 0;
-  Instant failed_at_{};  // the first of the consecutive failures
+  Instant failed_at_{};  // time of the first of the consecutive failures
   Instant probe_at_{};
 };
 

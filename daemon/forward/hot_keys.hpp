@@ -24,7 +24,7 @@ class HotKeys {
   static constexpr std::uint64_t halved_after = 65'536;  // all counts are halved at this total
 
   struct Slot {
-    std::uint64_t count = 0;  // upper bound; 0: the slot is free
+    std::uint64_t count = 0;  // upper bound of the key's request count; 0: the slot is free
     std::uint64_t error = 0;  // `count` is too high by at most this much
     std::uint32_t bytes = 0;  // length of the whole key
     std::array<char, limits::hot_key_bytes> first{};
@@ -74,7 +74,7 @@ class HotKeys {
     }
   }
 
-  std::vector<std::uint64_t> hashes_;  // separate from the slots: a search scans only these
+  std::vector<std::uint64_t> hashes_;  // the key hash of each slot; kept apart, so a search scans only hashes
   std::vector<Slot> slots_;
   std::uint64_t counted_ = 0;
 };

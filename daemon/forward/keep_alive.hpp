@@ -41,13 +41,14 @@ class KeepAlive {
   }
 
   // How long a request on a new connection waits for its response before a kept connection is closed. The
-  // time grows each time, which quickly distinguishes a slow request from a blocked one.
+  // time doubles with each consecutive closing, which quickly tells a slow request from a blocked one.
   [[nodiscard]] Duration patience() const noexcept {
     const int times = std::max(blocked_, needless_);
     return std::min<Duration>((limits::app_room_time + 4 * usual_) * (1 << times), limits::app_room_time_max);
   }
 
-  // Numbers the current trial, so that concurrent waits count once: one short stall delays all of them.
+  // A trial tests whether closing a kept connection unblocks a new one. Returns the current trial's number.
+  // Waits with the same number count once, because one short stall of the app delays all of them.
   [[nodiscard]] int trial() const noexcept { return blocked_; }
 
   // A request on a kept connection got its response. `took`: the time to the first byte, if measured.
@@ -74,10 +75,10 @@ class KeepAlive {
 
  private:
   static constexpr int closed_in_a_row = 3;
-  static constexpr int blocked_in_a_row = 5;  // the fifth wait is 160 ms, too long to be a random delay
+  static constexpr int blocked_in_a_row = 5;  // the fifth wait is at least 160 ms, too long to be random
   static constexpr int needless_max = 3;
 
-  // Counts an occurrence; returns true at `in_a_row`. The count stays, so the next one pauses reuse again.
+  // Counts an occurrence; returns true at `in_a_row`. `times` is not reset, so the next call is true as well.
   static bool once_more(int& times, int in_a_row) noexcept {
     if (times + 1 == in_a_row) return true;
     ++times;

@@ -10,7 +10,7 @@ namespace ringside::forward {
 
 class Pulse {
  public:
-  void heard() noexcept { state_ = State::heard; }  // any byte was read
+  void heard() noexcept { state_ = State::heard; }  // call whenever bytes are read from the connection
 
   // Returns true if a probe must be sent now.
   [[nodiscard]] bool on_time() noexcept {

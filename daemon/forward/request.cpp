@@ -146,8 +146,8 @@ Action Request::body_ready(const Facts& facts) {
   return proceed(facts, Proceed::From::limits);
 }
 
-// A slow body is timed out by the client's connection (limits::body_grace), not here. AllowBody is sent after
-// a delay, because a forwarding member pauses at its own forward.retry.buffer, which may be smaller.
+// The client's connection times out a slow body (limits::body_grace). AllowBody follows after a delay: until
+// then a forwarding member sends only its own forward.retry.buffer, which may be less than this node awaits.
 Action Request::body_timeout(Instant now) {
   if (times_.limited && now >= deadline()) return give_up(Failure::body_late);
   wake_at_ = times_.limited ? deadline() : never;
@@ -168,13 +168,13 @@ Action Request::key_timeout(Instant now) {
   return now >= wake_at_ ? give_up(Failure::key_busy) : CountAsQueued{};
 }
 
-// The request has its key's turn. It still needs a slot at the app, so it proceeds from the limits.
+// The request has its key's turn, but still has to ask for a slot at the app (Proceed::From::limits).
 Action Request::key_free(const Facts& facts) {
   assert(allows(Event::key_free));
   return proceed(facts, Proceed::From::limits);
 }
 
-// Requests that waited for an owner reach it together. Those that exceed its limit continue to wait.
+// Requests that waited for an owner are all sent at once. Those above the request limit therefore wait again.
 Action Request::limit_reached(const Facts& facts) {
   assert(allows(Event::limit_reached));
   return routing_.has_waited() ? failed(facts, Outcome::not_executed) : give_up(Failure::limit);
@@ -202,7 +202,7 @@ Action Request::accepted(Instant now, bool body_ended) {
   auto* attempt = std::get_if<Attempting>(&state_);
   if (attempt == nullptr || std::exchange(attempt->accepted, true) || body_ended) return Nothing{};
   if (!awaits_continue_ || !at_app()) return AllowBody{};
-  wake_at_ = std::min<Instant>(deadline(), now + limits::continue_time);  // many apps never send a 100
+  wake_at_ = std::min<Instant>(deadline(), now + limits::continue_time);  // many apps omit 100 Continue
   return Nothing{};
 }
 
@@ -220,8 +220,8 @@ Action Request::begin_anew(const Facts& facts) {
   return failed(facts, Outcome::not_executed);
 }
 
-// Linux drops connections while the accept queue is full, so an app that is up and silent is busy. Nothing of
-// the request has been sent.
+// Linux drops connection attempts while the accept queue is full, so an app that is up but does not accept a
+// connection is only busy. Nothing of the request has been sent.
 Action Request::app_unreachable(const Facts& facts, bool busy, bool may_wait) {
   assert(allows(Event::app_unreachable) && at_app());
   if (busy && !routing_.preferred() && facts.now < deadline()) {

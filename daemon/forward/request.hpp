@@ -24,7 +24,7 @@ struct Idle {};           // no request, or its response is complete
 struct AwaitingOwner {};  // no member accepts the request yet
 struct AwaitingApp {};    // this node's app restarts
 struct AwaitingSlot {};   // this node's app is at its limit (app.max_concurrency)
-struct AwaitingBody {     // the key's turn begins only when a small body is complete
+struct AwaitingBody {     // waits for a small body to be complete, before asking for the key's turn
   Instant since;
 };
 struct AwaitingKey {  // waits for the key's turn or state (app.key_concurrency, state.store)
@@ -45,7 +45,7 @@ struct Flow {
   // long bytes may wait for a client that does not read.
   bool endless = false;
   bool is_stream = false;   // counted as a stream, no longer as a request in flight
-  Instant stream_at{};      // when it becomes a stream
+  Instant stream_at{};      // when the response begins to count as a stream
   Instant moved_at{};       // when the last piece arrived; if endless: when the client last read
   std::uint64_t sent = 0;   // bytes of an endless response that were handed to the client's connection
   std::uint64_t taken = 0;  // the part of `sent` that the client had read at the last check
@@ -71,7 +71,7 @@ enum class Event : std::uint8_t {
   key_free,          // the attempt has the turn and the state
   limit_reached,     // the receiver is at its request limit, and no request may wait
   fault_injected,    // the attempt is to arrive late or never
-  body_arrived,      // a piece of the request's body
+  body_arrived,      // a piece of the request's body has arrived
   accepted,          // the receiver has the request and takes the rest of its body
   failed,            // the attempt ended without a response head
   app_unreachable,   // no connection to this node's app
@@ -83,11 +83,11 @@ enum class Event : std::uint8_t {
   response_began,    // the head of a response has come
   upgraded,          // the app has switched protocols
   piece_passed,      // a piece of the response went to the client's connection
-  half_closed,       // one end of a tunnel has ended its half
+  half_closed,       // one end of a tunnel has finished sending
   tunnel_closed,     // this node closes a tunnel
   ended,             // the response is complete, or the client is gone
   timeout,           // wake_at() has come
-  cut,               // this node has to leave
+  cut,               // this node is leaving, and ends the requests that are still open
 };
 inline constexpr std::size_t event_count = static_cast<std::size_t>(Event::cut) + 1;
 
@@ -104,7 +104,7 @@ struct Proceed {
   enum class From : std::uint8_t {
     limits,      // ask for a slot first
     slot,        // the attempt has a slot already
-    connection,  // the request was sent before; use another connection
+    connection,  // the previous connection has failed; use another one
   };
   From from;
   friend bool operator==(const Proceed&, const Proceed&) = default;
@@ -149,7 +149,7 @@ struct Progress {
 // How long the parts of a request may take.
 struct Times {
   Duration response{};   // timeout for the response head, counted from the last piece of the body
-  bool limited = false;  // the caller set the timeout; it then runs from the start
+  bool limited = false;  // the caller set the timeout, which then counts from the start of the request
   Duration idle{};       // longest pause within a response; zero: the deadline covers the whole response
 };
 
@@ -176,7 +176,7 @@ class Request {
   Action key_free(const Facts&);
   Action limit_reached(const Facts&);
   void fault_injected(Instant until, bool lost);
-  // Returns true if the client sent its body without waiting for 100 Continue, which must be sent now.
+  // Returns true if 100 Continue must be sent now: the client asked for it, but began its body without it.
   [[nodiscard]] bool body_arrived(Instant now);
   Action accepted(Instant now, bool body_ended);
   Action failed(const Facts&, Outcome);
@@ -228,7 +228,7 @@ class Request {
   // Whether the app may have received the request before. If so, this attempt needs a new connection.
   [[nodiscard]] bool was_sent_before() const { return sent_again_ || routing_.attempts() > 1; }
 
-  // Whether the event can come in the present state. Every event asserts it.
+  // Whether the event is valid in the present state. The functions that report events assert this.
   [[nodiscard]] bool allows(Event) const;
 
  private:
@@ -259,7 +259,7 @@ class Request {
   Instant wake_at_ = never;
   bool awaits_continue_ = false;
   bool has_client_ = true;
-  bool sent_again_ = false;  // app_refused() or stale_connection() has resent it; allowed only once
+  bool sent_again_ = false;  // app_refused() or stale_connection() has resent the request; allowed only once
 };
 
 }  // namespace ringside::forward

@@ -99,7 +99,7 @@ Step Routing::refused(Instant now, bool differs, const Cluster& cluster) {
     return try_owner(now, cluster);
   if (differs && subject_.hops > 0) {
     if (owned_lately(now, cluster)) return substitute();
-    // The entry repeats the lookup, unless an earlier attempt may have run: then it could not resend.
+    // not_owner makes the entry look the owner up again and resend, which it cannot if an app may have run.
     if (!executed_maybe_) return give_up(Failure::not_owner);
   }
   if (subject_.pinned || (local_ && !policy_.asks_app_again)) return give_up(Failure::unreachable);
@@ -129,7 +129,7 @@ Step Routing::repeat(Instant now, Outcome outcome, const Cluster& cluster) {
   assert(!hangs || has_moved(cluster));
   split_ = deferred_ = false;
   if (!has_moved(cluster)) return back_off(now, cluster);
-  // The request failed at another member than the new owner, so no pause is needed.
+  // The key has a new owner, at which the request has not failed, so no pause is needed.
   repeats_ = hangs ? policy_.retries : repeats_ + 1;
   return try_owner(now, cluster);
 }
@@ -146,8 +146,8 @@ Step Routing::back_off(Instant now, const Cluster& cluster) {
   return wait(State::backoff, std::min(resume_at_, subject_.deadline));
 }
 
-// The retry budget applies only while this node's app is up; if it is gone, requests wait instead. The first
-// retries reveal which is the case, so a request that gets no budget backs off once more before it fails.
+// The retry budget applies only while this node's app is up; if it is gone, requests wait instead. Other
+// requests' retries soon show which applies, so a request without budget backs off once more before it fails.
 Step Routing::try_again(Instant now, const Cluster& cluster) {
   const bool free = !at_own_app() || cluster.app_unavailable || budget_ == nullptr || budget_->take(now);
   if (!free)
@@ -156,7 +156,7 @@ Step Routing::try_again(Instant now, const Cluster& cluster) {
   return try_owner(now, cluster);
 }
 
-// The address of the member that try_owner() would choose for the key; empty: none. If the two disagreed, a
+// The address of the member that serves the key; empty: none. It must match the choice of try_owner(), or a
 // request would be routed again and again without a pause.
 std::string_view Routing::serving_address(const Cluster& cluster) const {
   return cluster.stands_in ? self_address_ : cluster.owner.address;
@@ -185,7 +185,7 @@ Step Routing::on_wake(Instant now, const Cluster& cluster) {
     if (state_ == State::backoff) ++repeats_;
     return try_owner(now, cluster);
   }
-  ring_version_ = cluster.ring_version;  // same owner: its failure is not detected yet
+  ring_version_ = cluster.ring_version;  // the ring still names the owner at which the attempt failed
   if (state_ == State::backoff)
     return now >= resume_at_ ? try_again(now, cluster) : Step(Wait{std::min(resume_at_, subject_.deadline)});
   if (now < resume_at_ || now >= refused_until(cluster)) return wait_for_answer(now, cluster);

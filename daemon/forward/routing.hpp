@@ -46,7 +46,7 @@ enum class Place : std::uint8_t {
   prefer_local,  // on this node, regardless of the owner
 };
 
-struct Peer {  // valid until the routing looks up its owner again
+struct Peer {  // a member; the views are valid until Routing looks up the key's owner again
   std::string_view name, address;
   friend bool operator==(const Peer&, const Peer&) = default;
 };
@@ -54,24 +54,24 @@ struct Peer {  // valid until the routing looks up its owner again
 struct Policy {
   int retries = 2;                                      // repeats of an attempt that may have been executed
   int max_hops = 2;                                     // most hops between members per request
-  Duration ring_wait = std::chrono::seconds(1);         // wait for an owner with another ring, or a named one
+  Duration ring_wait = std::chrono::seconds(1);         // how long to retry ring_differs or a named member
   Duration ask_pause = std::chrono::milliseconds(250);  // pause before the same owner is asked again
-  Duration margin = limits::wait_margin;                // waits end this early, to report the reason
+  Duration margin = limits::wait_margin;                // waits end this long before the deadline, to say why
   Duration backoff{};          // pause before the first repeat, jittered to 50-100%; 0: none
-  bool asks_app_again = true;  // a request that this node's app surely has not run waits for the app
+  bool asks_app_again = true;  // retry if this node's app surely has not run the request; false: give up
   Duration backoff_max{};      // each further repeat waits twice as long as the one before it, up to this
 };
 
 // What the routing needs to know of the request; the key must outlive it.
 struct Subject {
   std::string_view key;     // empty if pinned
-  int hops = 0;             // ringsides that have sent it on already; 0 at the entry
+  int hops = 0;             // number of ringsides that have forwarded the request; 0 at the entry
   bool repeatable = false;  // idempotent method or Idempotency-Key
   Instant deadline;
   bool pinned = false;         // for this node's app, whatever the ring says
-  Peer named = {};             // the only member whose app may serve it; must outlive the routing
+  Peer named = {};             // if set, the only member that may serve the request; must outlive the routing
   Place place = Place::owner;  // prefer_local only while this node's app is available
-  bool sticky = false;  // `pinned` or `named` applies only while that app accepts it; then the key decides
+  bool sticky = false;  // `pinned` or `named` holds until that app refuses the request; then the key decides
   bool stays = false;   // the key stays at the member that holds it (Cluster::is_holder)
 };
 
@@ -82,10 +82,10 @@ struct Cluster {
   bool app_unavailable = false;  // nobody listens at this node's app
 
   // The place of the request's key (keys/placement.hpp).
-  Peer owner{};                  // the member that serves it; an empty address: there is none
+  Peer owner{};                  // the member that serves the key; an empty address: there is none
   bool is_holder = false;        // `owner` is the key's holder, not its owner in the ring
   bool awaits_handover = false;  // `owner` is this node, but another member may still use the key
-  bool stands_in = false;        // there is no owner, and this node's app serves
+  bool stands_in = false;        // the ring is empty, so this node's app serves the key
 
   Instant owner_until{};  // before the join or with an empty ring, requests wait until this time
   // The present address of a sticky request's member, for which the request waits. Empty: that member is
@@ -111,7 +111,7 @@ enum class Failure : std::uint8_t {
   no_owner,        // the ring is empty
   handover,        // timed out before the other members reported whether they still use the key
   kept_here,       // another member owns the key, and the request is local_only
-  not_owner,       // not the owner, and out of hops or refused by the owner: the entry looks it up again
+  not_owner,       // this node is not the owner, and is out of hops or was refused; the entry routes again
   unreachable,     // the owner does not accept the request, and the ring has not changed
   maybe_executed,  // the connection broke while the request was in flight
   timed_out,       // the deadline has passed before the first attempt, or an app may have run the request
@@ -119,7 +119,7 @@ enum class Failure : std::uint8_t {
   limit,          // the receiver is at its request limit
   no_slot,        // no slot at the app within forward.queue_wait
   body_late,      // the caller's timeout expired before the body was complete
-  key_busy,       // earlier requests for the key took all the time
+  key_busy,       // the request timed out while it waited for its key's turn or state
   not_stored,     // the app has answered, and the store did not take the change in time
   app_down,       // nobody listens at this node's app, and waiting does not help
   app_not_back,   // the app restarts, and was not back in time
@@ -127,7 +127,7 @@ enum class Failure : std::uint8_t {
   no_connection,  // the receiver accepted no connection in time
   no_answer,      // an attempt is in flight, and the deadline has passed
   delayed,        // an injected fault has delayed the attempt beyond the deadline
-  leaving,        // this node has to leave before the request's turn came
+  leaving,        // this node has to leave while the request is still waiting
   leaving_busy,   // this node has to leave, and the app has not answered
 };
 struct GiveUp {
@@ -140,7 +140,7 @@ using Step = std::variant<SendToPeer, SendToApp, Wait, GiveUp>;
 // The result of an attempt that ended without a response head.
 enum class Outcome : std::uint8_t {
   not_sent,        // the shell knows that the owner does not answer at present, and has sent nothing
-  not_executed,    // refused connect, REFUSED_STREAM, above a GOAWAY, 503 with executed: no
+  not_executed,    // connect refused, REFUSED_STREAM, stream id above a GOAWAY's, 503 with executed: no
   ring_differs,    // refused by a ringside whose ring names another owner, or that has not joined yet
   maybe_executed,  // any failure after the request was sent
   app_hangs,  // this node's app has the request and answers nobody, and the ring gives the key to another
@@ -182,7 +182,7 @@ class Routing {
   // Whether a sticky request is still bound to the member that it began with.
   [[nodiscard]] bool sticks() const { return subject_.sticky; }
 
-  // Whether a SendToApp that had to wait is still valid.
+  // Whether this node's app may still serve the request. The ring may have changed since the SendToApp.
   [[nodiscard]] bool is_ours(const Cluster&) const;
 
   // Whether this node owned the key recently and its app is available.
@@ -193,7 +193,7 @@ class Routing {
 
   // Records that the current attempt may have reached the app. The attempt continues.
   void may_have_run() { executed_maybe_ = true; }
-  void extend(Instant deadline) { subject_.deadline = deadline; }  // the body is still coming
+  void extend(Instant deadline) { subject_.deadline = deadline; }  // e.g. while the body is arriving
 
   [[nodiscard]] Instant deadline() const { return subject_.deadline; }
   // The last attempt was for this node's app.
@@ -210,7 +210,7 @@ class Routing {
   [[nodiscard]] bool executed_maybe() const { return executed_maybe_; }
   [[nodiscard]] int attempts() const { return attempts_; }
   [[nodiscard]] int repeats_left() const { return policy_.retries - repeats_; }
-  // The request has waited for a new or first owner. Other requests waited too, and all arrive at once.
+  // Whether the request has waited for a new or first owner. Such requests reach that owner in a burst.
   [[nodiscard]] bool has_waited() const { return has_waited_; }
   // Some attempt went to another owner than the one before.
   [[nodiscard]] bool rerouted() const { return rerouted_; }

@@ -64,7 +64,7 @@ void KeyService::unlock(std::size_t index, std::vector<Event>& events) {
     if (due == shard.due.of(lane).load()) continue;
     shard.due.of(lane) = due;
     if (due >= armed_.of(lane).load()) continue;
-    armed_.of(lane) = Instant::min();  // suppresses further calls of sooner_
+    armed_.of(lane) = Instant::min();  // no further call of sooner_ until the scheduler calls next_due()
     is_sooner = true;
   }
   shard.mutex.unlock();
@@ -113,7 +113,7 @@ void KeyService::in_shards(ShardSet set, const std::function<void(Table&, std::s
   }
 }
 
-// The shards alternate, so a thread that waits for a lock gets it before the scan returns to that shard.
+// Takes a few keys from each shard in turn, so a waiting thread gets a shard's lock before the scan returns.
 void KeyService::scan(Table::List list, const std::function<void(Table&, Key&)>& visit) {
   std::vector<std::optional<std::size_t>> left(shards_.size());
   for (ShardSet unfinished = all_shards; unfinished != 0;)
@@ -172,7 +172,7 @@ void KeyService::use_stay(std::string_view key, const std::function<void(Stay&)>
 
 // --- handover
 
-// The names are collected in a deque, which never moves all of them while a lock is held.
+// The names are collected in a deque, because a growing vector would move them all under a shard's lock.
 HeldAnswer KeyService::report(const std::function<bool(const Key&)>& is_wanted) {
   const auto collect = [&](Table::List list, const auto& applies) {
     std::deque<std::string> names;
@@ -232,7 +232,7 @@ void KeyService::on_sooner(std::function<void()> sooner) {
   sooner_ = std::move(sooner);
 }
 
-// Reads each shard's time once, because other threads change it meanwhile.
+// Reads each shard's due time only once, because other threads may change it between two reads.
 std::pair<Instant, std::size_t> KeyService::earliest(Lane lane) const {
   std::pair<Instant, std::size_t> found{never, 0};
   for (std::size_t i = 0; i < shards_.size(); ++i) found = std::min(found, {shards_[i]->due.of(lane), i});

@@ -1,8 +1,8 @@
-// What this node knows of keys, for all its threads. The keys are divided by their hash among shards. Each shard
-// is a keys::Table with a lock of its own (decisions/0083).
+// What this node knows of keys, shared by all threads. The keys are divided among shards by their hash. Each
+// shard is a keys::Table with a lock of its own (decisions/0083).
 //
-// A call blocks only while another thread uses the same shard. Requests use keys through leases (lease.hpp), and
-// the store is served by threads of its own (store_threads.hpp).
+// A call blocks only while another thread uses the same shard. Requests use keys through leases (lease.hpp),
+// and the store is served by threads of its own (store_threads.hpp).
 #pragma once
 
 #include <atomic>
@@ -24,7 +24,7 @@ inline constexpr ShardSet all_shards = ~ShardSet{0};
 class PendingShards {
  public:
   void add(std::size_t shard);
-  // Waits until there is a shard, until `until`, or until close(). Returns the shards and removes them.
+  // Waits until a shard has work, `until` passes or close() is called. Returns and clears the pending set.
   [[nodiscard]] ShardSet take(Instant until = never);
   void close();
 
@@ -50,7 +50,7 @@ class KeyService {
   [[nodiscard]] std::size_t shards() const { return shards_.size(); }
   [[nodiscard]] std::size_t shard_of(std::uint32_t hash) const { return hash % shards_.size(); }
 
-  // Calls `use` with the shard's table, under its lock, and returns the result. `use` must not call the service.
+  // Calls `use` with the shard's locked table, and returns the result. `use` must not call the service.
   // Afterwards the table's events go to their workers, and its work for the store to the store's threads.
   template <class Use>
   auto in_shard(std::size_t shard, const Use& use) {
@@ -64,7 +64,7 @@ class KeyService {
   }
   // Calls in_shard() for each shard of the set in turn. Each worker gets its events at the end, in one batch.
   void in_shards(ShardSet, const std::function<void(Table&, std::size_t shard)>& use, std::size_t first = 0);
-  // Visits the records of a list in all shards, limits::keys_scanned under one lock. Control thread only.
+  // Visits a list's records in all shards, unlocking after every limits::keys_scanned. Control thread only.
   void scan(Table::List, const std::function<void(Table&, Key&)>& visit);
 
   // --- workers
@@ -76,8 +76,8 @@ class KeyService {
   [[nodiscard]] static AccessId access_id(std::size_t worker, std::uint64_t number) {
     return {(std::uint64_t{worker} << worker_shift) | number};
   }
-  // Whether the process was paused recently. Other members may then serve its keys, so cached values are not
-  // valid until this node has had time to learn of that.
+  // Whether the process was paused recently. Other members may have taken over its keys during the pause, so
+  // cached values are not trusted until this node has had time to learn of a new ring.
   [[nodiscard]] bool was_paused(Instant now) const;
   void note_awake(Instant now);  // call three times per limits::state_pause
 
@@ -101,7 +101,7 @@ class KeyService {
   [[nodiscard]] std::vector<HeldBy> take_claims(const std::vector<HeldBy>&);
   void set_handover(std::vector<std::string> keys, Handover);  // as Table::set_handover()
 
-  // --- timers, for the one scheduler
+  // --- timers, for the node's only scheduler (worker/state/scheduler.hpp)
 
   // `sooner` is called on any thread when a timer is due before the last result of next_due(). May be null.
   void on_sooner(std::function<void()> sooner);
@@ -127,7 +127,7 @@ class KeyService {
     Table::Counts counts;
     PerLane<std::atomic<Instant>> due{{never, never}};
   };
-  // Delivers its events when it is destroyed, after the locks: a worker that is woken may call again at once.
+  // Delivers its events on destruction, after the locks are released: a woken worker may need one at once.
   struct EventBatch {
     KeyService& service;
     std::vector<Event> events{};
@@ -149,14 +149,14 @@ class KeyService {
 
   void unlock(std::size_t shard, std::vector<Event>& events);
   void publish(Table::Counts& before, const Table::Counts& now);
-  [[nodiscard]] std::pair<Instant, std::size_t> earliest(Lane) const;  // the time and its shard
+  [[nodiscard]] std::pair<Instant, std::size_t> earliest(Lane) const;  // the next due time and its shard
 
   const bool gives_turns_, has_store_;
   obs::StateMetrics& metrics_;
   std::vector<std::unique_ptr<Shard>> shards_;
   std::vector<std::function<void(std::vector<Event>)>> workers_;
   std::atomic<bool> has_stays_ = false;
-  std::atomic<Instant> awake_ = never;  // never: the store is not open yet
+  std::atomic<Instant> awake_ = never;  // time of the last note_awake(); never: no store thread has started
   std::atomic<Instant> doubts_until_ = Instant();
   std::atomic<std::size_t> untried_alarms_ = 0;
   PerLane<std::atomic<Instant>> armed_{{never, never}};  // when the scheduler next checks for due timers

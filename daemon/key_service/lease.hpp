@@ -1,5 +1,5 @@
-// How a worker's requests use keys. A lease gives back what it has when it is destroyed, so no turn, wait or stay
-// can outlive its request. Everything here belongs to one worker's thread.
+// How a worker's requests use keys. A lease is released when it is destroyed, so no turn, wait or stay can
+// outlive its request. Everything here belongs to one worker's thread.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -17,7 +17,7 @@ class Leases {
  public:
   Leases(boost::asio::io_context&, KeyService&, std::size_t worker);
 
-  // Call with each view (api::View::tenure and alone_since). They say which cached rows are valid.
+  // Call with `tenure` and `alone_since` of each new api::View. The two decide which cached rows are valid.
   void set_tenure(ring::TenurePtr tenure, std::int64_t alone_since) {
     tenure_ = std::move(tenure);
     alone_since_ = alone_since;
@@ -66,7 +66,7 @@ class Lease {
   void release();  // ends the access, if there is one. A committed change is still stored
 
   [[nodiscard]] bool is_active() const { return access_.value != 0; }
-  // Whether the app has read the value by a call that names this access's ticket.
+  // Whether the app has read the value by GET /v1/state while serving this request (Table::note_shown()).
   [[nodiscard]] bool was_shown() const;
   [[nodiscard]] bool has_waiting() const;  // other requests wait for the key
 

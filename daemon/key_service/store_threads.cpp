@@ -10,10 +10,10 @@
 
 namespace ringside::keys {
 
-// Remembers which part of a batch each shard has added, and gives it the results of that part.
+// Records which part of a batch each shard has added, so that each shard gets the results of its own part.
 class StoreThreads::Shares {
  public:
-  // `take` adds a table's work to the batch, and returns how much that is.
+  // `take` adds a table's work to the batch, and returns the number of items that it has added.
   Shares(KeyService& service, ShardSet shards, std::size_t first,
          const std::function<std::size_t(Table&)>& take)
       : service_(service) {
@@ -133,7 +133,7 @@ store::Answer<void> StoreThreads::read_responses(Connection& connection, ShardSe
   return {};
 }
 
-// Probes both tables, because either may have caused the failure.
+// Tests whether reads work again. Reads a row and a stored response, as either SQL table may have failed.
 store::Answer<void> StoreThreads::probe_reads(Connection& connection) {
   constexpr std::string_view any_key;
   constexpr RepeatId any_id;
@@ -149,7 +149,7 @@ store::Answer<void> StoreThreads::probe_reads(Connection& connection) {
 
 // --- writes
 
-// Each batch begins with another shard, so that full batches starve none.
+// Each batch begins with a different shard, so that no shard starves when batches are full.
 void StoreThreads::serve_writes(Connection connection) {
   for (std::size_t first = 0;; ++first) {
     // Pending changes are stored before the thread ends, except those of locked rows.
@@ -176,8 +176,8 @@ void StoreThreads::serve_writes(Connection connection) {
   }
 }
 
-// All members write in the order of the keys; otherwise two transactions could deadlock. The results are in the
-// order of `writes`.
+// All members write in the order of the keys; otherwise two transactions could deadlock. The results are in
+// the order of `writes`.
 store::Answer<std::vector<Written>> StoreThreads::write(Connection& connection,
                                                         std::span<const Write> writes) {
   std::vector<std::size_t> order(writes.size());
@@ -196,7 +196,7 @@ store::Answer<std::vector<Written>> StoreThreads::write(Connection& connection,
   return in_order;
 }
 
-// Counts and logs the results. Returns the written alarms that the next poll of the store could find too late.
+// Counts and logs the results. Returns the written alarms that are due too soon to wait for the next poll.
 std::vector<Alarm> StoreThreads::report(std::span<const Write> writes, std::span<const Written> results) {
   std::vector<Alarm> alarms;
   const WallTime soon = net::wall_now() + limits::alarm_ahead;
@@ -276,7 +276,7 @@ void StoreThreads::maintain(Connection connection) {
     if (stopping_ || (queried && Clock::now() < due)) continue;
 
     auto next = connection.ask([](store::Store& store) { return store.maintain(net::wall_now()); });
-    if (!next && next.error().obstacle != Obstacle::none) {  // the store itself works
+    if (!next && next.error().obstacle != Obstacle::none) {  // some rows failed, but the store is available
       if (sweep_failures.due(Clock::now()))
         obs::log(obs::Level::warn, "state_sweep_failed", {{"cause", next.error().text}});
       next = store::Answer<Millis>(Millis(limits::store_timeout));

@@ -1,6 +1,6 @@
 // The threads that wait for the store, so that no worker does. One reads rows, one writes them, and one does
-// maintenance and lists. Each has its own connection. A batch has the work of all shards, so a busy node needs
-// few transactions. A fourth thread detects pauses of the process.
+// maintenance and lists. Each has its own connection. A batch has the work of all shards, so a busy node
+// needs few transactions. A fourth thread detects pauses of the process.
 #pragma once
 
 #include <array>
@@ -20,8 +20,8 @@ class StoreThreads {
   ~StoreThreads() { stop(); }
 
   // Connects to the store. A permanent failure is returned as one sentence. Other failures are logged and
-  // retried until the store responds.
-  // `on_status` is called on any thread: with the store's id when it starts to work, or the cause when it fails.
+  // retried until the store responds. `on_status` is called on any thread: with the store's id when the store
+  // starts to work, or with the cause when it fails.
   using OnStatus = std::function<void(std::string id, std::string trouble)>;
   Result<void, std::string> start(OnStatus on_status);
   // Stores pending changes and joins the threads. Call after the workers stop and before they are destroyed.
@@ -34,9 +34,9 @@ class StoreThreads {
   using OnAlarms = std::function<void(store::Answer<std::vector<Alarm>>)>;
   void list(std::string prefix, std::string after, int most, OnList);
   void alarms(Alarm after, WallTime until, int most, OnAlarms);
-  void poll_alarms(AlarmPolls::Page, OnAlarms);  // runs before waiting lists, so that they delay no alarm
-  // `take` gets the alarms that this node has stored and that the next poll could find too late. Call before the
-  // first request.
+  void poll_alarms(AlarmPolls::Page, OnAlarms);  // runs before queued lists, which must not delay alarms
+  // `take` gets the alarms that this node has stored and that are due too soon to wait for the next poll of
+  // the store. Call before the first request.
   void on_alarms(std::function<void(std::vector<Alarm>)> take) { take_alarms_ = std::move(take); }
 
   // For use after a failure: why the key's row is locked, or else why the store is unavailable.

@@ -1,5 +1,5 @@
-// What a request and the table of keys (table.hpp) tell each other. An access begins when the request asks for
-// its key's turn, and ends with the commit result of its response.
+// What a request and the table of keys (table.hpp) tell each other. An access begins when the request asks
+// for its key's turn, and ends with the commit result of its response.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +29,7 @@ struct Access {
   std::uint64_t ticket = 0;
   std::string_view callers{};
   RepeatId repeat{};       // identifies repeats of the request; only used with a store
-  std::uint64_t turn = 0;  // set by begin(): the ticket of the access whose turn it has or shares; 0: none
+  std::uint64_t turn = 0;  // set by begin(): ticket of the turn's holder (this access or a caller); 0: none
 };
 
 // The state that a request sees.
@@ -39,22 +39,23 @@ struct Seen {
   WallTime alarm{};              // Row::alarm
   bool unchecked = false;        // served from memory without the required read: the store is unavailable
   StoredResponsePtr response{};  // the stored response of an earlier run; the request must not run again
-  bool has_expired = false;      // `value` is null, but a running request can still give it a new lifetime
+  bool has_expired = false;      // `value` is null because it expired; a running request can still renew it
 };
 
-// A request's change to its key. `over` is checked only if the change sets the value. A change of only the
-// lifetime is stale if the value has changed, except by the request's own calls. A change of only the alarm
-// or the stored response overwrites no app data, so only a change by another member makes it stale.
+// A request's change to its key. A stale change is refused. What makes it stale depends on what it sets:
+// - The value: `over` does not match. `over` is ignored for the other kinds of change.
+// - The lifetime, but no value: the value has changed during the request, except by the request's own calls.
+// - Only the alarm or the stored response, which overwrite no app data: another member has changed the key.
 struct Change {
-  std::optional<ValuePtr> value{};  // null: deletes the value and the alarm; nullopt: unchanged
-  // The value expires after this time without a change. 0: never; nullopt: unchanged (never for a new value).
+  std::optional<ValuePtr> value{};  // new value; null: deletes the value and the alarm; nullopt: unchanged
+  // Time until the value expires; 0: never. nullopt: the expiry is unchanged, but a new value never expires.
   std::optional<Millis> lifetime{};
-  std::optional<Version> over{};    // the change applies only if this is still the version
-  std::optional<WallTime> alarm{};  // the epoch: removes the alarm; nullopt: unchanged
+  std::optional<Version> over{};    // the change applies only if the key still has this version
+  std::optional<WallTime> alarm{};  // new alarm time; WallTime{} removes the alarm; nullopt: unchanged
   StoredResponsePtr response{};     // the response to store for repeats; null: repeats run again
-  // Removes this alarm, unless it has been set to another time meanwhile.
+  // The time of an alarm that has been delivered. The key's alarm is removed if it still has this time.
   std::optional<WallTime> ends_alarm{};
-  std::string_view callers{};  // Access::callers of the changing call; only commit() reads it
+  std::string_view callers{};  // Access::callers of the request that makes the change; read by commit()
   // With a null `value`: also erases the key's stored responses and those of running requests
   // (decisions/0080).
   bool erases = false;
@@ -71,7 +72,7 @@ enum class Committed : std::uint8_t {
   stored,               // the response may be sent; the access has ended
   waits,                // an event follows: Settled
   changed,              // the key has changed concurrently, so nothing was applied; the access has ended
-  changed_by_own_call,  // like `changed`, but only calls of this access have changed the key
+  changed_by_own_call,  // like `changed`, but only calls that the app made for this request changed the key
 };
 
 // The commit result of a response that waited for the store.

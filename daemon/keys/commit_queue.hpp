@@ -15,21 +15,21 @@ namespace ringside::keys {
 
 struct Key;
 
-// The rows of one transaction. All tables of a node add to it. The keys are valid until the result is reported.
+// The rows of one transaction, from all shards. Each Write::key is valid until the result is reported.
 struct Batch {
-  // The batch has only rows that were locked. They probably still are, and would make other rows fail too.
+  // The batch retries only rows that were locked. They are kept apart, as a lock would fail other rows too.
   bool retries_locked = false;
   std::vector<Write> writes{};  // not sorted
   std::size_t bytes = 0;
 };
 
-// How the store has responded lately. The tables of a node share one, so its times are atomic.
+// How the store has responded lately. All shards share one StoreStatus, so the fields that change are atomic.
 struct StoreStatus {
   Duration timeout = limits::store_timeout;              // a slower store is treated as unavailable
   Duration lock_pause = std::chrono::milliseconds(100);  // the pause before a locked row is retried
   std::size_t batch_bytes = 8 << 20;  // size limit of a Batch; a larger write is sent alone
 
-  std::atomic<Instant> reading_since = never, writing_since = never;  // start of the batches in flight
+  std::atomic<Instant> reading_since = never, writing_since = never;  // start of the batch in flight, if any
   std::atomic<bool> read_failed = false;                              // reset when a read succeeds
   std::atomic<Instant> writes_fail_since = never;                     // reset when a write succeeds
   std::atomic<Instant> retry_at = never;  // next retry of locked rows; never: none
@@ -56,9 +56,9 @@ class CommitQueue {
   void add(Key& key) { waiting_.push_back(&key); }
   void add_locked(Key&, Instant now);
 
-  // Adds the oldest changes to the batch, as many as fit, and returns their number. One batch may be in flight.
+  // Adds the oldest changes that fit to the batch, and returns their number. Only one batch may be in flight.
   std::size_t take(Batch&, Instant now);
-  // Both end the batch, and return its keys in the order of take(). After a failure any row may be stored.
+  // Both end the batch, and return its keys in take()'s order. After failed(), each row's outcome is unknown.
   [[nodiscard]] std::vector<Key*> written();
   [[nodiscard]] std::vector<Key*> failed(Instant now);
 

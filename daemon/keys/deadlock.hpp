@@ -2,7 +2,7 @@
 //
 // An app that handles a request for one key may call another key, and that call waits for its turn. The
 // call's wait paths propagate to the node of its caller, and from there to the calls that wait for the
-// caller. A path that reaches a caller of its own call is a deadlock. (Chandy, Misra, Haas: Distributed
+// caller. A call whose path reaches one of its own callers is deadlocked. (Chandy, Misra, Haas: Distributed
 // Deadlock Detection, 1983, where probes travel in the other direction.)
 #pragma once
 
@@ -30,9 +30,9 @@ class CallWaits {
   // Sets the current wait paths of a call made by the request `caller`. Empty `paths`: the call no longer
   // waits. `call` is a number that identifies the call.
   void set(std::uint64_t caller, std::uint64_t call, WaitPaths paths);
-  // The wait paths of this request's calls.
+  // The wait paths of all calls that the request with this ticket has made.
   [[nodiscard]] WaitPaths of(std::uint64_t ticket) const;
-  // The wait paths of a call that waits for this hold.
+  // The wait paths of a call that is queued behind the given Hold. Each path begins with that Hold.
   [[nodiscard]] WaitPaths from(const Hold&) const;
 
  private:

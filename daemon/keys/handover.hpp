@@ -11,12 +11,12 @@
 namespace ringside::keys {
 
 inline constexpr std::string_view held_keys_endpoint = "/held-keys";
-// A transport header of that call: the name of the member that asks. Earlier versions neither send nor read it.
+// A transport header of /held-keys with the asking member's name. Earlier releases neither send nor read it.
 inline constexpr std::string_view asker_header = "member";
 // The owner tells a member to release keys that another member also holds. The message is a HeldAnswer.
 inline constexpr std::string_view lost_keys_endpoint = "/lost-keys";
 
-// Both messages carry the digest of the sender's ring. A response is valid only if the digests match.
+// `ring` in both messages is the digest of the sender's ring. An answer is valid only if the digests match.
 struct HeldQuestion {
   std::uint32_t ring = 0;
   std::string owner;  // address of the member that asks
@@ -25,7 +25,7 @@ struct HeldQuestion {
 struct HeldAnswer {
   std::uint32_t ring = 0;
   std::vector<std::string> keys;  // the keys that the member holds; a key may contain any bytes
-  // Only from a member with state: keys that a request still uses there, or whose last change is not stored.
+  // Keys that a request still uses at the member, or whose last change is not stored. Empty without state.
   std::vector<std::string> in_use{};
   friend bool operator==(const HeldAnswer&, const HeldAnswer&) = default;
 };
@@ -38,8 +38,8 @@ struct HeldAnswer {
 struct HeldBy {
   std::string member;  // the member's name
   std::vector<std::string> keys;
-  bool outranks_owner = false;  // this member wins a key that the ring owner also holds
-  bool has_answered = true;     // false: `keys` is empty, and its previous response is still valid
+  bool outranks_owner = false;  // if the ring owner also holds one of the keys, `member` keeps that key
+  bool has_answered = true;     // false: `keys` is empty, and the member's previous report is still valid
 };
 
 }  // namespace ringside::keys

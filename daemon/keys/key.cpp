@@ -14,11 +14,11 @@ bool Traffic::Running::is_among(std::string_view callers) const {
   return ticket != 0 && !callers.empty() && callers.find(hex(ticket, 16)) != callers.npos;
 }
 
-// Whether the change is stale. A version made only for a stored response or an alarm keeps the same value.
+// Whether the change is stale (see Change). Versions that only added a response or an alarm do not count.
 bool Traffic::Running::comes_too_late(const Change& change, Version latest) const {
-  if (is_erased && change.alarm) return true;  // the alarm would bring the key back
+  if (is_erased && change.alarm) return true;  // an alarm would recreate the erased key
   if (!change.value && change.lifetime) return changed > Changed::by_own_call;
-  if (!change.value) return changed == Changed::elsewhere;  // a response may be stored there
+  if (!change.value) return changed == Changed::elsewhere;  // another member may have stored a response
   return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);
 }
 
@@ -42,7 +42,7 @@ const Traffic::Running* Traffic::find_caller(std::string_view callers) const {
   return found == running.end() ? nullptr : &*found;
 }
 
-// A call that shares its caller's turn inherits the turn if it outlasts the caller.
+// Removes a running request. If a call that shares the request's turn still runs, that call takes the turn.
 Traffic::Running Traffic::stop(std::vector<Running>::iterator at) {
   const Running run = *at;
   running.erase(at);
@@ -98,7 +98,7 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   const bool lacks_data = (wish.unchecked && !(access.reads_only && known)) || (needs_lookup && cannot_read);
   // A read of a change that is not stored yet would have to wait for the store, too.
   const bool needs_write = !access.reads_only || has_unstored();
-  // A change whose write got no reply cannot be dropped, so new changes would pile up during the lock.
+  // After a write without a reply, a locked row's changes cannot be dropped, so new ones would pile up.
   const bool is_stuck = traffic->in_doubt && store.is_late(traffic->locked_since, now.steady);
   if (lacks_data || is_stuck || (needs_write && store.cannot_write(now.steady)))
     return Begun::store_unavailable;
@@ -122,8 +122,8 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   return Begun::waits;
 }
 
-// Whether the cached row may be used without a read. An unsent change is valid whoever owns the key, because
-// the store will check it. A change that may already be stored may have been replaced by another member.
+// Whether the cached row may be used without a read. A change not yet sent to the store is always usable,
+// because the write will detect a conflict. A sent change may be stored, and replaced by another member.
 bool Key::is_valid_for(const Access& access, const Settings& settings) const {
   if (!settings.stored) return true;
   if (has_unstored() && !traffic->has_tried(row.version)) return true;
@@ -198,7 +198,7 @@ void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyC
     row.expires = {};
     if (row.value == nullptr) row.alarm = {};
   }
-  // A lifetime is for the value that the request has seen, even if that has expired during its turn.
+  // The lifetime applies to the value that the request saw, even if the value expired during the turn.
   if (change.lifetime && row.value_at(run.began) != nullptr)
     row.expires = *change.lifetime == Millis::zero() ? WallTime{} : now.wall + *change.lifetime;
   if (row.value == nullptr) row.expires = now.wall;
@@ -223,7 +223,7 @@ void Key::end(AccessId id, Now now, KeyContext& context) {
 
 bool Key::is_in_use() const {
   if (!traffic) return false;
-  // A GET may change the value, so it counts. A long poll (no turn) does not: it would delay the new owner.
+  // A GET counts, as it may change the value. A long poll (no turn) does not: it would delay the new owner.
   const auto may_change = [](const Traffic::Running& run) { return !run.reads_only || run.takes_turn; };
   return has_unstored() || std::ranges::any_of(traffic->running, may_change) ||
          (!traffic->waiting.empty() && handover == Handover::done);
@@ -265,8 +265,8 @@ void Key::read(const Row& found, Now now, KeyContext& context) {
   // The read may have run before a write that has completed meanwhile; its row is then outdated.
   const bool is_older = traffic->written_since && found.version.count() < stored.count();
   if (!has_unstored() && !is_older) take(found, traffic->tenure_reading);
-  // An unstored change stays if it is based on the store's row. Otherwise requests that wait for the row
-  // must not see the change, and the result of the write decides its outcome.
+  // An unstored change remains usable if it is based on the row that was read. Otherwise the waiting requests
+  // must not see the change, so they continue to wait until the store has answered the change's write.
   traffic->replaced_by.reset();
   if (is_older || found.version == stored || traffic->has_tried(found.version))
     traffic->reads_done = traffic->reads_taken;
@@ -294,7 +294,7 @@ void Key::take(const Row& found, std::int64_t valid_in) {
   if (row.version != found.version) {
     ++traffic->others_changes;
     traffic->note(Traffic::Changed::elsewhere);
-    // The change may have added or erased stored responses.
+    // The other member's change may have added or erased stored responses, so they are looked up again.
     traffic->recorded.clear();
     for (auto& next : traffic->waiting) {
       next.response = nullptr;
@@ -370,7 +370,7 @@ void Key::written(const Written& result, Now now, KeyContext& context) {
   traffic->writing = false;
   traffic->written_since = true;
   const bool in_doubt = traffic->in_doubt, is_late = context.store.is_late(traffic->locked_since, now.steady);
-  // After a lost reply this member's own write may hold the lock, so the change stays until the store decides.
+  // After a lost reply, this node's own write may hold the lock and yet commit, so the change is not dropped.
   if (result.obstacle == Obstacle::locked && (in_doubt || !is_late)) {
     traffic->locked_since = std::min(traffic->locked_since, now.steady);
     traffic->lock_cause = result.cause;

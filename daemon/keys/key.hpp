@@ -1,5 +1,5 @@
-// The record of one key: its holder, its turn queue, its cached row, its timers. A pure value: no clock, thread
-// or store (decisions/0069, 0083). Records belong to a Table (table.hpp), which is their only caller.
+// The record of one key: its holder, its turn queue, its cached row, its timers. A pure value: no clock,
+// thread or store (decisions/0069, 0083). Records belong to a Table (table.hpp), which is their only caller.
 //
 // A request for a key takes a turn: normally the app runs one request per key at a time. The request gets the
 // key's value and version, and may respond with a new value. The next request sees that value immediately,
@@ -38,7 +38,7 @@ struct Settings {
   std::size_t failing_alarms = 100'000;  // most retrying alarms per table; others wait for the next poll
 };
 
-// What the keys of one table share, and the store operations and events that they queue for the table.
+// State shared by the keys of one table. Keys queue their store operations and events here for the table.
 struct KeyContext {
   Settings settings;
   StoreStatus& store;
@@ -50,7 +50,7 @@ struct KeyContext {
 
 // The requests and store operations in progress for a key. Keys that are not in use have none.
 struct Traffic {
-  // Whether the value has changed since a request began to run.
+  // Who has changed the value since a request began to run: its own calls, this node, or another member.
   enum class Changed : std::uint8_t { no, by_own_call, here, elsewhere };
 
   struct Running {
@@ -64,26 +64,26 @@ struct Traffic {
     bool is_stale = false;   // the request saw a change that was later refused, or an erased response
     bool is_erased = false;  // the key was erased while it ran, so its response may contain erased data
     Changed changed = Changed::no;
-    bool was_shown = false;  // a call has given the app the key's value
+    bool was_shown = false;  // the app has read the value by GET /v1/state while serving this request
 
     [[nodiscard]] bool is_among(std::string_view callers) const;
     [[nodiscard]] bool comes_too_late(const Change&, Version latest) const;
   };
   struct Waiting : Access {
-    std::uint64_t read = 0;        // the number of the read that it waits for; 0: none
-    std::uint64_t lookup = 0;      // the number of its response lookup; 0: none yet, or invalidated
+    std::uint64_t read = 0;        // number of the row read that the request awaits (reads_taken); 0: none
+    std::uint64_t lookup = 0;      // number of its stored-response lookup; 0: none yet, or invalidated
     StoredResponsePtr response{};  // the result of the lookup
     bool is_looked_up = false;     // the lookup has finished
-    bool unchecked = false;        // the read failed, so it is served from memory
+    bool unchecked = false;        // the store cannot be read, so the request gets the cached row
   };
   struct Committing {  // a response that waits until its version is stored
     AccessId id;
     Version saw;
   };
-  struct Recorded {  // a response for repeats that this node has produced
+  struct Recorded {  // a response of this node's app, kept to answer repeats of its request
     StoredResponsePtr response;
     Version made;
-    std::uint64_t first_lookup = 0;  // the number of the first lookup that can find it; 0: not stored yet
+    std::uint64_t first_lookup = 0;  // number of the first lookup that can find it in the store; 0: unstored
   };
 
   // --- the turn queue
@@ -104,7 +104,7 @@ struct Traffic {
   std::uint64_t reads_taken = 0, reads_done = 0;
   bool read_wanted = false, reading = false;
   bool written_since = false;      // a write has completed since the read began
-  std::optional<Row> replaced_by;  // a read row that conflicts with the write; applied after the write
+  std::optional<Row> replaced_by;  // the store's row, if it conflicts with the write; adopted after the write
   std::int64_t tenure_wanted = 0, tenure_reading = 0;
 
   // --- writes of the row
@@ -154,14 +154,14 @@ struct Key {
   // --- the cached row
   Row row{};                // the newest row; the store may not have it yet
   Version stored{};         // what the store has, as far as this node knows
-  std::int64_t tenure = 0;  // the tenure in which the row is valid
-  std::uint32_t bytes = 0;  // its share of Table::Counts::bytes; 0: the key is neither cached nor in use
-  bool known = false;       // the row has been read
+  std::int64_t tenure = 0;  // the Access::tenure for which the cached row is valid; 0: none
+  std::uint32_t bytes = 0;  // the key's share of Table::Counts::bytes; 0: neither cached nor in use
+  bool known = false;       // the row has been read from the store
   bool was_served = false;  // this node's app has served the key; only recorded for drain.app_path
 
   std::unique_ptr<Traffic> traffic{};  // null: not in use
 
-  // --- members that keep the record alive after its row is evicted
+  // --- fields that keep the record alive after its row is evicted
   Handover handover = Handover::done;
   std::unique_ptr<Stay> stay{};
   std::unique_ptr<AlarmTimer> alarm{};
@@ -177,7 +177,7 @@ struct Key {
   void doubt();  // another member may change the key: invalidates completed and in-flight reads
   void end_handover_wait(Now, KeyContext&);
 
-  // All functions below need `traffic`. The table's functions of the same names describe them.
+  // All functions below require `traffic` to be set. See table.hpp for the functions of the same names.
 
   // --- requests
   [[nodiscard]] Begun begin(Access, Now, Seen&, KeyContext&);
@@ -185,7 +185,7 @@ struct Key {
   void end(AccessId, Now, KeyContext&);
   void give_turns(Now, KeyContext&);
 
-  // --- reads. give_turns() has to follow the last result of a batch's lookups.
+  // --- reads. Call give_turns() after the last looked_up() or lookup_failed() of a batch.
   void start_read();
   void read(const Row&, Now, KeyContext&);
   void read_failed(Now, KeyContext&);

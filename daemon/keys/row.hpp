@@ -71,7 +71,7 @@ struct StoredResponse {
 };
 using StoredResponsePtr = std::shared_ptr<const StoredResponse>;
 
-// Replaces an erased response. It is not valid HTTP, so earlier versions also refuse the repeat.
+// Stored in place of an erased response. It is not valid HTTP, so earlier releases also refuse to replay it.
 inline constexpr std::string_view erased_response = "erased";
 // Returns a copy that records only that the request has run.
 [[nodiscard]] StoredResponsePtr erased(const StoredResponse&);
@@ -83,7 +83,7 @@ struct Write {
   Row row;
   Version was;
   std::vector<StoredResponsePtr> answers{};
-  bool erases = false;  // the key's other stored responses become erased_response
+  bool erases = false;  // also replaces the key's previously stored responses by erased_response
 };
 
 // Why an available store has not written a row.

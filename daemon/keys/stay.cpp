@@ -39,7 +39,7 @@ void Stay::leave(StayUse use, Instant now) {
 }
 
 void Stay::learn(std::string_view member, Instant now) {
-  // A request that another member has sent back names this node, which must not forget that it holds the key.
+  // If another member has forwarded the request back here, `member` is this node. Basis::here must remain.
   if (open_ > 0 || holder(now).here || holder(now).member == member) return;
   basis_ = Basis::learned;
   member_ = member;
@@ -59,7 +59,8 @@ bool Stay::is_claimed_in(const ClaimRound& round) const {
          (round_ == round.number || std::ranges::count(round.silent, member_) > 0);
 }
 
-// A row that was read before the stay elsewhere is stale. Key::begin() distrusts those that are read during it.
+// The claiming member may change the key, so doubt() invalidates the cached row. Rows that are read later,
+// while that member holds the key, are not trusted either (Key::begin()).
 Stay::Verdict Stay::claim(const HeldBy& claim, const ClaimRound& round, Instant now) {
   key().doubt();
   const bool is_here = holder(now).here;
@@ -74,7 +75,7 @@ void Stay::end_round(const ClaimRound& round) {
   if (basis_ == Basis::claimed && !is_claimed_in(round)) basis_ = Basis::none;
 }
 
-// The timer is not moved with each use. It is set again when it fires too early.
+// A use of the key does not move the timer. If the timer fires before the stay has ended, it is set again.
 bool Stay::lasts(Instant now) {
   if (open_ > 0 || basis_ == Basis::claimed) return true;
   if (!is_current(now)) return false;

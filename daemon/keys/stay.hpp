@@ -1,7 +1,7 @@
 // Where a key of a route with `stay: true` is held (decisions/0067). A pure value.
 //
-// The key stays at the member whose app serves it, its holder, until it has been unused for limits::stay_idle.
-// The holder is often not the key's owner in the ring. The timer removes a stay that has ended.
+// The key stays at the member whose app serves it, its holder, until it is unused for limits::stay_idle.
+// The holder is often not the key's owner in the ring. A Stay is a timer, and removes itself when it ends.
 #pragma once
 
 #include <cstdint>
@@ -21,8 +21,8 @@ struct Holder {
 
 enum class StayUse : std::uint8_t {
   request,  // a request on a route with `stay`: it begins a stay, or restarts the stay's idle time
-  // A request for a key with state that arrives by any other path: an alarm, a /v1/state call, or a request on
-  // another route. It also goes to the holder, but neither begins a stay nor restarts its idle time.
+  // A request for a key with state that arrives by any other path: an alarm, a /v1/state call, or a request
+  // on another route. It also goes to the holder, but neither begins a stay nor restarts its idle time.
   visit,
 };
 
@@ -40,14 +40,14 @@ class Stay final : public Timer {
   void touch(Instant now);  // restarts the idle time when a request for the key passes this node
 
   // A request enters this node's app, and leave() must follow. Returns false for a visit of a key that is not
-  // held here. A stay does not end during a visit, because the owner would read the state before it changes.
+  // held here. A stay lasts through a visit; otherwise the ring owner could miss the visit's state change.
   bool enter(StayUse, Instant now);
   void leave(StayUse, Instant now);
 
   // Records `member` as the holder: a response came from it, although the ring names another owner.
   void learn(std::string_view member, Instant now);
   void forget();   // the presumed holder, which may be this node, no longer serves the key
-  void give_up();  // another member has won the key. Open requests must still call leave()
+  void give_up();  // this node's claim has lost to another member's. Open requests must still call leave()
 
   // claim() records that a member reports holding the key. If several do in one round, this node wins unless
   // the other member outranks it. Among other members, the first claim wins.

@@ -98,7 +98,7 @@ Committed Table::commit(std::string_view name, AccessId id, const Change* change
   return committed;
 }
 
-// The access may have ended already, with an event that is still on its way.
+// The access may have ended already: its Refused or Settled event may not have reached the worker yet.
 void Table::end(std::string_view name, AccessId id, Now now) {
   Key* const key = find(name);
   if (key == nullptr || !key->traffic) return;
@@ -158,7 +158,7 @@ std::size_t Table::take_lookups(std::vector<RepeatId>& ids, Instant now) {
   assert(looking_up_.empty());
   for (Key* key : std::exchange(context_.to_look_up, {})) {
     key->start_lookups(looking_up_);
-    rest(*key);  // the waiting requests may all have ended
+    rest(*key);  // the key may be idle now, if all its waiting requests have ended
   }
   for (const Lookup& lookup : looking_up_) ids.push_back(lookup.repeat);
   if (!looking_up_.empty()) context_.store.reading_since = now;

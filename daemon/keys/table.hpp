@@ -1,9 +1,9 @@
-// The records of keys (key.hpp), with their timer queue. A pure value: no clock, thread or store. Each shard of
-// key_service/key_service.hpp is one table.
+// The records of keys (key.hpp), with their timer queue. A pure value: no clock, thread or store. Each shard
+// of key_service/key_service.hpp is one table.
 //
 // A record is in use while it has requests or store operations. After that its row is cached, and the least
-// recently used rows are evicted. A record is resident while it has a holder, a timer or an attachment. A record
-// that is none of these is removed.
+// recently used rows are evicted. A record is resident while it has a holder, a timer, an attachment or a
+// pending handover. A record that is not in use, cached or resident is removed.
 #pragma once
 
 #include <boost/intrusive/list.hpp>
@@ -34,22 +34,22 @@ class Table {
   [[nodiscard]] bool has_events() const { return !context_.events.empty(); }
   [[nodiscard]] std::vector<Event> take_events() { return std::exchange(context_.events, {}); }
 
-  // Records that a call has given the app the key's value, for the running accesses in `callers`.
+  // Records that the app has read the value by GET /v1/state, for the running accesses listed in `callers`.
   void note_shown(std::string_view key, std::string_view callers);
-  [[nodiscard]] bool was_shown(std::string_view key, AccessId) const;  // whether note_shown() marked it
+  [[nodiscard]] bool was_shown(std::string_view key, AccessId) const;  // as recorded by note_shown()
   [[nodiscard]] bool has_waiting(std::string_view key) const;          // whether requests wait for the key
   // The ticket of the request that has the key's turn. 0: there is none, or more than one.
   [[nodiscard]] std::uint64_t turn_ticket(std::string_view key) const;
   // Written::cause while the key's row is locked; otherwise empty.
   [[nodiscard]] std::string lock_cause(std::string_view key) const;
 
-  // --- the store. One batch of writes may be in flight, and one of either reads or lookups. Each take_ function
-  // appends to a batch and returns how much it has added. The results come in the same order.
+  // --- the store. One batch of writes may be in flight, and one of either reads or lookups. Each take_
+  // function appends to a batch and returns the number of items added. Results must come in the same order.
 
   [[nodiscard]] bool has_reads() const { return !context_.to_read.empty(); }
   [[nodiscard]] bool has_lookups() const { return !context_.to_look_up.empty(); }  // for stored responses
   [[nodiscard]] bool has_writes() const { return !context_.commits.waiting().empty(); }
-  std::size_t take_reads(std::vector<std::string_view>& keys, Instant now);  // views last until read()
+  std::size_t take_reads(std::vector<std::string_view>& keys, Instant now);  // `keys` are valid until read()
   std::size_t take_lookups(std::vector<RepeatId>&, Instant now);
   std::size_t take_writes(Batch& batch, Instant now) { return context_.commits.take(batch, now); }
   void read(std::span<const Row>, Now);
@@ -63,8 +63,8 @@ class Table {
 
   // Calls `use` with the key's stay, which exists at least during the call.
   void use_stay(std::string_view key, Instant now, const std::function<void(Stay&)>& use);
-  // Sets the keys that their former owner still uses, replacing the previous list. Keys that leave the list are
-  // read again.
+  // Sets the keys that their former owner still uses, replacing the previous list. The rows of keys that
+  // leave the list are read from the store again.
   void set_handover(std::span<const std::string> keys, Handover, Now);
 
   // --- timers
@@ -73,20 +73,20 @@ class Table {
   // Fires the earliest timer if it is due. nullopt: none was due, or it needs no request.
   [[nodiscard]] std::optional<Due> fire(Lane, Now);
   void add_alarm(const Alarm&, Now);                    // as AlarmTimer::schedule()
-  void end_alarm(std::string_view key, AlarmEnd, Now);  // once for each Due of Lane::stored
+  void end_alarm(std::string_view key, AlarmEnd, Now);  // call once for each Due that Lane::stored has fired
 
   // --- adapters
 
   [[nodiscard]] Key* find(std::string_view key) const;  // null: there is no record
-  // Gives the key the attachment that `make` returns. Its timers belong in the queue that `make` gets.
+  // Gives the key the attachment that `make` returns. The attachment's timers must use the given TimerQueue.
   void attach(std::string_view key,
               const std::function<std::unique_ptr<Attachment>(Key&, TimerQueue&)>& make);
   void detach(Key&);  // destroys the attachment, and possibly the record
 
   // --- many keys
 
-  // Visits the next `count` records of a list, and moves them to its end. So calls whose counts add up to the
-  // list's size visit each record that remains in the list meanwhile. `visit` may remove its own record.
+  // Visits the first `count` records of a list, and moves them to its end. A full scan can thus be split into
+  // calls whose counts add up to size(), and misses no remaining record. `visit` may remove its own record.
   enum class List : std::uint8_t { in_use, resident };
   [[nodiscard]] std::size_t size(List list) const {
     return list == List::in_use ? busy_.size() : resident_.size();
@@ -100,7 +100,7 @@ class Table {
   struct Counts {
     std::size_t keys = 0, bytes = 0;  // totals of the records that are in use or cached
     std::size_t unstored = 0;         // keys with changes that the store does not have yet
-    std::size_t untried_alarms = 0;   // scheduled or in flight, and not failed yet
+    std::size_t untried_alarms = 0;   // alarms that are scheduled or in flight, and have not failed yet
 
     friend bool operator==(const Counts&, const Counts&) = default;
   };
@@ -109,8 +109,8 @@ class Table {
   }
 
  private:
-  // The index keeps the hashes, so it can grow without reading the records. That would take a millisecond
-  // for 15,000 of them, under the shard's lock.
+  // An entry keeps its key's hash, so that `records_` can grow without reading the records. Reading 15,000
+  // records would take a millisecond, under the shard's lock.
   struct Entry {
     std::size_t hash;
     std::unique_ptr<Key> key;

@@ -8,7 +8,7 @@
 
 namespace ringside::keys {
 
-// Overdue alarms are sent in the order they were found, so that a backlog read later delays no current alarm.
+// An overdue alarm is queued for now, not for its past time, so a backlog cannot overtake alarms already due.
 void AlarmTimer::schedule(WallTime due, Now now) {
   if (due == due_) return;
   if (in_flight_) {

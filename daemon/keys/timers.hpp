@@ -1,6 +1,6 @@
 // The timer queue of keys. A pure value: it has no clock or thread.
 //
-// A timer belongs to the record of a key (key.hpp): its alarm, the end of its stay, or a deadline of an adapter.
+// A timer belongs to the record of a key (key.hpp): its alarm, the end of its stay, or an adapter's deadline.
 // A timer that needs the app becomes a Due, which worker/state/scheduler.hpp sends like any other request.
 #pragma once
 
@@ -38,8 +38,8 @@ using TimerQueue = PerLane<DeadlineQueue>;
 // A request that this node has to send to its app.
 struct Due {
   std::string key;
-  WallTime alarm{};  // Lane::stored: the row's alarm
-  std::any what{};   // Lane::memory: only the adapter that has set the timer reads it
+  WallTime alarm{};  // with Lane::stored: the time of the row's alarm
+  std::any what{};   // with Lane::memory: data that only the adapter that has set the timer reads
 };
 
 // A timer of one key. Destroying it cancels it. The queue and the key must outlive it.
@@ -62,13 +62,13 @@ class Timer : public DeadlineQueue::Entry {
 
 // How the request for an alarm has ended.
 enum class AlarmEnd : std::uint8_t {
-  over,    // it was sent, cancelled or set to another time, or the key has another owner
+  over,    // the alarm was delivered, cancelled or set to another time, or the key has another owner
   failed,  // the app did not accept it
   again,   // it is due again at once, for example because its key stayed at another member until now
 };
 
-// The alarm of a key that this node serves, from shortly before its time until the app has accepted it. A failed
-// alarm is retried indefinitely, after 1, 2, 4 ... 300 seconds.
+// The alarm of a key that this node serves, from shortly before its time until the app has accepted it.
+// A failed alarm is retried indefinitely, after 1, 2, 4 ... 300 seconds.
 class AlarmTimer final : public Timer {
  public:
   AlarmTimer(TimerQueue& queue, Key& key) : Timer(queue, Lane::stored, key) {}
@@ -88,8 +88,8 @@ class AlarmTimer final : public Timer {
   std::optional<WallTime> next_;  // a new time that was set while the request is in flight
 };
 
-// Limits the requests in flight of one lane. A request without a response after limits::alarm_slow_time is slow:
-// it frees its slot, so that hanging handlers do not block the timers of other keys.
+// Limits the requests in flight of one lane. A request without a response after limits::alarm_slow_time is
+// slow: it frees its slot, so that hanging handlers do not block the timers of other keys.
 class SendWindow {
  public:
   using Slot = std::pair<Instant, std::uint64_t>;
@@ -113,8 +113,8 @@ class SendWindow {
 // Decides which page of alarms is read from the store next; one query is in flight at a time.
 //
 // A sweep reads all alarms from the oldest to limits::alarm_ahead. It pauses while many alarms wait for their
-// first attempt, and then continues where it stopped. While a sweep lasts, the current alarms are read beside
-// it. So neither failing alarms nor a backlog can hide later ones.
+// first attempt, and then continues where it stopped. During a sweep, a second scan reads the alarms that
+// are due around now. So neither failing alarms nor a backlog can hide later ones.
 class AlarmPolls {
  public:
   struct Page {  // arguments of store::Store::alarms(), for limits::alarm_page alarms

@@ -3,7 +3,7 @@
 
 #include "daemon/net/poller.hpp"
 
-// A thread with an io_uring has to sleep there, and Asio has no interface for that. So its one call of
+// A thread with an io_uring must wait for events in the io_uring, which Asio cannot do. So Asio's one call of
 // epoll_wait(2) is redirected (decision 0073).
 #define epoll_wait ringside::net::Poller::wait_for_asio
 #include <boost/asio/impl/src.hpp>

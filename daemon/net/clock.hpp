@@ -1,4 +1,4 @@
-// The clocks, for everything above the cores (which get the time as an argument; see base/time.hpp).
+// Reads the clocks. The pure layers must not use this file: they get the time as an argument (base/time.hpp).
 #pragma once
 
 #include <chrono>

@@ -43,7 +43,7 @@ struct Connector::State : std::enable_shared_from_this<State> {
     sockets.reserve(to.size());
   }
 
-  // For a host name, returns an endpoint that cannot be connected to.
+  // Names are not resolved here: for a host name, the result is an endpoint to which every connect fails.
   static Endpoint endpoint_of(const Address& address) {
     if (address.is_unix()) return boost::asio::local::stream_protocol::endpoint(address.unix_path);
     boost::system::error_code not_literal;

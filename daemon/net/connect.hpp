@@ -28,8 +28,8 @@ class Connector {
   using OnDone = std::function<void(Result<Socket>)>;
   // `to`: unix sockets and literal addresses; if empty, the error is host_not_found. `timeout` covers all
   // attempts. Calls back once, never from inside the constructor; destruction cancels without a callback. If
-  // all attempts fail, the error is a refusal if there was one (it says the most), else the last error.
-  // `error_pause` delays other errors than a refusal, such as a lack of descriptors. They occur at once, so a
+  // all attempts fail, a refusal is reported if there was one, as the most informative; else the last error.
+  // `error_pause` delays the report of other errors, such as a lack of descriptors. Those occur at once, so a
   // caller that connects again would spin.
   Connector(boost::asio::io_context&, Timers&, const std::vector<Address>& to, Duration timeout, OnDone,
             Duration error_pause = {});

@@ -15,12 +15,12 @@ namespace ringside::net {
 class FileWatch {
  public:
   using Changed = std::function<void()>;
-  // No callback follows the destruction, which may happen inside `changed`.
+  // The FileWatch may be destroyed inside `changed`. No callback follows its destruction.
   FileWatch(boost::asio::io_context&, std::span<const std::string> paths, Changed changed);
 
  private:
   struct State;
-  std::shared_ptr<State> state_;  // a pending read does not keep it alive
+  std::shared_ptr<State> state_;  // a pending read holds only a weak pointer to the state
 };
 
 }  // namespace ringside::net

@@ -109,9 +109,10 @@ Result<int, std::string> open_tcp(Address& address, std::string_view option) {
   return fd;
 }
 
-// A connection that is established between the last accept and the close would be reset, and its client could
-// not tell whether its request has run. A dropped SYN is sent again and then refused. The filter sees the TCP
-// header (socket(7), SO_ATTACH_FILTER). If the kernel refuses the filter, the short window remains.
+// Blocks new handshakes before a listener closes. A connection established after the last accept would be
+// reset, and its client could not tell whether its request has run. A dropped SYN is instead sent again and
+// then refused. The filter sees the TCP header (socket(7), SO_ATTACH_FILTER). If the kernel refuses the
+// filter, such resets remain possible for a short time.
 void drop_syns(int listening) {
   constexpr std::uint32_t flags_offset = 13, whole_packet = 0xffffffff;
   std::array<sock_filter, 4> code{{{BPF_LD | BPF_B | BPF_ABS, 0, 0, flags_offset},
@@ -190,12 +191,12 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
                                                                      : AF_INET6;
     acceptor.assign(boost::asio::generic::stream_protocol(family, 0), listening.duplicate());
     acceptor.non_blocking(true);
-    // Otherwise accept() blocks after a connection that its client has aborted.
+    // Without this option, Asio's accept() skips a connection that its client has aborted, and then blocks.
     acceptor.set_option(Socket::enable_connection_aborted(true));
   }
 
-  // Unlike async_accept, this leaves a connection in the kernel's queue until it is handed over. Otherwise a
-  // stop would reset the connection that a queued handler holds.
+  // Uses async_wait, so that a connection stays in the kernel's queue until on_accept can take it. With
+  // async_accept, stopping the Acceptor would reset a connection whose handler has not run yet.
   void accept() {
     acceptor.async_wait(Socket::wait_read, [self = shared_from_this()](boost::system::error_code error) {
       if (!self->on_accept || error == boost::asio::error::operation_aborted) return;
@@ -203,7 +204,7 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
       const bool exhausted = error == boost::asio::error::no_descriptors || error.value() == ENFILE ||
                              error.value() == ENOBUFS || error.value() == ENOMEM ||
                              error.value() == ENOSPC;  // fs.epoll.max_user_watches is reached
-      if (!exhausted) return self->accept();  // also if another worker was faster, or the client gave up
+      if (!exhausted) return self->accept();  // even if another worker accepted first, or the client left
       obs::log(obs::Level::warn, "accept_paused",
                {{"listener", self->address.to_string()}, {"cause", error.message()}});
       self->pause.expires_after(limits::out_of_descriptors_pause);

@@ -49,7 +49,7 @@ class ListeningSocket {
   ListeningSocket(ListeningSocket&&) noexcept;
   ListeningSocket& operator=(ListeningSocket&&) noexcept;
 
-  [[nodiscard]] const Address& address() const { return address_; }  // port 0 is resolved
+  [[nodiscard]] const Address& address() const { return address_; }  // has the actual port, never 0
   [[nodiscard]] int duplicate() const;                               // a new descriptor for one acceptor
 
  private:
@@ -58,8 +58,8 @@ class ListeningSocket {
   Address address_;
 };
 
-// Accepts on one duplicate, in the thread of its io_context. Out of descriptors: pauses for 100 ms instead of
-// spinning.
+// Accepts connections on its own duplicate of a listening descriptor, in the thread of its io_context. If the
+// process runs out of descriptors, it pauses for 100 ms instead of spinning.
 class Acceptor {
  public:
   using OnAccept = std::function<void(Socket, std::string remote)>;

@@ -8,11 +8,11 @@
 namespace ringside::net {
 
 // True if this port has open connections and each is either not accepted or has unread data. False if the
-// server is serving one, or if the kernel reports none, as for a server in another network namespace.
+// server has read all data of any connection, or if none is visible, as in another network namespace.
 [[nodiscard]] bool all_untaken(std::uint16_t port);
 
-// Returns the cookie of the oldest socket that listens on this port, or 0 if none is visible. The kernel does
-// not reuse a cookie until it reboots.
+// Returns the cookie (the kernel's id) of the oldest socket that listens on this port, or 0 if none is
+// visible. The kernel does not reuse a cookie until it reboots.
 [[nodiscard]] std::uint64_t oldest_listener(std::uint16_t port);
 
 }  // namespace ringside::net

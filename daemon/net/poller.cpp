@@ -17,7 +17,7 @@ namespace ringside::net {
 namespace {
 
 constexpr std::size_t events_at_once = 256;
-constexpr int rounds_at_once = 8;  // most polls in a row before timers and posted handlers get a turn
+constexpr int rounds_at_once = 8;  // most polls in a row before timers and posted handlers may run
 constexpr int busy_round = 2;      // fewest events that justify polling again at once
 
 thread_local Poller* poller_with_uring = nullptr;
@@ -65,7 +65,7 @@ void Poller::arm() {
   in_asio_.async_wait(Descriptor::wait_read, [this](boost::system::error_code error) {
     armed_ = false;
     // Under load, new events have arrived by the time the previous ones are handled. Polling again at once
-    // bypasses Asio, which costs two system calls and a lock.
+    // saves the two system calls and the lock of a wait through Asio.
     for (int rounds = 0; !error && rounds < rounds_at_once; ++rounds)
       if (poll_round() < busy_round) break;
     arm();
@@ -169,7 +169,7 @@ void WatchedSocket::on_received() {
 
 ssize_t WatchedSocket::receive(char* to, std::size_t room) {
 #ifdef __SANITIZE_THREAD__
-  // ThreadSanitizer infers from system calls that a send precedes its receive. It cannot see io_uring.
+  // This empty read shows ThreadSanitizer that the send precedes the receive. It cannot see io_uring.
   [[maybe_unused]] const auto nothing = ::read(socket_, to, 0);
 #endif
   std::size_t count = bytes().copy(to, room);

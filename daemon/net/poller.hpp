@@ -5,8 +5,8 @@
 // the loop costs a fixed number of system calls however many sockets are ready. Each io_context has one
 // Poller, created when the first stream needs it.
 //
-// With a Uring, short messages arrive through that instead (see WatchedSocket), and it watches the epoll
-// descriptor in place of Asio.
+// If the thread has a Uring, short messages arrive through io_uring instead (see WatchedSocket). The Uring
+// then also watches the epoll descriptor, in place of Asio.
 #pragma once
 
 #include <sys/types.h>
@@ -44,7 +44,7 @@ class Poller final : public boost::asio::execution_context::service {
   // sockets can then only be closed. Call it on the context's thread, which must run no other context.
   void use(std::unique_ptr<Uring>);
   [[nodiscard]] Uring* uring() const { return uring_.get(); }
-  // Asio calls this in place of epoll_wait(2).
+  // Asio calls this in place of epoll_wait(2), by a macro in asio_src.cpp.
   static int wait_for_asio(int epoll, epoll_event* events, int room, int timeout_ms);
 
   // Sets the callback that runs after all streams that were ready together have been served, before the loop
@@ -53,7 +53,7 @@ class Poller final : public boost::asio::execution_context::service {
   [[nodiscard]] bool in_round() const { return dispatching_; }
   // Shared by all streams of the thread. It is empty except while bytes are being spliced.
   [[nodiscard]] Pipe& pipe() { return pipe_; }
-  // An empty buffer for the next stream that reads. It is still in the CPU cache; idle connections need none.
+  // A read buffer that streams borrow. It stays in the CPU cache, and idle connections need no buffer.
   [[nodiscard]] std::vector<char>& spare_buffer() { return spare_buffer_; }
 
  private:

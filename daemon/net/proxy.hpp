@@ -17,7 +17,7 @@ namespace ringside::net {
 // A worker's request for the app of a ringpop-node.
 struct ProxyCall {
   std::string address;
-  std::string head, body;  // arg2 and arg3
+  std::string head, body;  // arg2 and arg3 of the TChannel call
   Instant deadline;
   CallDone done;  // called on the control thread, except while that thread shuts down
 };

@@ -28,7 +28,7 @@
 namespace ringside::net {
 namespace {
 
-// --- the blocking half: a helper thread looks up one name, and owns only one end of a socket pair
+// --- the blocking part: a helper thread looks up one name and writes the results to a socket pair
 
 struct NameLookup {
   std::string name;
@@ -202,8 +202,8 @@ std::vector<std::string> seeds_in_file(std::string_view text) {
   return found;
 }
 
-// One resolve(). Waits for all lookups or the time limit, whichever is first. Once every lookup has a result,
-// further addresses have limits::late_address_time to arrive.
+// The state of one resolve() call. It waits for all lookups or the time limit, whichever is first. Once every
+// lookup has a result, further addresses have limits::late_address_time to arrive.
 struct SeedResolver::Round : std::enable_shared_from_this<Round> {
   Round(boost::asio::io_context& context, std::string ourselves, Done callback)
       : io(context), timer(context), own(std::move(ourselves)), done(std::move(callback)) {}
@@ -249,7 +249,7 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
     read(slot);
     try {
       std::thread(look_up_name, lookup, ends[1]).detach();
-    } catch (const std::system_error&) {  // no more threads: the closed end reads as an empty answer
+    } catch (const std::system_error&) {  // no thread is available: the reader gets EOF, an empty answer
       ::close(ends[1]);
     }
   }
@@ -290,7 +290,7 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
     callback(std::move(resolved));
   }
 
-  // This node's address of the other family is not a seed: either nothing listens there, or this node does.
+  // If a seed resolves to this node, drops its addresses of the other IP family: no other member is there.
   void leave_out_ourselves(std::vector<std::string>& addresses) const {
     if (std::ranges::count(addresses, own) == 0) return;
     std::erase_if(addresses, [this](const std::string& address) {

@@ -35,7 +35,7 @@ struct Resolved {
   struct Failure {
     std::string seed;
     std::string cause;          // one sentence
-    bool no_such_name = false;  // reported by the name servers; otherwise the failure may be temporary
+    bool no_such_name = false;  // the name does not exist; false: the failure may be temporary
   };
   std::vector<Failure> failures;
 };
@@ -73,8 +73,8 @@ std::vector<std::string> seeds_in_file(std::string_view text);
 // that there is no such name.
 struct NameAnswer {
   std::vector<std::string> addresses;  // ip:port
-  std::string error;                   // why there are none, or not all; one sentence
-  bool no_such_name = false;           // the name servers reported the error; it is not a timeout
+  std::string error;                   // why some or all addresses are missing; one sentence
+  bool no_such_name = false;           // the name servers report that the name does not exist
 };
 // Parses a helper thread's output. An incomplete last line is ignored, since its end has not arrived yet.
 NameAnswer read_name_answer(std::string_view text);

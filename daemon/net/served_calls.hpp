@@ -21,7 +21,7 @@
 
 namespace ringside::net {
 
-// The fields that a response copies from its request: checksum type, `as` and tracing (spec A.3, A.4).
+// The fields that a response copies from its request: checksum type, header `as`, tracing (spec A.3, A.4).
 struct AnswerStyle {
   AnswerStyle() = default;
   explicit AnswerStyle(const tchannel::CallRequest&);
@@ -63,7 +63,7 @@ class ServedCalls {
   struct Open {
     Open(Timers& timers, std::function<void()> late, std::uint64_t number)
         : serial(number), timer(timers, std::move(late)) {}
-    std::uint64_t serial;  // ids are reused, serials are not
+    std::uint64_t serial;  // distinguishes this call from a later one that reuses its id
     Timer timer;           // timeout for the call's last frame, then for its response
     bool whole = false;
     AnswerStyle style{};

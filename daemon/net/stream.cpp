@@ -20,16 +20,16 @@
 namespace ringside::net {
 namespace {
 
-constexpr int reads_at_once = 4;                // most reads of one stream before others get their turn
+constexpr int reads_at_once = 4;                // most reads in a row before other streams are served
 constexpr std::size_t bulk_buffer = 64 * 1024;  // the largest single read of a long body
-constexpr std::size_t first_buffer = 2 * 1024;  // most requests fit; grows on demand
+constexpr std::size_t first_buffer = 2 * 1024;  // initial input buffer; most requests fit; grows on demand
 constexpr std::size_t least_piped = 32 * 1024;  // smallest splice; fewer bytes are faster to copy
 constexpr int reads_between_pipes = 4;          // small reads after a splice, to find the next header
 constexpr std::size_t record_bytes = 16 * 1024 + 256 + 5;  // the largest TLS record (RFC 8446 5.2)
 
 struct Input {
   std::vector<char> buffer{};
-  std::size_t begin = 0, end = 0;  // unread bytes in buffer
+  std::size_t begin = 0, end = 0;  // the unread bytes are buffer[begin, end)
   std::size_t buffer_max;
   bool wanted = false, eof = false, eof_reported = false;
   bool filled = false;    // the last read filled all the free space in the buffer
@@ -73,8 +73,8 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
       waiting_to_write = false;
       flush();
     }
-    // Detects a reset. The kernel also reports a hang-up without an error when both sides have closed in
-    // order.
+    // Detects a reset. EPOLLHUP alone counts only before this side has sent FIN, because the kernel also
+    // reports it when both sides have closed normally.
     if ((ready & EPOLLERR) != 0 || ((ready & EPOLLHUP) != 0 && !output_ended)) reset = true;
     pump();
   }
@@ -112,8 +112,8 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
       if (narrow_reads > 0) --narrow_reads;
       eof = count == 0;
       filled = static_cast<std::size_t>(count) == room;
-      // Bytes that arrive after a short read raise a new event. But an announced EOF must still be read, and
-      // with TLS a short read does not show that the socket is empty.
+      // A short read has emptied the socket, and later bytes raise a new event. Reading must continue if
+      // epoll has announced EOF, or with TLS, where a short read does not show that the socket is empty.
       if (eof || (static_cast<std::size_t>(count) < room && !ending && !tls)) readable = false;
       report();
     }
@@ -139,7 +139,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     return most >= (narrow_reads > 0 ? first_buffer : least_piped) && poller.pipe().open() ? most : 0;
   }
 
-  // Like recv(), for plaintext. EINTR: an event may have been reported, so check may_read() again.
+  // Like recv(), but decrypts. After EINTR check may_read() again: a callback of the owner may have run.
   ssize_t receive_secured(char* to, std::size_t room) {
     using Session = security::TlsSession::State;
     if (const std::size_t count = tls->read(to, room)) return static_cast<ssize_t>(count);
@@ -155,7 +155,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     return interrupted();
   }
 
-  // The handshake has advanced. Sends this side's part and, once it is complete, the output that waited.
+  // Sends this side's next handshake message. Once the handshake is complete, also sends the queued output.
   void secure() {
     flush();
     if (events != nullptr && tls->state() == security::TlsSession::State::open) events->on_secured();
@@ -305,7 +305,8 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
       while (pipe.size() > after && pipe.drain(descriptor(), pipe.size() - after) > 0) {
       }
     }
-    pipe.read(pipe.size() - after, output);  // flush() reports errors
+    // Buffers what was not sent. If a send above failed, flush() meets the error again and reports it.
+    pipe.read(pipe.size() - after, output);
   }
 
   void wait_writable(std::string& bytes) {
@@ -355,8 +356,8 @@ Stream::~Stream() {
 
 void Stream::read() {
   const bool was_reading = std::exchange(state_->wanted, true);
-  // Bytes may have arrived, or been fed, while reading was paused. The owner expects events only from the
-  // event loop.
+  // Bytes may have arrived, or come from feed(), while reading was paused. They are reported later, because
+  // the owner expects events only from the event loop.
   const bool news = !was_reading && (state_->unread() > 0 || (state_->eof && !state_->eof_reported));
   if (news || (state_->may_read() && !state_->pumping)) state_->pump_later(news);
 }
@@ -369,8 +370,8 @@ std::string_view Stream::buffered() const {
   return {state_->buffer.data() + state_->begin, state_->unread()};
 }
 
-// Moves no bytes and starts no read: a read may be in progress behind these bytes, and views into them are
-// still in use.
+// Only advances the offset. Moving bytes or starting a read here would disturb a read in progress, and
+// invalidate the views into the buffer that the owner still uses.
 void Stream::consume(std::size_t bytes) {
   state_->begin += bytes;
 }

@@ -31,7 +31,7 @@ class StreamEvents {
   virtual void on_reset() {}
   virtual void on_secured() {}  // the TLS handshake is complete
   // How many of the next bytes the owner only relays to another stream. If there are many and the connection
-  // is plain, they may arrive by on_piped() instead of on_bytes(). on_piped() must empty the pipe.
+  // has no TLS, they may arrive by on_piped() instead of on_bytes(). on_piped() must empty the pipe.
   [[nodiscard]] virtual std::size_t passes_on() const { return 0; }
   virtual void on_piped(Pipe&) {}
 
@@ -46,7 +46,7 @@ class Stream {
   Stream(Socket, StreamEvents&, std::size_t buffer_max, security::TlsSessionPtr tls = nullptr);
   // Moves the connection and its buffered bytes to another owner. Nothing is reported before read().
   Stream(Stream&&, StreamEvents&, std::size_t buffer_max);
-  // A connection that another thread has released. Its bytes are plaintext.
+  // A connection that another thread has released. `bytes` is its unconsumed input, as plaintext.
   struct Released {
     int fd = -1;
     security::TlsSessionPtr tls{};
@@ -57,16 +57,16 @@ class Stream {
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
-  // Reads and reports until pause(). Reading also stops while the buffer is full, so call read() again after
-  // consuming outside of on_bytes. Views into buffered() are valid until that call, or until on_bytes returns
-  // if everything has been consumed.
+  // Reads and reports input until pause(). Reading also stops while the buffer is full, so call read() again
+  // after consuming outside of on_bytes(). Views into buffered() are valid until the next read(), or until
+  // on_bytes() returns if everything has been consumed.
   void read();
   void pause();  // bytes stay in the kernel, which applies backpressure to the peer
 
   [[nodiscard]] std::string_view buffered() const;
   void consume(std::size_t bytes);
-  // Acknowledges at once what has been read of an incomplete message. A sender that writes a message in
-  // pieces waits for that (Nagle's algorithm), and the kernel would delay it by 40 ms.
+  // Sends a TCP ACK at once for what has been read of an incomplete message. A sender that writes a message
+  // in pieces waits for the ACK (Nagle's algorithm), which the kernel would delay by 40 ms.
   void expect_more();
   // Frees the buffers that are empty and larger than `above` bytes. For connections that are idle most of the
   // time.
@@ -75,15 +75,15 @@ class Stream {
   void feed(std::string_view bytes);
   // Switches a plain connection to TLS. The buffered bytes are treated as part of the handshake.
   void secure(security::TlsSessionPtr);
-  // Makes the connection close at once if this process is killed. Otherwise io_uring keeps it open for some
-  // milliseconds, and what the peer sends in that time is lost. Each read then costs system calls.
+  // Makes the connection close at once if this process is killed, by reading with system calls instead of
+  // io_uring. io_uring would keep it open for some milliseconds, and what the peer sends then would be lost.
   void close_with_process();
 
   [[nodiscard]] std::string& out();  // append here, then flush()
   [[nodiscard]] std::size_t backlog() const;
   void flush();
-  // Sends `data` after what is queued; only what the kernel does not take is copied. For long pieces. Errors
-  // of the connection are reported by flush(), which must follow.
+  // Sends a long piece of `data` after the queued output, and copies only what the kernel does not take.
+  // Errors of the connection are reported by flush(), which must follow.
   void send_through(std::string_view data);
   void send_through(Pipe&, std::size_t bytes);  // like the above, but takes the bytes from a pipe
   void end_output();                            // sends FIN once all output has been written
@@ -93,7 +93,7 @@ class Stream {
   [[nodiscard]] std::string local_host() const;           // the address of this end, without the port
   [[nodiscard]] std::string remote_host() const;          // the same for the other end
   [[nodiscard]] const security::TlsSession* tls() const;  // nullptr: plain
-  [[nodiscard]] bool handshaking() const;                 // none of the owner's output has been sent yet
+  [[nodiscard]] bool handshaking() const;                 // in the TLS handshake; out() is still unsent
   // Releases the connection and its buffered bytes for another thread. The receiver owns fd. This Stream must
   // not be used afterwards.
   [[nodiscard]] Released release();

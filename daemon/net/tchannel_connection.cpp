@@ -18,7 +18,7 @@ TchannelConnection::TchannelConnection(boost::asio::io_context& io, Timers& time
       timer_(timers, [this] { on_time(); }),
       stall_timer_(timers, [this] { on_stall(); }) {}
 
-// --- the beginning
+// --- connecting and the handshake
 
 void TchannelConnection::dial(const std::vector<Address>& to, Duration timeout, security::TlsSessionPtr tls) {
   assert(stage_ == Stage::connecting && !connector_);
@@ -184,7 +184,7 @@ void TchannelConnection::flush() {
     stream_->flush();
   }
   if (backlog() == 0) return on_drained();
-  if (!stream_ || stall_timer_.pending()) return;  // without a stream it is still connecting
+  if (!stream_ || stall_timer_.pending()) return;  // no stream yet: dial() is in progress
   taken_ = passed_ - stream_->backlog();
   stall_timer_.after(options_.stall_time);
 }
@@ -204,7 +204,7 @@ void TchannelConnection::on_stall() {
   close({Errc::connection_lost, "the peer takes nothing of what is queued for it", is_open()});
 }
 
-// --- the end
+// --- closing
 
 void TchannelConnection::drain(const std::string& why) {
   if (ending_ || stage_ > Stage::open) return;
@@ -276,7 +276,7 @@ void TchannelConnection::on_broken(boost::system::error_code error) {
   using security::TlsErrc;
   if (error.category() != security::tls_category())
     return close({Errc::connection_lost, error.message(), is_open()});
-  // A mere close is no rejection: the peer may be the proxy of a container that is not running yet.
+  // A close during the handshake is no rejection: the peer may be a proxy whose container is not running yet.
   const bool hung_up = error == TlsErrc::closed || error == TlsErrc::too_slow;
   const Errc code = error == TlsErrc::oneself ? Errc::oneself
                     : hung_up || is_open()    ? Errc::connection_lost

@@ -8,7 +8,7 @@
 // many frames leave in one write.
 //
 // Every function may be called from inside every event, close() too. The connection itself must live until
-// the event has returned, so its owner destroys it from the event loop. One thread.
+// the event has returned, so its owner destroys it from the event loop. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -38,7 +38,7 @@ struct CallFailure {
 class TchannelEvents {
  public:
   [[nodiscard]] virtual TchannelSelf introduction() const = 0;  // what this side's init frame says
-  virtual void on_connected(int /*fd*/) {}                      // after dial(): to set socket options
+  virtual void on_connected(int /*fd*/) {}                      // dial() has connected; set socket options
   virtual void on_open(TchannelIdentity&&) = 0;                 // the handshake is complete
   virtual void on_heard(std::size_t bytes) = 0;                 // `bytes` new bytes have been read
   // Delivers a frame of a call, a cancel or a ping req. Return false if it cannot be taken now: it is
@@ -63,7 +63,7 @@ class TchannelConnection final : public StreamEvents {
     Duration init_time = limits::tchannel_init_time;  // timeout of the handshake
     // A peer that reads none of its queued output for this long is disconnected.
     Duration stall_time = limits::relay_stall_time;
-    // A larger input buffer is freed when it is empty: for connections that are idle most of the time.
+    // An empty buffer above this size is freed. Set it low for connections that are idle most of the time.
     std::size_t idle_buffer_bytes = limits::link_buffer_bytes;
   };
   TchannelConnection(boost::asio::io_context&, Timers&, TchannelEvents&, const Options&);
@@ -90,8 +90,8 @@ class TchannelConnection final : public StreamEvents {
     }
   }
 
-  // Four ways to end, from slow to immediate. `drain` tells the peer, `retire` does not: both end the
-  // connection once no call is open.
+  // drain(), retire(), leave() and close() end the connection, from slow to immediate. The first two wait
+  // until no call is open. drain() also tells the peer; retire() does not.
   void drain(const std::string& why);
   void retire();
   void leave();  // writes the queued output, closes this half and waits briefly for the peer's EOF

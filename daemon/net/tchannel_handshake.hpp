@@ -37,7 +37,7 @@ struct TchannelIdentity {
   int hop = 0;
   ClusterId cluster{};   // the peer's cluster; only a ringside announces one
   std::string instance;  // identifies the peer's process; empty: an older ringside, or not a ringside
-  // Not from the init message: whether this node dialled, and the connection's remote address.
+  // These two are not from the init message: whether this node dialled, and the connection's remote address.
   bool dialled = false;
   std::string remote;
 };

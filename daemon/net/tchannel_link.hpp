@@ -43,8 +43,8 @@ class TchannelLinkEvents {
   virtual void on_closed(TchannelLink&) = 0;  // called once; no event follows
   virtual void on_call(IncomingCall&&) = 0;
   virtual void on_misbehaved(TchannelLink&, const std::string& what) = 0;  // the peer broke a rule
-  // True: a call for a service other than this process's own is not assembled. Its frames are passed on, and
-  // answer_foreign() sends the response. False: every call is for this process.
+  // True: a call for a service other than this process's own is "foreign". Its frames go unassembled to
+  // on_foreign_frame(), and answer_foreign() sends the response. False: every call is for this process.
   [[nodiscard]] virtual bool takes_foreign() const { return false; }
   virtual void on_foreign_frame(TchannelLink&, std::string_view /*frame*/) {}
   virtual void on_foreign_written(TchannelLink&, std::size_t /*bytes*/) {}  // response bytes written
@@ -70,16 +70,16 @@ class TchannelLink final : public TchannelEvents,
   void drain(const std::string& why);  // no new calls in either direction; closes when the open ones are done
   void turn_away(const std::string& why);  // tells the peer, then disconnects
   void close(CallFailure failure) { connection_.close(std::move(failure)); }  // fails the open calls
-  // Sends the response frames of foreign calls. `taken`: bytes of foreign frames that were passed on and are
-  // no longer held.
+  // Sends the response frames of foreign calls. `taken`: how many bytes of the frames from on_foreign_frame()
+  // the worker has released.
   void answer_foreign(std::string_view frames, std::size_t taken);
 
   [[nodiscard]] bool is_open() const { return connection_.is_open(); }
   [[nodiscard]] bool is_closed() const { return connection_.is_closed(); }
-  // Also false if a call has timed out and nothing has arrived since. A host that has lost its address
-  // acknowledges nothing, and a new connection detects that sooner than this one fails.
+  // Whether new calls may use this link. False also from a call's timeout until input arrives: the peer's
+  // host may have lost its address, and a new connection detects that sooner than this one fails.
   [[nodiscard]] bool takes_calls() const { return connection_.takes_calls() && !peer_drains_ && !silent_; }
-  // Valid after closing: the link was open, and neither side had announced its end.
+  // Whether the closed link was lost unexpectedly: it was open, and neither side had announced its end.
   [[nodiscard]] bool broke() const { return broke_; }
   [[nodiscard]] const TchannelIdentity& identity() const { return identity_; }
   [[nodiscard]] const std::string& dialled() const { return dialled_; }
@@ -104,7 +104,7 @@ class TchannelLink final : public TchannelEvents,
   };
   struct Foreign {          // a call that is passed on to a worker; erased when both flags are true
     bool asked = false;     // the last frame of the request has arrived
-    bool answered = false;  // the last frame of the response has arrived; further request frames are dropped
+    bool answered = false;  // the response or a refusal is complete; further request frames are dropped
   };
 
   [[nodiscard]] TchannelSelf introduction() const override { return *options_; }
@@ -164,7 +164,7 @@ class TchannelLink final : public TchannelEvents,
   std::size_t foreign_held_ = 0;       // bytes of frames that were handed on and are held by the worker
   std::size_t foreign_unwritten_ = 0;  // bytes of responses to foreign calls that wait in app_out_
   std::size_t foreign_writing_ = 0;    // bytes of responses to foreign calls that wait in connection_
-  // App frames, which wait until no other output is queued. The first app_taken_ bytes have been passed on.
+  // App frames; they wait until no other output is queued. connection_ has got the first app_taken_ bytes.
   std::string app_out_;
   std::size_t app_taken_ = 0;
 };

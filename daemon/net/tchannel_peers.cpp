@@ -44,8 +44,8 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     return opening;
   }
 
-  // Drains the connection that has been idle longest; in a large cluster most wait minutes for the next ping.
-  // Returns false if all are in use.
+  // Drains the dialled connection that has been idle longest. In a large cluster most connections are idle
+  // for minutes between pings. Returns false if all are in use.
   [[nodiscard]] bool make_room() const {
     TchannelLink* idlest = nullptr;
     for (const auto& [link, entry] : links) {
@@ -128,7 +128,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     if (&link == identifying.get()) return on_identified(link);
     const auto& identity = link.identity();
     if (!identity.instance.empty() && identity.instance == options->instance) {
-      // The dialling side closes the connection when it has read the init res.
+      // This process has dialled itself. The dialling side closes the connection after reading the init res.
       if (identity.dialled) link.close({Errc::oneself, "this member itself answers there"});
       return;
     }
@@ -140,7 +140,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     if (!identity.host_port.empty() && identity.host_port != link.dialled())
       by_address.emplace(identity.host_port, &link);
     if (!closed && events.met) events.met(identity);
-    retire_plain(link);  // plain connections may have been permitted when it was dialled
+    retire_plain(link);  // TLS may have become mandatory during the handshake
   }
 
   void on_closed(TchannelLink& link) override {
@@ -261,11 +261,11 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   bool closed = false;
   std::uint64_t next_number = 1;
   Timers timers;
-  std::map<std::uint64_t, Timer> late;  // calls that are delayed on purpose
+  std::map<std::uint64_t, Timer> late;  // calls that an injected fault (/v1/faults) delays or drops
   std::map<const TchannelLink*, Entry> links;
   std::size_t accepted_links = 0;
   std::multimap<std::string, TchannelLink*> by_address;
-  LinkPtr identifying;  // null: no identify() is in progress
+  LinkPtr identifying;  // the link of the identify() in progress; null: none
   Identified identified;
   std::vector<LinkPtr> ended;  // closed links, kept until nothing on the stack can use them
 };

@@ -27,23 +27,23 @@ class TchannelPeers {
     std::function<void(const TchannelIdentity&)> met;  // a handshake is complete
     std::function<void(const std::string& peer, const std::string& what)> misbehaved;
     std::function<void(TunnelNews)> foreign{};  // calls for other services; if unset, all are served here
-    std::function<void()> turned_away{};        // an accepted connection exceeded the cap
-    std::function<void(const std::string& address)> lost{};  // an open connection with the peer there broke
+    std::function<void()> turned_away{};        // an accepted connection exceeded connections_max
+    std::function<void(const std::string& address)> lost{};  // an open connection with that peer broke
     // A connection with a member of another cluster was refused. `peer` is its remote or dialled address.
     std::function<void(const std::string& peer, const ClusterId& theirs)> other_cluster{};
     // The name of the member at that address; empty: unknown. With certificates, a peer at that address, or
     // one that announces it, must have a certificate for this name.
     std::function<std::string(const std::string& address)> name_of{};
   };
-  // The cap applies separately to accepted and to dialled connections, so that a flood of callers does not
-  // prevent this node from calling.
+  // `connections_max` applies separately to accepted and to dialled connections, so that a flood of callers
+  // does not prevent this node from calling.
   TchannelPeers(boost::asio::io_context&, TchannelOptions, std::size_t connections_max, Events);
   ~TchannelPeers() { close(); }
   TchannelPeers(const TchannelPeers&) = delete;
   TchannelPeers& operator=(const TchannelPeers&) = delete;
 
   enum class Over : std::uint8_t {
-    any,      // whichever connection there is
+    any,      // any connection with the peer, dialled or accepted
     dialled,  // one that this node has dialled to exactly this address
   };
   // `done` is called exactly once, never from inside call(); after close() not at all.
@@ -55,8 +55,8 @@ class TchannelPeers {
   void call_secured(const std::string& address, tchannel::CallRequest, Instant deadline, CallDone done);
   // Changes this node's announced address or cluster. Open connections close when their calls have ended.
   void introduce(const std::string& host_port, const ClusterId&);
-  // Finds out over a separate connection which process responds at the address. `Identified` is not called if
-  // none does, if it is this process and the connection is TLS, or while another identify() is in progress.
+  // Finds out over a separate connection which process responds at the address. The callback does not run if
+  // nothing responds, if this process reaches itself over TLS, or if another identify() is in progress.
   using Identified = std::function<void(const TchannelIdentity&)>;
   void identify(const std::string& address, const Identified&);
   // The local addresses (without a port) of the current connections that peers have dialled to this node.
@@ -67,7 +67,7 @@ class TchannelPeers {
   [[nodiscard]] std::vector<std::string> peer_names(const std::string& address) const;
   // Sets which calls are dropped or delayed on purpose (base/faults.hpp). Null: none.
   void set_faults(FaultsPtr);
-  // Opens a connection to the address if there is none. `met` then reports the peer's identity.
+  // Opens a connection to the address if there is none. Events::met then reports the peer's identity.
   void meet(const std::string& address);
   // Takes over an accepted connection and the bytes already read from it. Closes it if the cap is reached.
   void adopt(Stream::Released, const std::string& remote);

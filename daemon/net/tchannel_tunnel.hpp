@@ -1,5 +1,5 @@
-// Messages between the control thread and a worker about a connection of the control thread whose app calls
-// the worker relays (tchannel_link.cpp). They are posted as values.
+// Calls for the app ("foreign calls", tchannel_link.cpp) may arrive on a connection of the control thread. A
+// worker relays them. The two threads exchange the frames by posting the values below.
 #pragma once
 
 #include <cstdint>
@@ -8,8 +8,8 @@
 
 namespace ringside::net {
 
-struct TunnelNews {              // from the control thread
-  std::uint64_t connection = 0;  // a number that is never reused
+struct TunnelNews {              // posted by the control thread to the worker
+  std::uint64_t connection = 0;  // the connection's id; never reused
   std::string frames{};          // whole frames of foreign calls
   std::size_t written = 0;       // bytes of the worker's frames that have been written to the peer
   bool closed = false;           // the connection has closed; this is the last message

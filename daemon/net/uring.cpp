@@ -25,9 +25,9 @@ constexpr unsigned completion_entries = 2 * limits::uring_buffers;  // the kerne
 constexpr std::size_t buffer_list_bytes = limits::uring_buffers * sizeof(io_uring_buf);
 constexpr std::size_t buffer_memory_bytes =
     buffer_list_bytes + limits::uring_buffers * limits::uring_buffer_bytes;
-// From Linux 6.13 on, one system call may serve only this many sockets.
+// From Linux 6.13 on, one io_uring_enter(2) may serve only this many sockets, so wait() repeats the call.
 constexpr std::size_t served_at_once = 20;
-// Input is handled once this many buffers are filled. Larger batches would leave the next process idle.
+// wait() stops collecting input at this many buffers. Larger batches would leave the next hop's process idle.
 constexpr std::size_t round_buffers = 64;
 // IORING_FEAT_NO_IOWAIT and IORING_ENTER_NO_IOWAIT of Linux 6.15, which liburing 2.3 does not know.
 constexpr unsigned feature_no_iowait = 1U << 17;
@@ -103,7 +103,7 @@ struct Uring::Queues {
     params.cq_entries = completion_entries;
     if (const int result = io_uring_queue_init_params(submission_entries, &uring, &params)) return -result;
     made = true;
-    // A seccomp profile may forbid this call alone. EBADFD is the answer of a queue that is not enabled yet.
+    // Tests io_uring_enter(2), which seccomp may forbid separately. EBADFD only means "not enabled yet".
     if (const int result = io_uring_get_events(&uring); result < 0 && result != -EBADFD) return -result;
     memory = ::mmap(nullptr, buffer_memory_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (memory == MAP_FAILED) return errno;
@@ -218,8 +218,8 @@ std::array<bool, 2> Uring::wait(std::array<int, 2> descriptors, int timeout_ms) 
   return readable;
 }
 
-// The kernel receives only during enter(), so new bytes stay in their sockets until then. The queue's own
-// descriptor shows only the work that is due now, and its eventfd signals new work late
+// Sleeps on the sockets themselves (`wakeup`): new bytes stay in them until the next enter(). The io_uring's
+// descriptor is not enough, because it shows only the work that is due now. Its eventfd signals new work late
 // (findings/liburing-eventfd-comes-late.sh).
 void Uring::sleep_in_poll(std::array<int, 2> descriptors, int timeout_ms) {
   std::array<pollfd, 4> watched{{{queues_->wakeup, POLLIN, 0},

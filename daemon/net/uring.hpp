@@ -1,7 +1,7 @@
 // An io_uring(7) for the sockets of one thread: one system call receives from all, and one sends to all.
 //
-// The kernel works only during calls of this class (IORING_SETUP_DEFER_TASKRUN), and no call runs user code.
-// send() and stop() return when the kernel has finished, so it never refers to memory that has been freed.
+// The kernel runs operations only inside this class's methods (IORING_SETUP_DEFER_TASKRUN), and no method
+// runs a callback. send() and stop() wait until the kernel has finished, so it never uses freed memory.
 #pragma once
 
 #include <array>
@@ -28,7 +28,7 @@ class Uring {
     [[nodiscard]] bool receiving() const { return socket_ >= 0; }
     [[nodiscard]] std::string_view bytes() const { return bytes_; }
     void consume(std::size_t count);
-    void keep();  // copies bytes() out of the shared buffers
+    void keep();  // copies bytes() out of the Uring's shared buffers, which the kernel will reuse
 
     bool ended = false;  // the end of the stream or an error follows bytes()
     int error = 0;       // the errno that ended the stream; the socket does not report it again
@@ -46,7 +46,7 @@ class Uring {
   struct Send {
     int socket;
     std::string_view bytes;
-    std::size_t sent = 0;  // what the socket has taken without waiting; 0 after an error
+    std::size_t sent = 0;  // bytes that the socket has taken without blocking; 0 after an error
   };
 
   // Before Linux 6.15 a thread that sleeps in io_uring_enter(2) counts as waiting for a disk, so an idle host
@@ -61,8 +61,8 @@ class Uring {
   Uring(const Uring&) = delete;
   Uring& operator=(const Uring&) = delete;
 
-  // Fills the inbox until stop(), until the stream ends, or until the buffers run out. It does not begin if
-  // the kernel can watch no more sockets.
+  // Fills the inbox until stop(), until the stream ends, or until the buffers run out. Does nothing if epoll
+  // can watch no more sockets; receiving() then stays false.
   void receive(int socket, Inbox&);
   void stop(Inbox&);    // stops receiving; the bytes received so far stay in the inbox
   void forget(Inbox&);  // like stop(), and next() no longer returns the inbox

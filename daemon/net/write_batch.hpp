@@ -1,6 +1,6 @@
 // Batches the writes of one iteration of a worker's event loop. Each connection with output schedules a
-// flush, and is written once after the ready handlers have run. A link thus sends an iteration's requests in
-// one write, which makes forwarding fast. Links go first, because another process waits for them.
+// flush, and is written once after the ready handlers have run. A link to a member thus sends an iteration's
+// requests in one write, which makes forwarding fast. Links go first, because another process waits for them.
 //
 // Finished objects are deleted at the end of the iteration, so that callers further up the stack stay valid.
 #pragma once
@@ -49,7 +49,7 @@ class WriteBatch {
 
   // Takes ownership of a finished object and cancels its pending flush. It must not be scheduled again.
   void delete_later(std::unique_ptr<Deletable> object, Flushable* flushable) {
-    if (flushable != nullptr && std::exchange(flushable->scheduled_, true)) {  // it is never scheduled again
+    if (flushable != nullptr && std::exchange(flushable->scheduled_, true)) {  // true blocks schedule()
       for (auto* list : {&links_, &sessions_})
         for (auto& entry : *list)
           if (entry == flushable) entry = nullptr;
@@ -65,7 +65,7 @@ class WriteBatch {
     end_soon();
   }
 
-  // Does not post during a poller round, because the loop would then poll the kernel again before it writes.
+  // Schedules run(). A poller round ends with run() anyway; a post would poll the kernel before writing.
   void end_soon() {
     if (poller_.in_round() || std::exchange(posted_, true)) return;
     boost::asio::post(io_, [this] {

@@ -1,4 +1,4 @@
-// The access log file. Workers pass finished lines, those of a loop iteration at once; a separate thread
+// The access log file. Each worker passes all lines of one loop iteration in one call. A separate thread
 // writes them from a bounded queue. A stalled disk loses lines, which are counted, and never delays a
 // request. Thread-safe.
 #pragma once

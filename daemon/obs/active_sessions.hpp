@@ -21,7 +21,7 @@ class ActiveSessions {
     slots_.store(memory_.get(), std::memory_order_release);
   }
 
-  // Marks a session as active. `session`: a hash of its id. If its slots are full, the oldest is replaced.
+  // Marks a session as active. `session`: a hash of its id. If no probed slot is free, evicts the oldest.
   void touch(std::uint32_t session, Instant now) const noexcept {
     Slot* const slots = slots_.load(std::memory_order_acquire);
     if (slots == nullptr) return;

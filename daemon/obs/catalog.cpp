@@ -1,6 +1,6 @@
 // The only table of metrics. The rows of one metric are adjacent and differ in their label. prometheus-cpp
-// writes the text format. Its counters are not used: ringside's have one writer each and need no locked
-// instruction.
+// only writes the text format. The counters are ringside's own, because they have one writer each and need no
+// locked instruction.
 #include "daemon/obs/catalog.hpp"
 
 #include <prometheus/metric_family.h>

@@ -32,12 +32,12 @@ struct WorkerMetrics {
 
   // Connections of clients and members.
   Counter tls_accepted, tls_refused, tls_too_many;  // handshakes of members that dialled this node
-  Counter links_other_cluster;  // connections for requests from members of another cluster
+  Counter links_other_cluster;  // request connections refused because the peer is of another cluster
   Counter client_tls_refused, proxy_headers_refused;  // clients refused for bad TLS or a bad PROXY header
   Counter bad_requests;                               // refused by the parser or the API's own checks
   Counter connections_accepted;
   Counter clients_refused;       // client connections refused because of the connection limit
-  Counter member_calls_refused;  // members' connections for TChannel calls refused because of that limit
+  Counter member_calls_refused;  // members' TChannel connections refused because of the connection limit
   Gauge connections_open;
   Counter bytes_in;   // bytes received from clients
   Counter bytes_out;  // bytes sent to clients
@@ -45,8 +45,8 @@ struct WorkerMetrics {
   Gauge app_connections;
 
   // Requests in flight, by the limit that counts them, and rejections by these limits.
-  Gauge in_flight;       // active requests; a reply counts until a second after its head
-  Gauge streams;         // replies that last longer than a second
+  Gauge in_flight;       // active requests; each counts until a second after its response head
+  Gauge streams;         // responses that last longer than a second, and requests that wait long
   Gauge at_app;          // requests at the app; counted only with app.max_concurrency
   Gauge app_queue;       // requests that wait because app.max_concurrency is reached
   Gauge app_open;        // requests and calls at this node's app or queued for it, until the response ends
@@ -58,7 +58,7 @@ struct WorkerMetrics {
   // Refused because of overload, by the limit that was reached
   Counter full_in_flight, full_owner, full_key, full_queue, full_queue_wait;
   Histogram refusal_seconds;  // time from request head to refusal; omits full_queue_wait refusals
-  // Active requests of routes with a cap, by index in `routes`.
+  // Active requests of each route that sets `concurrency`, by index in `routes`.
   std::array<Gauge, limits::routes> route_requests;
   Counter full_route;  // requests refused because their route had reached its cap
 
@@ -67,7 +67,7 @@ struct WorkerMetrics {
   Counter app_wait_refused;    // requests refused because too many waited for the app
   Gauge owner_waiting;         // requests and calls that wait for an owner of their key
   Counter owner_wait_refused;  // requests refused because too many waited for an owner
-  Counter detours;             // requests sent through another member
+  Counter detours;             // requests sent through another member because the owner was unreachable
   Counter proxy_egress;        // sent to a ringpop-node as /proxy/req
   Counter proxy_send_success, proxy_send_error;
   Counter upgrades;                          // requests that became a tunnel
@@ -82,7 +82,7 @@ struct WorkerMetrics {
 
   // Long-lived API requests.
   Gauge event_streams;         // open subscriptions to GET /v1/events
-  Counter event_resets;        // subscribers sent the whole state because missed events were gone
+  Counter event_resets;        // times a subscriber got the whole state because missed events were gone
   Counter event_streams_slow;  // subscriptions closed because the client read nothing for too long
   Gauge log_streams;           // open readers of GET /v1/logs
   Counter log_stream_lost;     // log lines lost because a reader was too slow
@@ -90,7 +90,7 @@ struct WorkerMetrics {
   Counter full_event_streams, full_log_streams, full_long_polls;  // requests refused at each limit
 };
 
-// The state of keys. Written under the table's lock.
+// Metrics of the keys' state. Written by the store's threads; the key counts by add_shared() from any thread.
 struct StateMetrics {
   Gauge store_up;
   Gauge keys, bytes;  // keys in memory, and their size
@@ -129,8 +129,8 @@ struct ControlMetrics {
 
   // Members and the ring.
   Gauge ready;
-  Gauge address_unreachable;  // others cannot connect to the advertised address
-  Gauge insecure;             // listeners may be off the loopback without protection
+  Gauge address_unreachable;  // 1 while other members cannot connect to the advertised address
+  Gauge insecure;             // 1 with security.insecure: non-loopback listeners may be unprotected
   Gauge members_alive, members_suspect, members_faulty, members_leave, members_tombstone;
   Gauge members_unverified;                           // known from gossip, but not reached by a ping yet
   Counter members_file_written, members_file_failed;  // writes of the member list to node.data_dir
@@ -147,12 +147,13 @@ struct ControlMetrics {
   Counter app_probes_passed, app_probes_failed;
   Counter app_changes;  // changes of the app's state: up, restarting, down
   Gauge app_up;
-  Gauge draining;  // 1 once this node has announced that it leaves
+  Gauge draining;  // 1 while this node drains or leaves
   Counter statsd_dropped;
   Counter events;                                               // events for GET /v1/events and webhooks
   Counter webhook_delivered, webhook_retried, webhook_refused;  // POSTs, by result
-  Counter webhook_resets;      // times a webhook got the whole state because its queue was full
-  Gauge ringpop_node_misfits;  // ringpop-node members while this node uses names or labels
+  Counter webhook_resets;  // times a webhook got the whole state because its queue was full
+  // ringpop-node members that compute other owners, because this node uses names or labels.
+  Gauge ringpop_node_misfits;
 };
 
 struct Metrics {

@@ -1,6 +1,6 @@
 // spdlog transports the finished lines: it has a bounded queue, and one thread that writes them to stderr and
-// passes them to readers (log_tap.hpp). Lines are formatted before, so each has the time of its event, not of
-// the write. The access log (access_log.hpp) has a queue and a thread of its own.
+// passes them to readers (log_tap.hpp). A line is formatted before it is queued, so it has the time of its
+// event, not of the write. The access log (access_log.hpp) has a queue and a thread of its own.
 #include "daemon/obs/log.hpp"
 
 #include <spdlog/async.h>
@@ -25,7 +25,7 @@
 
 namespace ringside::obs {
 
-// Lines that wait for one reader. Guarded by the sink's mutex.
+// Lines that wait for one reader of GET /v1/logs. Guarded by the mutex of TapSink.
 struct LogQueue {
   Level least;
   std::function<void()> wake;
@@ -53,7 +53,7 @@ spdlog::level::level_enum spd(Level level) {
 static_assert(static_cast<int>(spdlog::level::trace) == static_cast<int>(Level::trace) &&
               static_cast<int>(spdlog::level::err) == static_cast<int>(Level::error));
 
-// Lines below the log's own level are written only for readers; stderr leaves them out.
+// Lines below own_level go only to readers of GET /v1/logs, not to stderr.
 std::atomic<int> least{off};      // lowest level that stderr or any reader wants
 std::atomic<int> own_level{off};  // lowest level that goes to stderr
 
@@ -140,10 +140,11 @@ class FileSink final : public spdlog::sinks::base_sink<std::mutex> {
   std::atomic<bool> reopen_{false};
 };
 
-// Counts failed writes. Logs at once, then at most once a minute: a full disk often holds the log, too.
+// Counts failed writes of the access log. Logs the first one, then at most one a minute, because the main log
+// is often on the same full disk.
 class Failures {
  public:
-  void add(const std::string& cause) {  // on the pool's thread
+  void add(const std::string& cause) {  // called on the access log's writer thread
     ++count_;
     const auto now = std::chrono::steady_clock::now();
     if (logged_ && now - *logged_ < std::chrono::minutes(1)) return;
@@ -189,7 +190,7 @@ struct Log {
 std::unique_ptr<Log> the_log;
 std::unique_ptr<AsyncWriter> access_log;
 std::shared_ptr<FileSink> access_file;  // null: standard output
-// Dropped lines of logs that were stopped since, so that the totals do not restart.
+// What earlier, stopped logs have dropped. Added to the totals, so that these do not restart at 0.
 std::uint64_t dropped_before = 0;
 std::uint64_t access_dropped_before = 0;
 

@@ -1,5 +1,5 @@
-// Limits a log line that outsiders can trigger to one per limits::quiet_between_complaints. A metric counts
-// every case.
+// Limits a log line that outsiders can trigger to one per limits::quiet_between_complaints. Callers count
+// every occurrence in a metric, whether it is logged or not.
 #pragma once
 
 #include "daemon/base/limits.hpp"

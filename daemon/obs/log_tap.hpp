@@ -17,8 +17,8 @@ struct LogQueue;
 
 class LogTap {
  public:
-  // Starts with the last lines (recent_log()). `wake` is called from the constructor for these, and on the
-  // log thread whenever a line arrives in an empty queue. It must only post work to another thread.
+  // Queues the lines of recent_log() first. `wake` is called whenever a line arrives in an empty queue, from
+  // the constructor or on the log thread. `wake` must only post work to another thread.
   LogTap(Level least, std::function<void()> wake);
   ~LogTap();  // `wake` is not called after destruction
   LogTap(const LogTap&) = delete;
@@ -32,11 +32,11 @@ class LogTap {
   [[nodiscard]] Taken take(std::size_t room);
 
  private:
-  std::shared_ptr<LogQueue> queue_;  // null: there is no log
+  std::shared_ptr<LogQueue> queue_;  // null if the log was not started
 };
 
-// The last limits::log_lines_kept lines from this level up. Lines that neither stderr nor a LogTap wanted at
-// the time were never written.
+// The last limits::log_lines_kept lines, without those below `least`. A line is missing if neither stderr nor
+// a LogTap wanted its level at the time.
 [[nodiscard]] std::string recent_log(Level least);
 
 // "application/x-ndjson" or "text/plain; charset=utf-8": the lines are as they are on stderr.

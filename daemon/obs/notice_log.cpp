@@ -19,7 +19,7 @@ std::string_view status_name(const std::optional<ringpop::Status>& status, std::
 struct NoticeLogger {
   ControlMetrics& metrics;
 
-  // A new incarnation or other labels without a new status are only logged for debugging.
+  // A change of only the incarnation or the labels is logged at debug level.
   void operator()(const swim::MemberChanged& n) const {
     metrics.member_changes.add();
     log(n.before == n.after ? Level::debug : Level::info, "member_changed",
@@ -31,7 +31,7 @@ struct NoticeLogger {
          {"source", n.source}});
   }
 
-  void operator()(const swim::RingInputChanged&) const {}  // the new ring logs itself when it is built
+  void operator()(const swim::RingInputChanged&) const {}  // control/view_maker.cpp logs the new ring
 
   void operator()(const swim::JoinRound& n) const {
     if (n.failed == 0)

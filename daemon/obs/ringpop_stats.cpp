@@ -69,7 +69,7 @@ std::vector<StatValue> ringpop_stats(const swim::Outbox& outbox) {
   }
   for (const auto& send : outbox.sends)
     if (std::holds_alternative<ringpop::Ping>(send.body)) out.push_back({"ping.send"});
-  // Ringpop sends these once per batch, ringside once per step.
+  // Ringpop sends the next two statistics once per batch of changes, ringside once per step of the SWIM core.
   if (applied != 0) out.insert(out.end(), {{"changes.apply", applied}, {"updates", applied}});
   return out;
 }

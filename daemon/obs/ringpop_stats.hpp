@@ -24,7 +24,7 @@ struct RingpopStat {
   StatType type{};
 };
 
-// All names are Ringpop's except changes.refused, which counts by a rule that Ringpop does not have.
+// All names are Ringpop's except changes.refused: Ringpop lacks the checks by which ringside refuses changes.
 inline constexpr RingpopStat ringpop_stat_table[] = {
     {"changes.apply", StatType::gauge},
     {"changes.disseminate", StatType::gauge},
@@ -98,7 +98,7 @@ struct StatValue {
   std::int64_t value = 1;  // in microseconds if the statistic is a timer
   std::string_view status = {};
 };
-// The statistics of one step of the core.
+// The statistics of one step of the SWIM core.
 [[nodiscard]] std::vector<StatValue> ringpop_stats(const swim::Outbox&);
 // The statistic of one request from a peer.
 [[nodiscard]] StatValue ringpop_stat(const ringpop::Request&);

@@ -1,9 +1,9 @@
 // Outputs for StatsD datagrams: a UDP socket, or a file with one line for each. Neither blocks: what the
 // kernel does not accept at once is lost, and the caller counts it.
 //
-// Each datagram has one statistic. Several would save system calls, but servers from before 2012 and some
-// relays read only the first line, both Ringpops send one each, and there are only a few dozen a second.
-// Control thread.
+// Each datagram has one statistic, as in ringpop-go and ringpop-node. Batching would save system calls, but
+// servers from before 2012 and some relays read only the first line, and there are only a few dozen
+// statistics a second. Used only by the control thread.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ namespace ringside::obs {
 
 class StatsdSink {
  public:
-  StatsdSink() = default;  // without a target everything is lost
+  StatsdSink() = default;  // drops all datagrams until write_to_file() or send_to()
   ~StatsdSink() { close(); }
   StatsdSink(const StatsdSink&) = delete;
   StatsdSink& operator=(const StatsdSink&) = delete;
@@ -38,7 +38,7 @@ class StatsdSink {
   int fd_ = -1;
   std::vector<unsigned char> server_;  // a sockaddr; empty: the target is a file
   std::uint64_t file_bytes_ = 0;
-  bool torn_ = false;  // the last line is incomplete
+  bool torn_ = false;  // a short write has left the file's last line incomplete
 };
 
 }  // namespace ringside::obs

@@ -24,8 +24,8 @@ struct Point {
   friend bool operator==(const Point&, const Point&) = default;
 };
 
-// The order of points on a ring whose ids follow the order of addresses: hash, then address. Points of one
-// server with one hash are equal and need no order by index.
+// Orders points by hash, then by server id, which follows the order of addresses. Two points of one server
+// with the same hash are equal, so their index (the i of name#i) need not be compared.
 [[nodiscard]] inline bool comes_before(const Point& a, const Point& b) noexcept {
   const auto rank = [](const Point& point) { return (std::uint64_t{point.hash} << 32) | point.server.value; };
   return rank(a) < rank(b);
@@ -33,7 +33,7 @@ struct Point {
 
 class Points {
  public:
-  // Spare capacity that the constructor's vector should have, to avoid a reallocation.
+  // Entries that the constructor appends. Reserve room for them in its argument, to avoid a reallocation.
   static constexpr std::size_t padding = 4;
 
   Points() = default;
@@ -45,16 +45,16 @@ class Points {
 
   // The server of the first point at or after the hash, wrapping around. Requires !empty().
   [[nodiscard]] MemberId owner(std::uint32_t hash) const noexcept { return points_[search(hash)].server; }
-  // The index of that point in all(). Requires !empty().
+  // The index in all() of the point that owns the hash. Requires !empty().
   [[nodiscard]] std::size_t position(std::uint32_t hash) const noexcept {
     const std::size_t at = search(hash);
     return at == count_ ? 0 : at;
   }
 
  private:
-  // The first point at or after the hash; count_ if there is none. The next four points are compared by a sum
-  // instead of branches; with branches a lookup takes 50% longer. The padding makes it safe to read past the
-  // last point.
+  // The index of the first point at or after the hash; count_ if there is none. Each step counts how many of
+  // the next four points are below the hash, without branches, which would make a lookup 50% slower. The
+  // padding makes it safe to read past the last point.
   [[nodiscard]] std::size_t search(std::uint32_t hash) const noexcept {
     std::size_t at = slices_[hash >> shift_];
     for (;;) {
@@ -67,7 +67,7 @@ class Points {
     }
   }
 
-  std::vector<Point> points_;  // followed by the padding
+  std::vector<Point> points_;  // the count_ sorted points, then the padding
   // For each slice (the top bits of a hash), the index of the first point at or after the slice's start.
   std::vector<std::uint32_t> slices_;
   std::size_t count_ = 0;

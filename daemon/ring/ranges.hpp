@@ -30,7 +30,7 @@ struct Range {
 // Like ranges(), for the server at `address`; empty if it is not in the ring.
 [[nodiscard]] std::vector<Range> ranges_at(const Snapshot&, std::string_view address);
 
-// The hashes in `a` and not in `b`. The arguments and the result have the form that ranges() returns.
+// The hashes in `a` and not in `b`. In all three lists the ranges are ascending and not adjacent.
 [[nodiscard]] std::vector<Range> difference(std::span<const Range> a, std::span<const Range> b);
 
 // The addresses of the servers in `before` whose hashes the server at `address` has gained in `now`.
@@ -51,8 +51,8 @@ struct Plan {
   std::vector<Share> shares;  // existing and added servers, sorted by address
   std::vector<Move> moves;    // sorted by `from`, then `to`; each pair once
 };
-// Computes the effect of removing `removed` and adding `added`, each with `points` times its weight. An added
-// server whose address is unknown (empty) wins all hash collisions with other servers.
+// Computes the effect of removing `removed` and adding `added`. An added server gets `points` * weight
+// points. If its address is unknown (empty), it wins all hash collisions with other servers.
 [[nodiscard]] Plan plan(const Snapshot&, std::span<const Server> added, std::span<const MemberId> removed,
                         std::uint32_t points);
 

@@ -62,7 +62,8 @@ std::vector<Point> points_of(std::span<const MemberId> added, std::span<const Se
   points.reserve(added.size() * points_each);
   for (const MemberId id : added)
     append_points(servers[id.value], id, points_of(servers[id.value], points_each), points);
-  std::ranges::sort(points, [](const Point& a, const Point& b) { return comes_before(a, b); });  // inlined
+  // Unlike a function pointer, the lambda is inlined.
+  std::ranges::sort(points, [](const Point& a, const Point& b) { return comes_before(a, b); });
   return points;
 }
 
@@ -70,7 +71,7 @@ std::vector<Point> merged_points(std::span<const Point> before, const Difference
                                  const std::vector<Point>& added, std::size_t count) {
   std::vector<Point> points;
   points.reserve(count + Points::padding);
-  points.resize(count);  // the loop then needs no check of the capacity
+  points.resize(count);  // sized in advance, so that the loop below needs no capacity checks
   auto to = points.begin();
   auto next = added.begin();
   for (const Point& point : before) {
@@ -123,7 +124,7 @@ std::uint32_t digest_of(std::span<const MemberId> by_name, std::span<const Serve
 std::vector<std::uint64_t> shares(std::span<const Point> points, std::size_t servers) {
   std::vector<std::uint64_t> owned(servers);
   if (points.empty()) return owned;
-  std::uint64_t previous = points.back().hash - hash_space;  // modulo 2^64, as is the difference below
+  std::uint64_t previous = points.back().hash - hash_space;  // underflows; the subtraction below undoes that
   for (const Point& point : points) {
     owned[point.server.value] += point.hash - previous;
     previous = point.hash;
@@ -133,7 +134,8 @@ std::vector<std::uint64_t> shares(std::span<const Point> points, std::size_t ser
 
 }  // namespace
 
-// As in Ringpop (spec F.4), no '#' follows an address, so point 1x of port 2100 equals point x of port 21001.
+// As in Ringpop (spec F.4), no '#' follows an address. So points can collide: point 15 of host:2100 and point
+// 5 of host:21001 both hash "host:210015".
 void append_points(const Server& server, MemberId id, std::uint32_t count, std::vector<Point>& points) {
   const std::string prefix = server.name == server.address ? server.address : server.name + "#";
   std::string text;
@@ -198,7 +200,7 @@ std::optional<MemberId> Snapshot::find_name(std::string_view name) const noexcep
   return *at;
 }
 
-// With 1,000 servers the text is 2.7 MB. It is written in place, because append() took twice as long.
+// With 1,000 servers the hashed text is 2.7 MB. It is written in place, because append() took twice as long.
 std::uint32_t Snapshot::replica_checksum() const {
   constexpr std::size_t digits_max = 10;
   std::size_t bytes_max = 0;

@@ -64,7 +64,7 @@ class Snapshot {
   std::vector<Server> servers_;
   std::vector<MemberId> by_name_;  // sorted by name, then id
   Points points_;
-  std::vector<std::uint64_t> owned_;  // hashes per server; cached, as a member list needs all of them
+  std::vector<std::uint64_t> owned_;  // number of hashes that each server owns; cached for member lists
   std::uint32_t points_each_ = 0;
   std::uint32_t checksum_ = 0;
   std::uint32_t digest_ = 0;
@@ -73,9 +73,9 @@ class Snapshot {
 
 using SnapshotPtr = std::shared_ptr<const Snapshot>;
 
-// Builds a ring in which each server has `points` times its weight (100 at weight 1 agrees with every
-// Ringpop). Servers may come in any order; if two share an address, the first is kept. Points are ordered by
-// hash, then address bytewise, then index.
+// Builds a ring in which each server has `points` * weight points. 100 points at weight 1 give the same ring
+// as every Ringpop. Servers may come in any order; if two share an address, the first is kept. Points are
+// ordered by hash, then address bytewise, then index.
 SnapshotPtr build(std::vector<Server> servers, std::uint32_t points, std::uint64_t version);
 
 // Builds the ring of `servers`, which is the complete list. The result equals that of build() with the same

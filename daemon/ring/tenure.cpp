@@ -22,7 +22,7 @@ Tenure Tenure::after(const Snapshot& ring, std::string_view self, std::int64_t n
       if (last <= old->last) break;
     }
   };
-  std::uint64_t covered = 0;  // hashes below this one are done
+  std::uint64_t covered = 0;  // the first hash that `next` has no piece for yet
   const auto ranges = ranges_at(ring, self);
   for (const Range& range : ranges) {
     if (range.from > covered) cover(range.from - 1, false);
@@ -38,8 +38,8 @@ std::int64_t Tenure::since(std::uint32_t hash) const noexcept {
   return std::ranges::lower_bound(pieces_, hash, {}, &Piece::last)->since;
 }
 
-// Merges adjacent pieces with the same time. A repeated end is ignored: the range that begins after a fully
-// consumed piece visits that piece again.
+// Appends a piece, or extends the previous one if it has the same time. A `last` that is already covered is
+// ignored: after() visits an old piece again if a range ended exactly at that piece's end.
 void Tenure::add(std::uint32_t last, std::int64_t since) {
   if (!pieces_.empty() && pieces_.back().last >= last) return;
   if (!pieces_.empty() && pieces_.back().since == since)
@@ -48,7 +48,7 @@ void Tenure::add(std::uint32_t last, std::int64_t since) {
     pieces_.push_back({last, since});
 }
 
-// If there are too many pieces, each range keeps only its latest time.
+// If there are too many pieces, merges those of each owned range into one, which gets their latest time.
 void Tenure::bound(std::size_t ranges) {
   if (pieces_.size() <= 2 * ranges + 1 + limits::tenures) return;
   std::vector<Piece> all;

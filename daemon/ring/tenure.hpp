@@ -19,8 +19,8 @@ class Tenure {
   Tenure();
 
   // Returns the tenure of the server at `self` in the new ring. `now`: milliseconds since 1970, above 0.
-  // `seen`: the highest time that other members have issued. A new time is never below one issued or seen
-  // earlier, even if the clock steps back.
+  // `seen`: the highest incarnation (a timestamp) of any member. Gained hashes never get a time below any
+  // `now` or `seen` so far, even if the clock steps back.
   [[nodiscard]] Tenure after(const Snapshot& ring, std::string_view self, std::int64_t now,
                              std::int64_t seen) const;
 
@@ -28,9 +28,9 @@ class Tenure {
   [[nodiscard]] std::int64_t since(std::uint32_t hash) const noexcept;
 
  private:
-  // The whole space in ascending order, cut where the time changes.
+  // A run of hashes with the same time. pieces_ covers the whole hash space in ascending order.
   struct Piece {
-    std::uint32_t last;  // inclusive
+    std::uint32_t last;  // the piece's last hash, inclusive
     std::int64_t since;  // 0: not owned
   };
   void add(std::uint32_t last, std::int64_t since);

@@ -95,13 +95,13 @@ bool Callback::matches(std::string_view method, std::string_view target) const {
 
 bool Callback::matches_reading(std::string_view path, bool is_safe) const {
   const auto segments = segments_of(path);
-  // ".." and a leading "//" make servers drop segments, and they differ in which. So any segment may be
-  // dropped then.
+  // ".." and a leading "//" make servers drop segments, and servers differ in which ones. In such a path,
+  // matching may therefore skip any segment.
   const bool may_drop = path.starts_with("//") || std::ranges::find(segments, "..") != segments.end();
   std::size_t found = 0, seen = 0;
   for (; found < segments_.size() && seen < segments.size(); ++seen) {
-    // A suffix may name the format of the response. With a safe method it rather names a file, such as
-    // /alarm.mp3.
+    // Routers may take a suffix as the response format, so /alarm.json matches /alarm. Not so with a safe
+    // method such as GET, where the suffix more likely names a file, such as /alarm.mp3.
     const bool may_have_suffix = itself_ && !is_safe && found + 1 == segments_.size();
     if (segments[seen] == segments_[found] ||
         (may_have_suffix && segments[seen].starts_with(segments_[found] + ".")))

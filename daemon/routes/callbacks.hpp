@@ -17,7 +17,7 @@ inline constexpr std::string_view actors_folder = "/actors/";  // path prefix of
 
 class Callback {
  public:
-  // A callback at `target`, a path with an optional query. `option`: a literal that names its setting.
+  // A callback at `target`, a path with an optional query. `option`: its setting's name, a string literal.
   [[nodiscard]] static Callback at(std::string_view option, std::string_view target);
   // A callback for all paths below `folder`, but not the folder itself.
   [[nodiscard]] static Callback below(std::string_view option, std::string_view folder);
@@ -39,13 +39,13 @@ class Callback {
   std::vector<std::string> segments_;  // decoded, in lower case
   bool itself_ = true;                 // the path itself matches
   bool children_ = false;              // the paths below it match
-  bool shared_ = false;  // other pages have the same path, so requests that only read do not match
+  bool shared_ = false;  // the target is "/" or has a query: pages share its path, so safe methods pass
 };
 
 using Callbacks = std::vector<Callback>;
 
-// Returns the first callback that matches; nullptr: none. Allocates only if the path has a % or contains a
-// callback's name, or for the callback "/".
+// Returns the first callback that matches; nullptr: none. Allocates only if the path has a % or contains the
+// first segment of a callback, or for the callback "/".
 [[nodiscard]] const Callback* find_callback(const Callbacks&, std::string_view method,
                                             std::string_view target);
 // Like the overload above, but also tries the path without the prefix in a SCRIPT_NAME field (RFC 3875

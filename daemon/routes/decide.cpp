@@ -65,8 +65,8 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
   Values values;
   out.entry = table.find(head, values);
   if (out.entry != nullptr && out.entry->key && !table.sessions().empty()) {
-    // A key may contain a session's id. The marks are removed first, because the app sees the key, and the
-    // key must not change with the session's host.
+    // A key may contain a session's id. The id's mark, which names its host (session.hpp), is removed first:
+    // the app sees the key, and the key must not change with the session's host.
     http::RequestHead unmarked = head;
     Store store;
     remove_marks(unmarked, table.sessions(), store);

@@ -31,10 +31,10 @@ struct Decision {
   [[nodiscard]] bool is_for_an_app() const { return kind < Kind::server; }
 };
 
-// Writes the decision for a request to `out`, reusing its memory. If there are routes, they alone decide
-// which requests are served and what their keys are: a client's Ringside-Key opens no other path and changes
-// no owner, but a route can use it with {header:Ringside-Key}. Without routes the header names the key.
-// `hosts`: ingress.hosts. `client`: the client's address; may be empty unless the table needs it.
+// Writes the decision for a request to `out`, reusing its memory. Without routes, the Ringside-Key header
+// names the key. With routes, they alone decide which requests are served and what their keys are: the header
+// counts only where a route uses {header:Ringside-Key}. `hosts`: ingress.hosts. `client`: the client's
+// address; may be empty unless Table::wants_client().
 void decide(const http::RequestHead&, const std::vector<std::string>& hosts, const Table&,
             std::string_view client, Decision& out);
 

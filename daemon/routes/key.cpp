@@ -10,7 +10,7 @@
 namespace ringside::routes {
 namespace {
 
-// The first value of a name that a request may repeat, and whether a later value differs from it.
+// The first value of a header, cookie or query parameter, and whether a repetition has a different value.
 struct OnlyValue {
   std::optional<std::string_view> first;
   bool differs = false;

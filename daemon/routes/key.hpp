@@ -6,8 +6,8 @@
 //   {cookie:session}           a cookie, unchanged
 //   {client}                   the client's address, unless the path has a variable of that name
 //
-// Without the part the request has no key. An empty part, or one with several different values, makes the
-// request invalid: the app might use another value.
+// A request that lacks one of the template's parts has no key. An empty part, or one with several different
+// values, makes the request invalid: the app might use another value.
 #pragma once
 
 #include <cstdint>
@@ -41,7 +41,7 @@ class Key {
     std::size_t variable = 0;  // for a path variable, its index in Values
   };
   static Result<Part, std::string> parse_part(std::string_view inside, const Path& path);
-  // Appends the part to the key in `out`, or replaces `out` as make() does.
+  // Appends the part's value to `out`. On Found::no or Found::bad, `out` becomes the message, as in make().
   static Found add(const Part&, const http::RequestHead&, const Values&, std::string_view client,
                    std::string& out);
   static std::string name_of(const Part&);

@@ -8,7 +8,7 @@
 namespace ringside::routes {
 namespace {
 
-// Removes the first segment from `path`, which starts with its slash.
+// Removes the first segment from `path` and returns it without its slash. `path` must start with a slash.
 std::string_view take_segment(std::string_view& path) noexcept {
   path.remove_prefix(1);
   const auto segment = path.substr(0, path.find('/'));
@@ -30,7 +30,7 @@ Result<Path, std::string> Path::parse(std::string_view text) {
            std::to_string(limits::route_text_bytes);
   if (text.find('?') != text.npos)
     return quote(text) + " holds a query; only paths are matched, and {query:name} in the key reads it";
-  if (!http::all_of(text, http::target_byte))  // the parser refuses all others (RFC 9112 3.2)
+  if (!http::all_of(text, http::target_byte))  // the HTTP parser refuses other bytes (RFC 9112 3.2)
     return quote(text) + " holds a byte that no request's path can have; write it percent-encoded";
   Path path;
   while (!text.empty()) {
@@ -63,7 +63,7 @@ Result<Path, std::string> Path::parse(std::string_view text) {
 }
 
 bool Path::match(std::string_view path, Values& values) const noexcept {
-  if (!path.starts_with('/')) return false;  // the * of OPTIONS
+  if (!path.starts_with('/')) return false;  // the target of "OPTIONS *"
   for (const Segment& wanted : segments_) {
     if (path.empty()) return false;
     const auto segment = take_segment(path);

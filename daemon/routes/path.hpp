@@ -39,7 +39,7 @@ class Path {
   struct Segment {
     bool literal = true;
     std::string text;   // the text to match, if `literal`
-    int variable = -1;  // the variable's index in Values; -1: the segment is a *
+    int variable = -1;  // the variable's index in Values; -1: the segment is a literal or a *
   };
   std::vector<Segment> segments_;
   bool rest_ = false;

@@ -16,9 +16,9 @@ namespace ringside::routes {
 
 // What happens to a matching request without a key.
 enum class Missing : std::uint8_t {
-  reject,  // 400 missing_key
-  local,   // this node's own app
-  random,  // any node's app
+  reject,  // refused with 400 missing_key
+  local,   // sent to this node's own app
+  random,  // sent to any node's app
 };
 
 inline constexpr std::array<std::string_view, 3> missing_words{"reject", "local", "random"};
@@ -30,7 +30,7 @@ struct Rule {
   Missing missing = Missing::reject;
   std::optional<Millis> timeout{};   // overrides forward.timeout; 0: no limit
   std::optional<int> retry{};        // overrides forward.retry.max
-  std::optional<int> concurrency{};  // most active requests of this route that entered at this node
+  std::optional<int> concurrency{};  // limit on this route's active requests that entered at this node
   bool upgrade = false;              // connections may switch to another protocol
   std::string node{};                // template for the name of the member that serves; replaces `key`
   std::optional<Session> session{};  // each request goes to the host of its session; instead of `key`

@@ -15,7 +15,7 @@ using Source = Session::Source;
 constexpr char mark_sign = '~';
 constexpr std::size_t cookie_bytes = 4096;  // browsers' limit for name plus value (RFC 6265 6.1)
 
-constexpr std::array<std::string_view, 4> sources{"cookie", "header", "query", "own_cookie"};  // by Source
+constexpr std::array<std::string_view, 4> sources{"cookie", "header", "query", "own_cookie"};  // enum order
 
 struct Attribute {
   std::string_view name;   // the attribute's name in a Set-Cookie field (RFC 6265 4.1)
@@ -47,7 +47,7 @@ std::string_view own_cookie_name(const Session& session) {
   return http::trim(std::string_view(session.name).substr(0, session.name.find(';')));
 }
 
-// The value of that attribute in `NAME; ATTRIBUTES`, or its default.
+// The value of `attribute` in `cookie`, which has the form `NAME; ATTRIBUTES`. Its default if it is absent.
 std::string_view attribute_of(std::string_view cookie, const Attribute& attribute) {
   std::string_view found = attribute.value;
   while (!cookie.empty()) {
@@ -57,7 +57,7 @@ std::string_view attribute_of(std::string_view cookie, const Attribute& attribut
   return found;
 }
 
-// Whether `part` of a cookie is that attribute without a value.
+// Whether `part` of a cookie is `flag`, an attribute without a value such as Secure.
 bool is_flag(std::string_view part, std::string_view flag) {
   return http::equals_ignore_case(http::trim(part), flag);
 }
@@ -117,8 +117,8 @@ void find_cookies(const http::RequestHead& head, std::string_view name, std::vec
     if (http::equals_ignore_case(field.name, "cookie")) find_ids(field.value, ';', name, found);
 }
 
-// Replaces each cookie of the request by `rewrite(its text)`, and drops it if that is empty. A field without
-// such a change keeps its bytes.
+// Replaces each cookie of the request by `rewrite("name=value")`. An empty result drops the cookie. A Cookie
+// field in which no cookie changes keeps its exact bytes.
 template <class Rewrite>
 void rewrite_cookies(http::RequestHead& head, Store& store, Rewrite rewrite) {
   for (auto field = head.fields.begin(); field != head.fields.end();) {

@@ -31,8 +31,8 @@ struct Session {
     own_cookie,  // a cookie that ringside sets, for apps without an id of their own
   };
   Source source = Source::own_cookie;
-  // The name of the cookie, header or parameter. For ringside's own cookie: `NAME; Path=/shop; Max-Age=3600;
-  // Secure`, where only the name is required; empty: the default.
+  // The name of the cookie, header or parameter. For own_cookie, attributes may follow the name, as in `NAME;
+  // Path=/shop; Max-Age=3600; Secure`, and empty means own_session_cookie.
   std::string name{};
   friend bool operator==(const Session&, const Session&) = default;
 };
@@ -49,7 +49,7 @@ inline constexpr std::size_t session_mark_length = 8;                       // c
 
 struct MarkedId {
   std::string_view id;    // without the quotes that a cookie may have
-  std::string_view mark;  // empty: there is none
+  std::string_view mark;  // names the session's host; empty: the id has no mark
   friend bool operator==(const MarkedId&, const MarkedId&) = default;
 };
 
@@ -60,8 +60,8 @@ using Store = std::forward_list<std::string>;
 [[nodiscard]] std::string join_mark(const MarkedId&);
 
 // Returns the session's ids in the order of the request, as views into the head. There are several if the
-// client sends cookies of the same name for different paths. Ringside's own cookie comes last; it also
-// carries the mark for an id that is too long to take one.
+// client sends cookies of the same name for different paths. Ringside's own cookie comes last. That cookie
+// also carries the mark if the app's id is too long to be marked.
 [[nodiscard]] std::vector<MarkedId> session_ids(const http::RequestHead&, const Session&);
 
 // The id that the app sets in a response, without a mark; empty: none.
@@ -78,7 +78,7 @@ enum class Marked : std::uint8_t {
   yes,       // every id that it sets has the mark now
   too_long,  // an id is left as it is: with the mark, browsers would drop the cookie
 };
-// Appends `mark` to the ids that the response sets. An id that has a mark in `kept` gets that one instead.
+// Appends `mark` to the ids that the response sets. An id that is marked in `kept` keeps that mark instead.
 Marked add_marks(http::ResponseHead&, const Session&, std::string_view mark, Store&,
                  std::span<const MarkedId> kept = {});
 

@@ -15,10 +15,10 @@
 namespace ringside::routes {
 
 struct Entry {
-  std::size_t number = 0;  // counted from 1
+  std::size_t number = 0;  // the route's position in `routes`, from 1
   Rule rule;
   Path path;
-  std::optional<Key> key;  // template of the key; for a route with `node`, of the member's name
+  std::optional<Key> key;  // the compiled template of rule.key, or else of rule.node
 
   enum class Miss : std::uint8_t { none, method, path };
   // Whether the route matches the request, and if not, why.
@@ -50,7 +50,7 @@ class Table {
 
   [[nodiscard]] const std::vector<Entry>& entries() const { return entries_; }
   [[nodiscard]] bool wants_client() const { return wants_client_; }  // some key uses {client}
-  // The distinct sessions of all routes. Each route needs them all: clients send their cookies everywhere.
+  // The distinct sessions of all routes. A request on any route may carry the cookies of all of them.
   [[nodiscard]] const std::vector<Session>& sessions() const { return sessions_; }
 
  private:

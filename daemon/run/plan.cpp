@@ -34,7 +34,7 @@ config::Environment app_environment(const PlanInput& input, const Plan& plan) {
   return all;
 }
 
-// Returns the address at which a process on this machine reaches a listener: the user's, or one of the slot.
+// Returns a listener's address for processes on this machine. If the user set none, derives it from the slot.
 Result<Address, std::string> plan_listener(const PlanInput& input, const Ports& ports, Plan& plan,
                                            const std::string& name, const std::string& text, int offset) {
   if (!is_set(input.loaded, "listen." + name)) {
@@ -57,7 +57,7 @@ bool is_set(const config::Loaded& loaded, std::string_view path) {
   return loaded.origin_of(path).source != config::Source::built_in;
 }
 
-// Remembers the chosen ports: they stay free until the processes start, so Ports::any may repeat one.
+// Remembers the ports from Ports::any, which may return one twice: none is bound until the processes start.
 std::uint16_t Plan::choose_port(const Ports& ports, int wanted) {
   auto port = static_cast<std::uint16_t>(wanted);
   if (port != 0 && ports.is_free(port)) return port;
@@ -85,7 +85,7 @@ Result<Plan, std::string> make_plan(const PlanInput& input, const Ports& ports) 
   plan.app = config.app.address;
   if (plan.app.empty()) {
     const std::string port = std::to_string(plan.choose_port(ports));
-    plan.app = "localhost:" + port;  // an app may listen on either loopback
+    plan.app = "localhost:" + port;  // the app may listen on 127.0.0.1 or on ::1
     plan.add_flag("--app-port", port);
   }
   if (!is_set(input.loaded, "app.id")) plan.add_flag("--app-id", input.app_id);

@@ -22,11 +22,11 @@ struct Ports {
 
 struct Plan {
   std::string name;  // the daemon's member name
-  std::string api;   // as RINGSIDE_ADDR holds it: http://127.0.0.1:7600 or unix:///path
-  std::string peer;  // host:port for other instances on this machine
+  std::string api;   // the API's URL for RINGSIDE_ADDR: http://127.0.0.1:7600 or unix:///path
+  std::string peer;  // the peer listener's host:port, for other instances on this machine
   std::string app;   // the app's address
   std::string note;  // text that an adapter appends to the start message
-  std::vector<std::string> daemon_arguments;  // after `ringside agent`
+  std::vector<std::string> daemon_arguments;  // the arguments that follow `ringside agent`
   config::Environment app_environment;
   std::set<std::uint16_t> spare_ports;  // ports from Ports::any that the plan already uses
 
@@ -34,12 +34,12 @@ struct Plan {
   void add_flag(const std::string& flag, const std::string& value) {
     daemon_arguments.push_back(flag + "=" + value);
   }
-  std::uint16_t choose_port(const Ports&, int wanted = 0);  // `wanted` if it is free; 0: any port
+  std::uint16_t choose_port(const Ports&, int wanted = 0);  // `wanted` if not 0 and free, else any port
 };
 
 struct PlanInput {
   std::span<const std::string> arguments;  // flags of `ringside agent`, as they were given
-  const config::Loaded& loaded;            // the settings that result from them and the environment
+  const config::Loaded& loaded;            // the settings from `arguments` and the environment
   const config::Environment& environment;
   std::string app_id;
   std::string group;       // cluster name of the instances that find each other
@@ -49,11 +49,11 @@ struct PlanInput {
   std::string data_dir{};  // this instance's node.data_dir; may be empty
 };
 
-// Settings of the user are kept. The others follow from the slot: slot 2 is HOST-2 with ports 7602 and 7603,
-// or any free ports if these are in use. The error is one sentence.
+// Settings of the user are kept. The others follow from the slot: slot 2 gets the name HOST-2 and the ports
+// 7602 and 7603, or any free ports if these are in use. The error is one sentence.
 [[nodiscard]] Result<Plan, std::string> make_plan(const PlanInput&, const Ports&);
 
-[[nodiscard]] bool is_set(const config::Loaded&, std::string_view path);  // whether the user set it
+[[nodiscard]] bool is_set(const config::Loaded&, std::string_view path);  // whether the user set the option
 
 // Makes a valid member name or app-id: invalid characters become '-', and it is cut to `most` characters.
 [[nodiscard]] std::string as_name(std::string_view text, std::size_t most);

@@ -31,7 +31,8 @@ std::vector<char*> pointers(std::vector<std::string>& texts) {
   return all;
 }
 
-// Replaces a terminal on stdin with /dev/null: a child in its own process group is stopped if it reads one.
+// Sends stdout and stderr to the file `output`, if given. Replaces a terminal on stdin with /dev/null,
+// because the kernel stops a background process group that reads from the terminal.
 bool redirect_streams(const std::string& output) {
   if (::isatty(STDIN_FILENO) == 1) {
     const int nothing = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
@@ -77,7 +78,7 @@ Result<pid_t> start_process(const Command& command) {
   for (const auto& [name, value] : command.environment) variables.push_back(name + "=" + value);
   std::vector<char*> argv = pointers(words), envp = pointers(variables);
   const pid_t parent = ::getpid();
-  std::array<int, 2> report{};  // closed by a successful exec; otherwise carries errno
+  std::array<int, 2> report{};  // a pipe: a successful exec closes it, else the child writes errno to it
   if (::pipe2(report.data(), O_CLOEXEC) != 0) return system_error(errno);
   const Descriptor from_child(report[0]);
   Descriptor to_parent(report[1]);

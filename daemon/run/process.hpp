@@ -1,7 +1,7 @@
 // Child processes. Each child leads a process group of its own: Ctrl-C on a terminal then only reaches the
 // parent, and a signal can be sent to the child with all processes that it has started. The kernel signals
-// each child when the parent dies (PR_SET_PDEATHSIG). This depends on the thread that started the child, so
-// only one thread may use these functions.
+// each child when the parent dies (PR_SET_PDEATHSIG). "Parent" there means the thread that started the child,
+// so only one thread may use these functions.
 #pragma once
 
 #include <poll.h>
@@ -34,8 +34,8 @@ struct Command {
 void signal_group(pid_t leader, int number);  // signals the child and the processes that it has started
 [[nodiscard]] bool group_lives(pid_t leader);
 
-// Blocks these signals and returns a signalfd for them. Works as process 1 too, which would not get signals
-// without a handler. Children have the default signals. Must be called before threads are started.
+// Blocks these signals and returns a signalfd for them. This also works for PID 1, which otherwise gets no
+// signal without a handler. start_process() unblocks them in children. Call it before threads are started.
 [[nodiscard]] Descriptor take_signals(std::span<const int> numbers);
 // Reads the pending signals. For SIGCHLD it collects all processes that have ended: children, and orphans
 // that were passed to this process (as process 1 of a container, or as subreaper).

@@ -27,8 +27,8 @@ std::string reason() {
   return std::strerror(errno);
 }
 
-// Creates a folder that only this user can read. A link or a folder that another user has put there could
-// lead into that user's cluster, so it is refused.
+// Creates a folder that only this user can read. A symbolic link or another user's folder at `path` is
+// refused, because it could make this instance join that user's cluster.
 std::optional<std::string> make_private(const std::string& path) {
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST)
     return "the folder " + path + " cannot be created: " + reason();
@@ -63,7 +63,7 @@ std::string file_of(const std::string& folder, int slot) {
   return folder + "/" + std::to_string(slot) + ".json";
 }
 
-// Reads a running instance's slot file. nullopt also if the file is incomplete or of another version.
+// Reads a slot's file. nullopt: no instance runs there, or the file is incomplete or of another version.
 std::optional<Instance> read_instance(const std::string& folder, int slot) {
   const Descriptor file = open_private(file_of(folder, slot), O_RDONLY);
   std::array<char, limits::slot_bytes> text{};
@@ -77,7 +77,7 @@ std::optional<Instance> read_instance(const std::string& folder, int slot) {
   return Instance{slot, at("name"), at("peer")};
 }
 
-// The path in a variable; a relative one counts as missing (XDG Base Directory Specification).
+// The path in an environment variable; a relative path counts as unset (XDG Base Directory Specification).
 std::string path_in(const config::Environment& environment, std::string_view variable) {
   for (const auto& [name, value] : environment)
     if (name == variable && value.starts_with('/')) return value;

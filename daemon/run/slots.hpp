@@ -35,8 +35,8 @@ class Slot {
   [[nodiscard]] static Result<Slot, std::string> take(const config::Environment&, const std::string& group);
 
   [[nodiscard]] int number() const { return number_; }
-  // Keeps a port from other instances of this user, of any app, until this one ends: two that start at the
-  // same time could otherwise both find it free. False: another instance has it.
+  // Reserves a port until this instance ends. Otherwise two instances of this user, of any app, that start at
+  // the same time could both find it free. Returns false if another instance has reserved it.
   [[nodiscard]] bool reserve(std::uint16_t port);
   // Writes the file of this instance, with the id of this process.
   void announce(const std::string& name, const std::string& peer, const std::string& api);

@@ -1,6 +1,6 @@
-// The decisions of `ringside run`: a daemon and an app that run and end together. A value: its inputs are
-// signals, ended processes and the time, its outputs are the actions in an outbox. cli/run.cpp has the
-// processes, signals and clock.
+// The decisions of `ringside run`: a daemon and an app that run and end together. A pure state machine: its
+// inputs are signals, ended processes and the time, its outputs are the actions in an outbox. cli/run.cpp has
+// the processes, signals and clock.
 //
 //   phase     meaning
 //   running   both run, or one of them waits for its restart (--restart)
@@ -52,14 +52,14 @@ struct Exit {
 using Action = std::variant<Start, Signal, Say, Exit>;
 using Outbox = std::vector<Action>;
 
-// The exit code if the daemon failed, as `env`, `timeout` and `docker run` use it.
+// The exit code if the daemon failed. `env`, `timeout` and `docker run` use 125 for their own failures too.
 inline constexpr int daemon_failed = 125;
 
 class Supervisor {
  public:
   struct Settings {
     bool restart = false;          // restart a process that ends by itself
-    Millis drain_timeout{30'000};  // for the daemon's drain, and once more for the app's end
+    Millis drain_timeout{30'000};  // time limit for the daemon's drain, then again for the app's exit
     Millis grace{5000};            // how long the app keeps running after its daemon has failed
   };
   explicit Supervisor(const Settings& settings) : settings_(settings) {}

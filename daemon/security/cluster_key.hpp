@@ -23,7 +23,7 @@ using ClusterKeys = std::vector<ClusterKey>;  // the first one is used to dial
 // Parses a key file, ignoring empty lines and # comments. The error is one sentence with no part of a key.
 [[nodiscard]] Result<ClusterKeys, std::string> parse_cluster_keys(std::string_view text);
 
-// Generates a key as a line of such a file, from the system's random generator.
+// Generates a key as a line of a key file, from the system's random generator.
 [[nodiscard]] std::string new_key_text();
 
 // The cluster keys of one member, and the three operations that change them.
@@ -44,13 +44,13 @@ class Keyring {
   ClusterKeys keys_;
 };
 
-// What a file in node.data_dir keeps over a restart: the keys, and the ids of those in
-// security.cluster_key_file at that time.
+// The keyring as a file in node.data_dir keeps it across restarts. `file_ids`: the ids of the keys that
+// security.cluster_key_file held when the keyring was stored.
 struct StoredKeyring {
   ClusterKeys keys;
   std::vector<std::string> file_ids;
 };
-// Write and parse that file. Its text has a version, named lines and a checksum. The error is one sentence.
+// Format and parse the stored keyring: a version, named lines and a checksum. The error is one sentence.
 [[nodiscard]] std::string to_text(const StoredKeyring&);
 [[nodiscard]] Result<StoredKeyring, std::string> parse_stored_keyring(std::string_view text);
 

@@ -22,15 +22,15 @@ using SslPtr = std::unique_ptr<SSL, Release<SSL_free>>;
 using ContextPtr = std::unique_ptr<SSL_CTX, Release<SSL_CTX_free>>;
 using NamesPtr = std::unique_ptr<GENERAL_NAMES, Release<GENERAL_NAMES_free>>;
 
-// The only cipher suite. Its hash is the default of a PSK (RFC 8446 4.2.11), and OpenSSL accepts the PSK with
-// no other.
+// The only cipher suite between members. SHA-256 is the default hash of a pre-shared key (PSK, RFC 8446
+// 4.2.11), and OpenSSL accepts the PSK with no other hash.
 constexpr const char* suite = "TLS_AES_128_GCM_SHA256";
 constexpr std::array<unsigned char, 2> suite_id = {0x13, 0x01};
 
 // The ALPN names, in the order of the enum Protocol.
 constexpr std::array<std::string_view, 3> protocols{"h2", "ringside-tchannel", "ringside-calls"};
 
-// The warning about Boost's base class does not apply: a category is never destroyed through its base.
+// Boost's base class has no virtual destructor. That is harmless: a category is never destroyed through it.
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wnon-virtual-dtor"
 class Category final : public boost::system::error_category {
@@ -123,7 +123,7 @@ struct Tls::Impl {
   Proof proof = Proof::keys;
   ContextPtr client{}, server{};
   ClusterKeys keys{};      // empty if certificates are used
-  std::string instance{};  // sent as the server name, to detect a connection to itself (decisions/0040)
+  std::string instance{};  // random id, sent as SNI to detect that a node dials itself (decisions/0040)
   std::uint64_t records_per_key = limits::tls_records_per_key;
 };
 
@@ -230,8 +230,8 @@ TlsSession::Impl& session_of(SSL* ssl) {
   return *static_cast<TlsSession::Impl*>(SSL_get_app_data(ssl));
 }
 
-// Client: returns the key to dial with. `digest` is set when the server has asked for a second hello. The
-// handshake fails if its suite has another hash, which the key does not support.
+// Client: returns the key to dial with. If the server has asked for a second hello, `digest` is the hash of
+// the server's cipher suite. The handshake fails unless that is SHA-256, the only hash that the key supports.
 int use_key(SSL* ssl, const EVP_MD* digest, const unsigned char** id, std::size_t* size, SSL_SESSION** out) {
   const ClusterKey& key = session_of(ssl).tls->keys.front();
   if (digest != nullptr && EVP_MD_get_type(digest) != NID_sha256) return 0;
@@ -297,7 +297,7 @@ ContextPtr new_context(const SSL_METHOD* method) {
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_max_early_data(context, 0);
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
-  // Without a CA the store is empty, so that no certificate is accepted instead of the key.
+  // With cluster keys no CA is trusted, so the peer cannot present a certificate in place of the key.
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
   return made;
 }
@@ -354,8 +354,8 @@ std::string trust(SSL_CTX* context, const std::string& ca, const std::string& ca
   return "";
 }
 
-// Chooses HTTP/2 or HTTP/1.1 for clients that offer protocols. Afterwards the first bytes decide, as without
-// TLS.
+// Chooses HTTP/2 or HTTP/1.1 for clients that offer protocols (ALPN). The protocol that is served is still
+// detected from the client's first bytes, as without TLS.
 int choose_http(SSL*, const unsigned char** out, unsigned char* size, const unsigned char* offered,
                 unsigned int offered_size, void*) {
   constexpr std::string_view spoken("\x02h2\x08http/1.1", 12);

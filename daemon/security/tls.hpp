@@ -29,7 +29,7 @@ inline constexpr char handshake_record = 0x16;  // first byte of a TLS connectio
 enum class Protocol : std::uint8_t {
   http2,   // "h2": forwarded requests
   gossip,  // "ringside-tchannel"
-  calls,   // "ringside-calls": TChannel too, relayed calls
+  calls,   // "ringside-calls": relayed TChannel calls
 };
 
 // Why a TLS connection failed, as an error_code: its message is one sentence with the cause and the remedy.
@@ -66,7 +66,7 @@ class TlsSession {
   void receive(std::string_view ciphertext);
   // Copies up to `room` bytes of plaintext to `to`. Returns their number; 0: none has arrived.
   [[nodiscard]] std::size_t read(char* to, std::size_t room);
-  void write(std::string_view plaintext);  // only while open
+  void write(std::string_view plaintext);  // encrypts for take_output(); call it after the handshake
   void end();                              // sends close_notify after the last plaintext
   // Appends the ciphertext to send. The dialling side begins with this call.
   void take_output(std::string& ciphertext);
@@ -76,7 +76,7 @@ class TlsSession {
   // error() with details, for the log: "...; the id of its key is 1a2b3c4d".
   [[nodiscard]] std::string why() const;
   [[nodiscard]] Protocol protocol() const noexcept;  // valid between members, in State::open
-  // The names in the other side's certificate, once it is open; empty with cluster keys.
+  // The DNS names in the other side's certificate, after the handshake; empty with cluster keys.
   [[nodiscard]] const std::vector<std::string>& peer_names() const noexcept;
 
  private:
@@ -99,8 +99,8 @@ class Tls {
   // each) are sent under one traffic key before it is renewed (RFC 8446 5.5).
   [[nodiscard]] static TlsPtr with_keys(ClusterKeys,
                                         std::uint64_t records_per_key = limits::tls_records_per_key);
-  // The certificate must be signed by the CA and have `name`, this member's, among its DNS names. The error
-  // is one sentence with file, cause and remedy.
+  // Creates a member's credentials. The certificate must be signed by the CA and have the member's `name`
+  // among its DNS names. The error is one sentence with file, cause and remedy.
   [[nodiscard]] static Result<TlsPtr, std::string> with_certificates(const CertificateFiles&,
                                                                      const std::string& name);
   // Creates the credentials of an HTTPS server, only for accept(). Its clients need no certificate, so `ca`

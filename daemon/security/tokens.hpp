@@ -18,7 +18,7 @@ namespace ringside::security {
 
 class Tokens {
  public:
-  // Parses the token file. The error is one sentence without any token.
+  // Parses the token file. The error is one sentence, which never quotes a token.
   [[nodiscard]] static Result<Tokens, std::string> parse(std::string_view text);
   // Returns the token's role, or Role::none if it is unknown. Takes constant time.
   [[nodiscard]] Role role_of(std::string_view token) const;
@@ -28,11 +28,11 @@ class Tokens {
 };
 using TokensPtr = std::shared_ptr<const Tokens>;
 
-// The token that is sent to the app: the only line of its file. The error is one sentence without the token.
+// The token that is sent to the app: the only line of its file. An error message never quotes the token.
 using AppTokenPtr = std::shared_ptr<const std::string>;
 [[nodiscard]] Result<AppTokenPtr, std::string> parse_app_token(std::string_view text);
 
-// The token with the highest role in the API's file, for the command line. nullopt: there is none.
+// Returns the token with the highest role in a token file; the CLI sends this token. nullopt: there is none.
 [[nodiscard]] std::optional<std::string> strongest_token(std::string_view text);
 
 // Generates a token of 64 hex digits.

@@ -39,7 +39,7 @@ class KeySample {
   }
 
   [[nodiscard]] std::size_t keys() const { return keys_.size(); }
-  // The first server of the key for which `is_in(number)` holds.
+  // Returns the key's owner in a view. `is_in(number)` says whether the view contains that server.
   template <class IsIn>
   [[nodiscard]] std::optional<std::size_t> owner(std::size_t key, const IsIn& is_in) const {
     for (const Place& place : keys_[key].servers)

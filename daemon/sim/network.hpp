@@ -42,7 +42,7 @@ class Network {
     has_refused_ = true;
   }
   void accept(HostId some, HostId other) { refusals_.erase(std::minmax(some, other)); }
-  // A firewall in front of one host: connections to it are refused, its own are not.
+  // A firewall in front of one host: it refuses incoming connections and allows outgoing ones.
   void shut(HostId host) {
     shut_.insert(host);
     has_refused_ = true;
@@ -68,8 +68,8 @@ class Network {
   bool draw(std::uint32_t per_mille) { return per_mille > 0 && rng_.chance(per_mille, 1000); }
 
   static constexpr std::uint64_t late_max_ms = 2000;
-  // Log-normal quantiles around a median of 0.4 ms (sigma 0.8): integers, since floats differ between
-  // compilers.
+  // Message delays: the quantiles of a log-normal distribution with a median of 0.4 ms (sigma 0.8). They are
+  // precomputed as integers, because floating-point results differ between compilers.
   static constexpr std::array<std::uint32_t, 32> delays_us{
       71,  105, 129, 150, 169, 188, 206, 224, 242, 261, 280, 300, 320,  342,  364,  388,
       413, 440, 468, 500, 534, 571, 613, 660, 714, 777, 853, 947, 1070, 1244, 1529, 2241};

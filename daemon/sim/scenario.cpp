@@ -95,8 +95,8 @@ class Run {
     return world_.elapsed() - start;
   }
 
-  // A suspicion that is in progress when the time is up is not a lasting disagreement. Its traffic is outside
-  // the requested time and is not counted.
+  // Gives the nodes extra time to converge, because a suspicion in progress at the end is not a lasting
+  // disagreement. The traffic of this extra time is not counted.
   void settle() {
     for (const auto& [since, leaver] : leavers_) world_.kill(leaver);
     world_.on_send = nullptr;
@@ -206,7 +206,7 @@ class Run {
     }
     const auto* change = std::get_if<swim::MemberChanged>(&notice);
     if (change == nullptr || change->before == change->after) return;
-    if (!change->before) return;  // a new member learns the state of the others; it has not lost them
+    if (!change->before) return;  // the observer first hears of this member, so it has not lost it
     const bool faulty = change->after == Status::faulty;
     if (!faulty && change->after != Status::suspect) return;
     if (const auto dead = dying_.find(change->address); dead != dying_.end())
@@ -261,10 +261,10 @@ class Run {
   World world_;
   Rng rng_;
   KeySample sample_;
-  std::vector<HostId> hosts_;  // in the order of the sample's servers
+  std::vector<HostId> hosts_;  // indexed by the server numbers of sample_
   Duration began_{};
   Report report_;
-  std::map<std::string, std::size_t> dying_;  // address -> its row in the report
+  std::map<std::string, std::size_t> dying_;  // address of a killed node -> index in report_.detections
   std::set<HostId> frozen_;
   Duration next_freeze_{}, next_churn_{};
   std::vector<std::pair<Duration, HostId>> leavers_;  // leaving hosts, with the time each began to leave

@@ -28,8 +28,8 @@ struct Scenario {
   };
   std::optional<Partition> partition;
   std::optional<Duration> churn;  // interval at which one node joins and another leaves
-  // A leaving node runs for at least `notice`, then until it has notified the others, for at most
-  // `notify_max` (control/drain.hpp).
+  // A leaving node keeps running for at least `notice`. It then ends as soon as it has notified the others,
+  // or when `notify_max` has passed since it began to leave (control/drain.hpp).
   Duration notice = std::chrono::seconds(1), notify_max = std::chrono::seconds(2);
   Duration time = std::chrono::minutes(10);  // length of the run after the cold start
   std::uint64_t seed = 1;
@@ -44,7 +44,7 @@ struct Detection {  // how soon a killed node was detected, counted from its dea
 
 struct Disagreement {  // an interval in which nodes disagree about owners
   Duration at{}, lasts{};
-  std::uint32_t worst_per_mille = 0;  // share of owner lookups that differ from the most common result
+  std::uint32_t worst_per_mille = 0;  // peak share of owner lookups that differ from the most common result
 };
 
 struct Report {
@@ -54,7 +54,7 @@ struct Report {
   std::size_t suspicions = 0;        // times that any node suspected a running node, not frozen or cut off
   std::size_t false_alarms = 0;      // times that any node declared such a healthy node faulty
   std::size_t unreachable_lost = 0;  // times that any node declared a frozen or cut-off node faulty
-  std::uint64_t gossip_bytes = 0;    // bodies sent after the cold start, by all nodes together
+  std::uint64_t gossip_bytes = 0;    // size of the message bodies that all nodes sent after the cold start
   std::uint64_t node_seconds = 0;    // sum of the nodes' running times
   std::uint64_t ring_changes = 0;    // ring changes after the cold start, summed over all nodes
   std::vector<Disagreement> disagreements;

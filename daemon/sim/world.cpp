@@ -156,7 +156,7 @@ std::vector<std::string> first_addresses(std::size_t count) {
 }
 
 void World::trace(auto... words) {
-  for (const std::uint64_t word : {static_cast<std::uint64_t>(words)...}) {  // the finisher of splitmix64
+  for (const std::uint64_t word : {static_cast<std::uint64_t>(words)...}) {  // splitmix64's mixing step
     std::uint64_t z = (trace_hash_ ^ word) + 0x9e3779b97f4a7c15U;
     z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9U;
     z = (z ^ (z >> 27)) * 0x94d049bb133111ebU;
@@ -270,7 +270,7 @@ Now World::now_at(HostId id) const {
 
 void World::when_awake(HostId id, EventQueue::Action action) {
   Host& h = host(id);
-  if (h.frozen_until > now_) {  // checks again at the thaw: the host may be frozen again or still busy
+  if (h.frozen_until > now_) {  // retries after the freeze, when the host may be frozen again or still busy
     queue_.plan(h.frozen_until,
                 [this, id, action = std::move(action)]() mutable { when_awake(id, std::move(action)); });
     return;
@@ -333,7 +333,7 @@ void World::let_in(HostId to, EventQueue::Action arrival) {
   const Host& h = host(to);
   const bool stalled = h.stalled_until > now_;
   if (!stalled && h.frozen_until <= now_) return when_awake(to, std::move(arrival));
-  // Delivers just after the thaw, so that the host handles its timers before its messages: the worse case.
+  // Delivers just after a freeze ends. The host then handles timers before messages, which is the worse case.
   queue_.plan(stalled ? h.stalled_until : h.frozen_until + std::chrono::microseconds(1),
               [this, to, arrival = std::move(arrival)]() mutable { let_in(to, std::move(arrival)); });
 }
@@ -374,7 +374,7 @@ void World::complete(Caller caller, Result<ringpop::Response> answer) {
 
 void World::plan_wake(HostId id) {
   Host& h = host(id);
-  // A confirmation may move a suspect's deadline into the past.
+  // The node's deadline may be in the past, because a confirmed suspicion gets a shorter timeout.
   const Instant deadline = std::max(now_, h.node->next_deadline());
   if (deadline >= h.wake_at) return;  // an earlier wake-up is planned, and it will plan the next one
   h.wake_at = deadline;

@@ -34,10 +34,10 @@ class World {
   // Adds a host that is not running yet. start() gives it a node, which joins through `seeds`.
   HostId add(std::string address, swim::Config config);
   void start(HostId id, std::vector<std::string> seeds);
-  void kill(HostId id);                           // its port refuses connections, and open ones break
-  void power_off(HostId id);                      // calls to it time out, until start()
+  void kill(HostId id);                           // the host refuses connections, and open ones break
+  void power_off(HostId id);                      // calls to the host time out, until start()
   void renumber(HostId id, std::string address);  // changes the host's address without telling its node
-  void notice_address(HostId id);                 // notifies the node after renumber()
+  void notice_address(HostId id);                 // tells the node the address that renumber() has set
   // Pauses the host; messages to it are queued.
   void freeze(HostId id, Duration time) { host(id).frozen_until = now_ + time; }
   // Stalls the host's network for `time`: its timers run, but it neither sends nor receives.
@@ -100,7 +100,7 @@ class World {
     std::unique_ptr<swim::Node> node;  // null: not running
     bool dark = false;                 // without power
     std::vector<std::string> seeds;
-    std::uint32_t life = 0;  // counts the starts, so that an event of an earlier life is recognized
+    std::uint32_t life = 0;  // number of starts; used to drop answers to calls made before a restart
     Instant wake_at = never;
     Instant frozen_until{};
     Instant stalled_until{};
@@ -115,7 +115,7 @@ class World {
   [[nodiscard]] Now now_at(HostId id) const;
   [[nodiscard]] auto ticks() const { return now_.time_since_epoch().count(); }
   void trace(auto... words);
-  // Runs `action` when the host can act: at once, or when it thaws.
+  // Runs `action` when the host can act: at once, or when it is no longer frozen.
   void when_awake(HostId id, EventQueue::Action action);
 
   void flush(HostId id);

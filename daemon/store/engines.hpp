@@ -56,10 +56,10 @@ std::array<Parameter, columns> columns_of(const keys::Write&, std::string_view e
 // The operations that are the same in both engines.
 class SqlStore : public Store {
  public:
-  virtual Answer<void> open() = 0;  // called once, before all else
+  virtual Answer<void> open() = 0;  // called once, before any other function
 
-  // If a row blocks the batch, the batch is bisected until that row is alone, because a database does not
-  // report which row made a statement fail.
+  // If a locked or rejected row makes the batch fail, the batch is bisected until that row is alone, because
+  // a database does not report which row made a statement fail.
   Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) final;
   Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                    WallTime now) final;
@@ -69,8 +69,8 @@ class SqlStore : public Store {
  private:
   Answer<std::vector<keys::Written>> write_apart(std::span<const keys::Write>, WallTime now);
 
-  virtual Answer<void> before_write(WallTime now) = 0;  // once for each batch
-  // Writes rows in one transaction. After a Failure with an obstacle none of them is stored.
+  virtual Answer<void> before_write(WallTime now) = 0;  // called once for each batch, before any bisection
+  // Writes rows in one transaction. If a row makes it fail (Failure::obstacle is set), no row is stored.
   virtual Answer<std::vector<keys::Written>> write_together(std::span<const keys::Write>, WallTime now) = 0;
   // `sql` is a literal. SQLite numbers $1, $2, ... by their first use, so they must appear in this order.
   // PostgreSQL prepares the statement under `name`, unless that is empty.

@@ -40,8 +40,9 @@ std::string insert_answers_text(std::size_t first) {
          ") AS new (id, key, answer, expires)";
 }
 
-// With `with_answers`, four arrays of responses follow the row parameters. Responses of refused rows are not
-// stored. `condition` must be true. It is evaluated in the first row, because a WHERE clause is slower.
+// Returns the SQL that writes `rows` rows. With `with_answers`, four arrays of responses follow the row
+// parameters; responses of refused rows are not stored. `condition` is run for its side effect and must be
+// true. It is evaluated in the first row, because a WHERE clause is slower.
 std::string insert_text(std::size_t rows, bool with_answers, const std::string& condition) {
   std::string sql = with_answers ? "WITH stored AS (" : "";
   sql += "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm) VALUES ";
@@ -204,7 +205,7 @@ class Postgres final : public SqlStore {
   }
 
   // Classifies the failure of a statement that changes rows. A missing table or privilege can have the same
-  // SQLSTATE as a trigger or a policy for one row. A row is the cause if a write without rows succeeds.
+  // SQLSTATE as a trigger or a policy that rejects one row. So a row is blamed if an empty write succeeds.
   Failure failure_with_rows() {
     Failure failure = connection_.failure();
     const std::string message = connection_.message();
@@ -219,8 +220,9 @@ class Postgres final : public SqlStore {
     return {"PostgreSQL: " + message + "; " + std::string(rejection_remedy), false, Obstacle::rejected};
   }
 
-  // An operator's UPDATE can lock thousands of rows. One query finds them all, whereas bisection would wait
-  // for each. Only bisection finds locked responses, and rows that another transaction is inserting.
+  // If rows are locked, finds them with one query and writes the others. An operator's UPDATE can lock
+  // thousands of rows, and bisection (SqlStore::write) would wait for each. Only bisection finds locked
+  // responses, and rows that another transaction is inserting.
   Answer<std::vector<Written>> write_together(std::span<const keys::Write> writes, WallTime now) override {
     auto all = write_with_retries(writes, now);
     if (all || all.error().obstacle != Obstacle::locked || writes.size() == 1) return all;
@@ -300,8 +302,8 @@ class Postgres final : public SqlStore {
     return true;
   }
 
-  // Erases the key's stored responses except `written`, which are stored with the erasure. This is a separate
-  // statement, because CockroachDB lets one statement change a table only once.
+  // Erases the key's stored responses except `written`, which the same write has just added. This is a
+  // separate statement, because CockroachDB lets one statement change a table only once.
   bool erase_answers(const std::string& encoded, std::span<const keys::StoredResponsePtr> written) {
     std::vector<std::string> ids;
     for (const auto& answer : written) ids.push_back(to_string(answer->id));
@@ -322,8 +324,8 @@ class Postgres final : public SqlStore {
     }
     if (is_prepared_) return {};
     if (!connection_.await_abandoned()) return connection_.failure();
-    // Limits the wait for table locks. If opening fails, the store is destroyed and cannot await a statement
-    // that is still blocked on the server.
+    // Limits the wait for table locks, so that no statement stays blocked on the server. If opening fails,
+    // this store is destroyed, and no later await_abandoned() would wait for that statement.
     if (!connection_.ask("SET lock_timeout = '2500ms'") && !connection_.is_open())
       return connection_.failure();
     auto checked = prepare_tables();
@@ -352,8 +354,8 @@ class Postgres final : public SqlStore {
     return connection_.failure();
   }
 
-  // CREATE TABLE IF NOT EXISTS fails if another session creates the table concurrently. It finds no table,
-  // and then finds the name of the table, of an index or of the table's row type in use.
+  // Whether the last statement lost a race with another session that created the same table. CREATE TABLE IF
+  // NOT EXISTS then finds no table, but the name of the table, of an index or of the row type is in use.
   [[nodiscard]] bool is_race() const {
     const auto state = connection_.sqlstate();
     return connection_.may_repeat() || state == "23505" || state == "42P07" || state == "42710";
@@ -376,8 +378,8 @@ class Postgres final : public SqlStore {
                "CREATE INDEX IF NOT EXISTS ringside_answers_expires ON ringside_answers (expires)") &&
            connection_.ask(index_answers);
   }
-  // Upgrades a table of an earlier version. The index only speeds up erasure, so connect() does not wait for
-  // it. It is tried only once, because the server continues a statement after its client has timed out.
+  // Adds the key index that older tables lack. It only speeds up erasure, so connect() does not wait for it.
+  // Creation is tried only once, because the server continues a statement after its client has timed out.
   Answer<void> add_key_index() {
     if (has_tried_index_) return {};
     const PgRows there = connection_.ask(
@@ -395,7 +397,8 @@ class Postgres final : public SqlStore {
   }
 
   // Each statement runs alone, as YugabyteDB cannot create tables in a transaction. The ringside_store row is
-  // last, so it implies a complete schema. Its key is the format, so only one member can add it.
+  // inserted last, so its presence implies a complete schema. The primary key of that row is the format
+  // number, so only one member can insert it.
   bool create_tables() {
     return connection_.ask(
                "CREATE TABLE IF NOT EXISTS ringside_state (key " + key_type() +
@@ -417,7 +420,7 @@ class Postgres final : public SqlStore {
 
   PgConnection connection_;
   std::string app_;
-  // A condition that sets lock_timeout for the transaction of its statement, without a round trip of its own.
+  // An always-true SQL condition that sets lock_timeout for its transaction. This saves a round trip.
   std::string limit_lock_wait_;
   bool is_prepared_ = false;  // the tables have been checked over this connection
   std::string id_;

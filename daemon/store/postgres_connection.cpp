@@ -63,8 +63,8 @@ std::string one_sentence(std::string_view message) {
   return text;
 }
 
-// Whether the URL is safe to give to libpq. With special characters in the password, libpq splits it at the
-// wrong places, and its messages then quote part of the password as a host, a port or a database.
+// Whether the URL is safe to give to libpq. With special characters in the password, libpq splits the URL at
+// the wrong places, and its messages then quote part of the password as a host, a port or a database.
 bool is_plain(const std::string& url) {
   const bool has_scheme = url.starts_with("postgres://") || url.starts_with("postgresql://");
   const std::string_view rest = std::string_view(url).substr(has_scheme ? url.find("//") + 2 : 0);
@@ -180,7 +180,7 @@ bool PgConnection::await_abandoned() {
              AND wait_event_type IS DISTINCT FROM 'Client' AND pid <> pg_backend_pid())",
         PgParameters::of(abandoned_));
     if (!connection_) return false;
-    if (!rows || rows.size() == 0) break;  // not every server has these columns
+    if (!rows || rows.size() == 0) break;  // an error counts as ended: some servers lack these columns
     if (polls == abandoned_polls) {
       const std::string waits = std::string(rows.text(0, 0));
       fail("", "an earlier statement still runs in the process " + std::to_string(abandoned_) +

@@ -35,7 +35,7 @@ class PgParameters {
   }
 
   void add(const Parameter&);
-  void add(std::span<const std::string> array, PgType element = pg_text);  // of texts or bytes; copied
+  void add(std::span<const std::string> array, PgType element = pg_text);  // copies the texts or bytes
   void add_text(std::string_view text) { append(pg_text, text); }
 
  private:
@@ -85,8 +85,9 @@ class PgConnection {
   // Whether the connection is open, as far as is known without a round trip to the server.
   [[nodiscard]] bool is_open();
   void close() { connection_.reset(); }
-  // Waits up to 2 s for an abandoned statement to end. A blocked server process does not notice that its
-  // connection was closed, so such processes could pile up. If false, see failure() and send nothing else.
+  // Waits up to 2 s for the server to end a statement that was abandoned after a timeout. A blocked server
+  // process does not notice that its connection was closed, so such processes could pile up. Returns false on
+  // error: see failure(), and send no other statement.
   [[nodiscard]] bool await_abandoned();
   // Runs a statement. Returns null on error; see failure(). A statement with a `name` is prepared: the server
   // parses it once and keeps it for the lifetime of the connection.
@@ -98,12 +99,12 @@ class PgConnection {
 
   // Details of the last failed call.
   [[nodiscard]] const Failure& failure() const { return failure_; }
-  [[nodiscard]] const std::string& message() const { return message_; }  // the error text alone
+  [[nodiscard]] const std::string& message() const { return message_; }  // without prefix and remedy
   [[nodiscard]] std::string_view sqlstate() const { return sqlstate_; }
   // The failed statement has changed nothing, and a retry may succeed.
   [[nodiscard]] bool may_repeat() const { return sqlstate_ == "40001" || sqlstate_ == "40P01"; }
   [[nodiscard]] bool met_lock() const { return sqlstate_ == "55P03"; }
-  // The failed statement has changed nothing, and neither the connection nor the server's state caused it.
+  // Whether a row, not the connection or the server's state, may be the cause. If so, nothing was changed.
   [[nodiscard]] bool may_be_of_row() const;
 
   [[nodiscard]] std::string database() const;  // database and host, for error messages
@@ -115,7 +116,7 @@ class PgConnection {
   [[nodiscard]] PgRows result();
   [[nodiscard]] bool wait();
   void fail(std::string_view sqlstate, std::string_view message);
-  PgRows fail_lost();  // returns null
+  PgRows fail_lost();  // records libpq's error, closes the connection, and returns null
 
   struct Finish {
     void operator()(PGconn* connection) const { libpq()->PQfinish(connection); }

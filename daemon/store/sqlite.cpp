@@ -2,8 +2,8 @@
 //
 // SQLite's write-ahead log allows readers concurrently with one writer. A lock file selects the next writer,
 // because SQLite's own busy handler polls: one process can wait for a second while others overtake it
-// (measured with four). Checkpoints take the same lock, because in Debian's SQLite 3.40.1 a checkpoint
-// concurrent with a commit can damage the log (sqlite.org/wal.html, "The WAL-Reset Bug").
+// (measured with four processes). Checkpoints take the same lock, because in Debian's SQLite 3.40.1 a
+// checkpoint concurrent with a commit can damage the log (sqlite.org/wal.html, "The WAL-Reset Bug").
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -35,8 +35,8 @@ constexpr Millis lock_timeout{3000};
 constexpr Millis file_check_pause{100};
 constexpr int log_pages = 1000;  // a checkpoint starts when the log has this many pages (4 MB)
 
-// flock() has no timeout, and only a signal ends its wait. An Interrupter sends its thread one
-// periodically. The signal is SIGURG, which is ignored by default and has no other use in ringside.
+// flock() has no timeout, and only a signal ends its wait. An Interrupter periodically signals the thread
+// that created it. The signal is SIGURG, which is ignored by default and has no other use in ringside.
 class Interrupter {
  public:
   Interrupter() {
@@ -53,7 +53,7 @@ class Interrupter {
     sigevent event{};
     event.sigev_notify = SIGEV_THREAD_ID;
     event.sigev_signo = SIGURG;
-    event._sigev_un._tid = ::gettid();  // sigev_notify_thread_id, which older versions of glibc lack
+    event._sigev_un._tid = ::gettid();  // older glibc lacks this field's name sigev_notify_thread_id
     exists_ = ::timer_create(CLOCK_MONOTONIC, &event, &timer_) == 0;
   }
   ~Interrupter() {
@@ -71,7 +71,7 @@ class Interrupter {
 
  private:
   timer_t timer_{};
-  bool exists_ = false;  // false if RLIMIT_SIGPENDING is reached: the wait then has no timeout
+  bool exists_ = false;  // whether timer_ exists; at RLIMIT_SIGPENDING it does not, and waits have no timeout
 };
 
 // An exclusive lock between processes and threads (flock(2)), with a timeout. Waiters sleep in the kernel, so
@@ -258,7 +258,7 @@ class File final : public SqlStore {
   Answer<Millis> maintain(WallTime now) override {
     if (auto there = check_files(now); !there) return std::move(there).error();
     const bool often = options_.fsync > Millis::zero();
-    if (!run("SELECT id FROM ringside_store")) return failure();  // opens the log
+    if (!run("SELECT id FROM ringside_store")) return failure();  // a read opens the write-ahead log
     sqlite3_file* log = nullptr;
     if (often &&
         sqlite()->sqlite3_file_control(db_.get(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &log) == SQLITE_OK &&
@@ -287,7 +287,7 @@ class File final : public SqlStore {
     return {};
   }
 
-  // The mode lets users of one group share the store; SQLite gives its other files the same mode. An existing
+  // Mode 0660 lets a group of users share the store; SQLite gives its other files that mode too. An existing
   // file is not opened: closing it would release SQLite's locks in this process (POSIX.1-2017, fcntl).
   Answer<void> make_file() {
     const int fd = ::open(path_.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0660);
@@ -360,7 +360,7 @@ class File final : public SqlStore {
     return Statement(made);
   }
 
-  // Compiles the statement on first use and caches it. `sql` is a literal: its address is the key.
+  // Compiles the statement on first use. `sql` must be a literal, because its address is the cache key.
   const Statement& cached(const char* sql) {
     Statement& statement = statements_[sql];
     if (!statement) statement = compile(sql);
@@ -413,7 +413,7 @@ class File final : public SqlStore {
     if (!execute(cached("UPDATE ringside_answers SET answer = ?2 WHERE key = ?1 AND answer <> ?2"),
                  parameters))
       return failure_with_rows();
-    bool has_more = false;  // a trigger can skip rows without an error
+    bool has_more = false;  // a response is still unerased: a trigger can skip rows without an error
     if (!execute(cached("SELECT 1 FROM ringside_answers WHERE key = ?1 AND answer <> ?2 LIMIT 1"), parameters,
                  [&](const ResultRow&) { has_more = true; }))
       return failure_with_rows();
@@ -493,7 +493,7 @@ class File final : public SqlStore {
   std::string path_;
   Options options_;
   std::optional<LockFile> lock_;
-  std::vector<std::pair<std::string, ino_t>> files_;  // the database and its log, as they were opened
+  std::vector<std::pair<std::string, ino_t>> files_;  // path and inode of the database and its log at open()
   std::unique_ptr<sqlite3, CloseDb> db_;
   // Declared after db_, so that the statements are finalized before the database is closed.
   std::map<const char*, Statement> statements_;

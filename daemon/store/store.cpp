@@ -53,7 +53,7 @@ Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_
   return found;
 }
 
-// The order of the conditions matters: SQLite 3.40 seeks to the first of two lower bounds, and only filters by
+// The order of the conditions matters: SQLite 3.40 seeks to the first of two lower bounds and only filters by
 // the other. With `alarm > 0` first, each page would read the index from its start.
 Answer<std::vector<keys::Alarm>> SqlStore::alarms(const keys::Alarm& after, WallTime until, int most) {
   constexpr const char* sql =
@@ -108,7 +108,7 @@ Answer<std::vector<Written>> SqlStore::write(std::span<const keys::Write> writes
     Written& result = (*results)[i];
     if (result.stored) continue;
     result.now = std::move(*row++);
-    // An unchanged version means that a trigger skipped the row. As a conflict it would be retried forever.
+    // An unchanged version means that a trigger skipped the row. Reporting a conflict would retry forever.
     if (result.obstacle == Obstacle::none && result.now.version == writes[i].was) {
       result.obstacle = Obstacle::rejected;
       result.cause =
@@ -125,7 +125,7 @@ std::string key_text(std::string_view key) {
 }
 
 std::string key_of(std::string_view text) {
-  return http::percent_decode(text).value_or(std::string(text));  // fallback: a row of another program
+  return http::percent_decode(text).value_or(std::string(text));  // another program may write invalid escapes
 }
 
 std::string new_id() {

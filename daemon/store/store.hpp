@@ -11,7 +11,7 @@
 //                   expires  bigint   milliseconds since 1970; 0: never
 //                   changed  bigint   time of the last write, in milliseconds since 1970
 //                   alarm    bigint   when the app gets a request for the key; ms since 1970; 0: never
-//   ringside_answers  id, key, answer, expires   stored responses (keys::StoredResponse); key index for erasure
+//   ringside_answers  id, key, answer, expires   one keys::StoredResponse per row; key index for erasure
 //   ringside_store  id, format, app   one row: random store name, table version, and the app that owns it
 #pragma once
 
@@ -40,12 +40,12 @@ template <class T>
 using Answer = Result<T, Failure>;
 
 struct Listed {
-  std::string key;  // decoded
+  std::string key;  // the original key, without the table's percent-encoding
   keys::Row row;
 };
 
 struct KeyedResponse {
-  std::string key;  // decoded
+  std::string key;  // the original key, without the table's percent-encoding
   keys::StoredResponsePtr answer;
 };
 
@@ -70,7 +70,7 @@ class Store {
   virtual Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) = 0;
   // Returns up to `most` unexpired stored responses after `after`, ordered by id.
   virtual Answer<std::vector<KeyedResponse>> list_answers(keys::RepeatId after, int most, WallTime now) = 0;
-  // Stores responses regardless of the rows of their keys. Each replaces an earlier one to the same request.
+  // Stores responses without checking their keys' rows. Each replaces any earlier response to its request.
   virtual Answer<void> add_answers(std::span<const KeyedResponse>) = 0;
   // Periodic maintenance: syncs earlier writes to disk, and deletes expired responses and rows that have had
   // no value for a day. Returns the delay until the next call. Locked rows are left for that call. If the
@@ -83,8 +83,8 @@ class Store {
 struct Options {
   std::string where{};   // file:/path or postgres://...
   std::string app{};     // owner of the state; a store of another app is refused. Empty: not checked
-  Millis fsync{1000};    // files only: a power failure may lose the writes of this period; 0: none
-  Millis lock_wait{10};  // PostgreSQL: how long a write waits for a locked row; all other writes wait as long
+  Millis fsync{1000};    // SQLite: sync interval, whose writes a power failure may lose; 0: sync each commit
+  Millis lock_wait{10};  // PostgreSQL: how long a write waits for a locked row, delaying all other writes
 };
 
 // Opens a store, and creates its tables if they do not exist.

@@ -3,9 +3,9 @@
 // routes).
 //
 // All members must have the same ring, so no member judges another one: a member damps itself, declares
-// `leave` with a label that says why, and gossip tells all others (decision 0021). Its own score is lost by a
-// restart; the other members return it when it joins. Integers only: floats would make compilers disagree.
-// Control thread only.
+// `leave` with a label that says why, and gossip tells all others (decision 0021). A restart loses the
+// member's own score, so the others report it in their join answers. Integers only: floats would make
+// compilers disagree. Control thread only.
 #pragma once
 
 #include <cstddef>
@@ -21,7 +21,7 @@ namespace ringside::swim {
 class DampScore {
  public:
   static constexpr int penalty = 500;  // points added for each return to the ring; Ringpop's value
-  static constexpr int most = 10'000;  // highest score, as in Ringpop; no member is kept out for hours
+  static constexpr int most = 10'000;  // cap on the score, as in Ringpop, so damping cannot last for hours
 
   explicit DampScore(Millis half_life) : half_life_(half_life) {}
   void add(Instant now, int points) { raise_to(now, at(now) + points); }

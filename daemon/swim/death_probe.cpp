@@ -8,7 +8,7 @@ namespace {
 
 constexpr int pings_max = 4;
 constexpr int refusals_alone = 2;
-// Two helpers must be refused too: a firewall rule may separate two members, but hardly one from three.
+// Two helpers must be refused too: a firewall rule may block the target for one member, but hardly for three.
 constexpr int refused_helpers_wanted = 2;
 
 }  // namespace
@@ -55,7 +55,7 @@ DeathProbe::Next DeathProbe::on_helper(HelperSays says) {
   }
   if (refused() && refused_helpers_ >= std::clamp(helpers_, 1, refused_helpers_wanted)) return Next::dead;
   if (left_ > 0) return Next::wait;
-  // If all helpers are gone too, this node may be the last member or be cut off: no proof.
+  // If all helpers are gone too, the death is not proved: this node may be the last member, or be cut off.
   const bool nobody_left = helpers_ == 0 && refused();
   return somebody_said_no_ || nobody_left ? Next::unreachable : Next::inconclusive;
 }

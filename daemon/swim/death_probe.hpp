@@ -18,7 +18,7 @@ class DeathProbe {
  public:
   enum class PingResult : std::uint8_t {
     alive,
-    refused,  // no process of this cluster listens there
+    refused,  // no process of this member listens at its address
     lost,     // the connection broke; no proof, since it may have been a stale connection
     silent,   // no valid answer in time
   };

@@ -1,6 +1,6 @@
 // Infection-style dissemination (SWIM section 4.1): changes are piggybacked on pings and their answers until
 // each has been sent about `limit` times (spec D.1 to D.3), which reaches all members with near certainty.
-// Two additions: deaths are sent at once, and whole member lists are limited. Control thread only.
+// Additions to SWIM: deaths are sent at once, and full syncs are rate-limited. Control thread only.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +18,7 @@ namespace ringside::swim {
 
 class Dissemination {
  public:
-  // Identifies the changes recorded so far, for delivered(). It does not cover their later replacements.
+  // The serial number of the latest change when a call was sent. delivered() skips changes recorded later.
   using Mark = std::uint64_t;
 
   // Sets how often a change is sent: factor * ceil(log10(pingable + 1)). With no other members this is 0,
@@ -51,7 +51,7 @@ class Dissemination {
     int sends = 0;
   };
   using Changes = std::map<std::string, Recorded, std::less<>>;  // by address
-  Changes::iterator count_send(Changes::iterator at);  // erases a change at the limit; returns the next one
+  Changes::iterator count_send(Changes::iterator at);  // erases `at` once sent limit_ times; returns the next
 
   Changes changes_;
   std::uint64_t last_serial_ = 0;
@@ -59,8 +59,8 @@ class Dissemination {
 };
 
 // Schedules sending a change at once to a few members, instead of with the next pings (decision 0051). Until
-// a death is known everywhere, requests go to the dead member. This happens at most once a period, so that
-// the loss of half a cluster causes no flood. A member that enters the ring announces itself in the same way.
+// a death is known everywhere, requests go to the dead member. Urgent gossip is sent at most once a period,
+// so that the loss of half a cluster causes no flood. It also announces this node's entry into the ring.
 class UrgentGossip {
  public:
   explicit UrgentGossip(Duration period) : period_(period) {}

@@ -1,7 +1,7 @@
-// Merges partitions that have lost each other (spec H). After a long cut each side considers the other one
-// faulty, at incarnations that the other side would not accept as alive. So each side first suspects these
-// members at the incarnation at which they are considered faulty. They refute with a higher one. Then the
-// lists are merged.
+// Merges partitions that have lost each other (spec H). After a long cut each side considers the other side's
+// members faulty, and in a plain merge `faulty` would override `alive`. So each side first suspects its own
+// members at the incarnation at which the other side considers them faulty. They refute with a higher
+// incarnation. Then the lists are merged.
 //
 // The timing is decided here; node_heal.cpp compares the lists and sends. Control thread only.
 #pragma once
@@ -16,8 +16,8 @@
 namespace ringside::swim {
 
 // Schedules checks for lost partitions. Each member checks at random, so that the whole cluster checks about
-// heal_base_probability times in a period, whatever its size. A member that considers more others faulty than
-// alive was most likely cut off itself. It checks every heal.lonely_period, and less often over time.
+// heal_base_probability times in a period, whatever its size. A member that sees more faulty than live peers
+// is "lonely": most likely it was cut off. It checks every heal.lonely_period, and less often over time.
 class HealClock {
  public:
   explicit HealClock(const Config& config)
@@ -44,7 +44,7 @@ class HealClock {
     next_ = std::min(next_, now + lonely_period_);
   }
   [[nodiscard]] bool lonely() const { return lonely_since_.has_value(); }
-  void repaired(Instant now) {  // accused members are about to refute, so the next check comes soon
+  void repaired(Instant now) {  // a heal has suspected members; they refute soon, so check again early
     if (lonely_since_) next_ = std::min<Instant>(next_, now + Millis(300));
   }
   void saw_hosts(std::size_t hosts) { hosts_ = hosts; }  // records the number of seeds

@@ -29,10 +29,10 @@ class Joiner {
  public:
   explicit Joiner(const Config& config);
 
-  // Starts the join, or continues it with another list. This node's own address is skipped. During a join,
-  // the same list has no effect, and another list keeps only the calls in flight.
+  // Starts the join, or replaces its seeds. This node's own address is skipped. During a join, an unchanged
+  // list has no effect. With a changed list, all seeds count as untried, except those being asked right now.
   void set_seeds(Instant now, std::string_view self, std::span<const std::string> seeds);
-  // Adds a peer that called this node between two rounds as a seed. It is alive, so it is asked at once.
+  // Adds a peer that called this node during a back-off as a seed. The peer is alive, so it is asked at once.
   void offer(Instant now, std::string_view self, std::string_view address, std::size_t seeds_max);
   // Ends the join early, when this node has got a member list in another way.
   void stop() { phase_ = Phase::idle; }
@@ -47,10 +47,10 @@ class Joiner {
     bool complete = false;
     int joined = 0;
   };
-  // `error` is empty if the seed answered with its members. `turned_away`: the seed is up and rejects this
-  // node.
+  // Records the result of a call to a seed. `error` is empty if the seed answered with its members.
+  // `turned_away`: the seed is up and rejects this node.
   Step on_answer(Instant now, Rng& rng, std::string_view seed, std::string error, bool turned_away = false);
-  // The seed is this member itself under another address: it is removed from the list.
+  // Removes a seed that has turned out to be this node itself under another address.
   Step on_own_address(Instant now, Rng& rng, std::string_view seed);
 
   [[nodiscard]] std::optional<Instant> began() const { return began_; }  // time of the first set_seeds()
@@ -84,10 +84,10 @@ class Joiner {
   Joining results_;
 };
 
-// Schedules the fetches of whole member lists after a join (decision 0049). The node's list is as old as its
-// join. While many members start together, all have pending changes, so there are no full syncs (spec D.3).
-// The node fetches a few times: soon after the join and when its list has grown. Later it fetches while
-// pinged members report another checksum. The fetched changes are not gossiped. Ringpop does not do this.
+// Schedules the fetches of whole member lists after a join (decision 0049); Ringpop has none. The list from
+// the join soon becomes stale, and while many members start together, their pending changes prevent full
+// syncs (spec D.3). The node fetches a few times: soon after the join and when its list has grown. Later it
+// fetches while pinged members report another checksum. The fetched changes are not gossiped.
 class CatchUp {
  public:
   CatchUp(bool enabled, Duration period) : enabled_(enabled), left_(enabled ? 8 : 0), period_(period) {}
@@ -110,7 +110,7 @@ class CatchUp {
     --left_;
   }
 
-  std::string last_peer;  // not asked twice in a row: a new member needs two vouchers (newcomers.hpp)
+  std::string last_peer;  // skipped by the next fetch: verification needs two peers' lists (newcomers.hpp)
 
  private:
   void plan(Instant now) {

@@ -29,8 +29,8 @@ class LocalHealth {
 class PauseDetector {
  public:
   PauseDetector(Instant now, Duration tolerance) : last_(now), tolerance_(tolerance) {}
-  // Call for each input, with the time at which an input was due. Returns the delay; zero if within
-  // tolerance.
+  // Call for each input of the node. `due` is the latest time at which the node expected an input. Returns
+  // how late this input is; zero if within the tolerance.
   Duration late(Instant now, Instant due) {
     const Instant expected = std::max(last_, due);
     last_ = now;

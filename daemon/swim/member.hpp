@@ -47,7 +47,7 @@ inline constexpr const char* is_unreachable = "unreachable";
   return {};
 }
 
-// Whether the member gossips: in the ring, or out of it for a reason given by its label.
+// Whether the member still gossips: it is alive or suspect, or has status `leave` with a reason in app_label.
 [[nodiscard]] inline bool lives(ringpop::Status status, const ringpop::Labels& labels) {
   return reachable(status) || (status == ringpop::Status::leave && !label_of(labels, app_label).empty());
 }

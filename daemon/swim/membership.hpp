@@ -77,9 +77,9 @@ struct Applied {
   std::vector<Update> updates;
   std::size_t newcomers = 0;
   bool ring_changed = false;
-  // The highest incarnation of a wrong change about this node; refute with a higher one (spec C.4).
+  // The highest incarnation in wrong gossip about this node. The refutation needs a higher one (spec C.4).
   std::optional<std::int64_t> refute_above;
-  bool called_faulty = false, called_alive = false;  // what the wrong changes said about this node
+  bool called_faulty = false, called_alive = false;  // the statuses that wrong gossip gave this node
   ChangesRefused refused;
 };
 
@@ -94,9 +94,9 @@ class Membership {
  public:
   Membership(std::string self, Member me, std::size_t members_max);
 
-  // Refuses incarnations above `incarnation_max` (one wrong clock must not freeze a member's state for
-  // years), addresses that cannot be dialled, new members above the cap, and more than `newcomers_max` new
-  // members in this batch.
+  // Merges the changes. Refuses incarnations above `incarnation_max` (one wrong clock must not freeze a
+  // member's state for years), addresses that cannot be dialled, new members beyond members_max_, and more
+  // than `newcomers_max` new members in this batch.
   Applied apply(std::span<const ringpop::Change> changes, std::int64_t incarnation_max,
                 std::size_t newcomers_max = std::numeric_limits<std::size_t>::max(),
                 Newcomers newcomers = Newcomers::vouched);
@@ -109,7 +109,7 @@ class Membership {
   void measured(std::string_view address, Duration took);
   // Changes this node's row, with a higher incarnation. Returns whether the ring changed.
   bool set_self(ringpop::Status status, std::int64_t incarnation, const ringpop::Labels& labels);
-  // Moves this node to a new address, which no row may have. The old row becomes faulty.
+  // Moves this node to an address that no row has. The old row becomes faulty, or a tombstone if it had left.
   void move_self(const std::string& address, std::int64_t incarnation);
   void evict(std::string_view address);
   // Returns the dead members to remove to make room for the new live members of this batch. Tombstones come
@@ -124,7 +124,7 @@ class Membership {
   // Returns the addresses of all pingable members except `address`.
   [[nodiscard]] std::vector<const std::string*> pingable_but(std::string_view address) const;
   [[nodiscard]] std::size_t pingable_count() const { return pingable_count_; }
-  // The number of other members that gossip: in the ring, or out of it because their app is down.
+  // The number of other members that gossip, even if out of the ring (app down, for example); see lives().
   [[nodiscard]] std::size_t living_count() const { return living_count_; }
   [[nodiscard]] std::size_t faulty_count() const { return faulty_count_; }
   [[nodiscard]] std::size_t reachable_count() const {  // including this node

@@ -18,8 +18,8 @@
 
 namespace ringside::swim {
 
-// Limits the new members that are accepted from one member's gossip in a minute (decision 0022). Real members
-// are also reported by others. Whole lists (joins, full syncs) do not count.
+// Limits the new members that are accepted from one member's gossip in a minute (decision 0022). A real
+// member above the limit is still learned from other senders. Whole lists (joins, full syncs) do not count.
 class NewcomerQuota {
  public:
   // A `per_minute` of 0 means no limit.
@@ -33,7 +33,7 @@ class NewcomerQuota {
     std::size_t taken;
     [[nodiscard]] bool over(Instant now) const { return now - began >= std::chrono::minutes(1); }
   };
-  [[nodiscard]] bool full(Instant now) const;  // too many senders; forged ones must not get a quota each
+  [[nodiscard]] bool full(Instant now) const;  // no room for another sender; the cap limits forged senders
 
   std::size_t per_minute_;
   std::map<std::string, Minute, std::less<>> minutes_;
@@ -44,16 +44,16 @@ class NewcomerQuota {
 // back off. When hundreds start together there would be too many pings, so a new member is also accepted if
 // the lists of two different members mark it as reached.
 //
-// A member that returns under its name at another address reports both in one message: its old address is
-// dead, the new one is alive. No key should move, so the dead one keeps its place in the ring until the first
-// ping to its successor has ended.
+// A member that returns under its name at another address reports in one message that its old address is dead
+// and its new address (the successor) is alive. No key should move, so the old address keeps its place in the
+// ring until the first ping to the successor has ended.
 class Unverified {
  public:
-  explicit Unverified(std::size_t at_once) : at_once_(at_once) {}  // the most concurrent pings
+  explicit Unverified(std::size_t at_once) : at_once_(at_once) {}  // `at_once`: most pings in flight
 
-  // Schedules a ping to a new member. `vouched_soon` delays it, since the next list may make it unnecessary.
+  // Schedules a ping to a new member. `vouched_soon` delays the ping: the next list may verify the member.
   void add(Instant now, const std::string& address, bool vouched_soon = false);
-  // Records that the list of `sender` marks the member as reached. Returns true if another member's list did.
+  // Records that the list of `sender` marks the member as reached. Returns true for a second such sender.
   [[nodiscard]] bool vouched(std::string_view address, std::string_view sender);
   // Returns the next member to ping now. Call it until it returns nullopt.
   [[nodiscard]] std::optional<std::string> take(Instant now);
@@ -75,7 +75,7 @@ class Unverified {
     Duration pause{};
     bool pinging = false;
     std::string voucher{};   // the first member whose list marked this one as reached
-    std::string place_of{};  // name of the dead predecessor that stays in the ring meanwhile
+    std::string place_of{};  // name of the dead member that stays in the ring until the first ping ends
   };
   void end_ping(Instant now, Entry& entry);
 
@@ -86,12 +86,12 @@ class Unverified {
 };
 
 // Members whose death reports only cause suspicion (decision 0027). A member that was cut off considers all
-// others dead. When a partition heals, such reports would remove healthy members from rings. So reports of
-// suspect and faulty members, and of those that have returned lately, give the accused member the suspect
-// timeout to refute.
+// others dead. When a partition heals, such reports would remove healthy members from rings. So if the
+// reporter is suspect or faulty, or has returned lately, the accused member only becomes suspect and has time
+// to refute.
 class UntrustedReporters {
  public:
-  explicit UntrustedReporters(Millis lasts) : lasts_(lasts) {}  // distrust after a return; 0: trust all
+  explicit UntrustedReporters(Millis lasts) : lasts_(lasts) {}  // time of distrust after a return; 0: off
 
   void returned(Instant now, const std::string& address);  // a suspect or faulty member is alive again
   // Returns a copy in which deaths reported by untrusted members are `suspect`; empty if there are none.

@@ -46,7 +46,7 @@ Node::Node(std::string self, Config config, Rng rng, Now now)
            config_.app_state == App::ready,
            DampScore(config_.damping.half_life),
            OwnReach(config_.verify_newcomers)} {
-  dissemination_.record(change_of(members_.self(), me()));  // the first pings carry only this (spec D.5)
+  dissemination_.record(change_of(members_.self(), me()));  // the first pings carry only this row (spec D.5)
 }
 
 bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how, std::string_view sender,
@@ -92,7 +92,7 @@ bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how,
     out.notices.emplace_back(Refuted{me().incarnation, applied.called_alive});
   }
   const bool news = !applied.updates.empty() || applied.refute_above;
-  if (config_.name.empty() || !ready_) return news;  // become_ready() compares the names
+  if (config_.name.empty() || !ready_) return news;  // become_ready() checks for name conflicts later
   for (const Update& update : applied.updates) meet_namesake(now, update.change->address, out);
   if (own_.yielded && namesakes().empty()) {
     own_.yielded = false;
@@ -111,7 +111,7 @@ void Node::follow_up(Now now, const Update& update, Learned how, Newcomers newco
       unverified_.add(now.steady, change.address, how == Learned::by_catch_up && !change.unverified);
   }
   if (update.returned) flaps_.returned(now.steady, name);
-  // A formerly accused member is not trusted as a reporter for a while, even if it returns as `leave`.
+  // Distrusts the death reports of a formerly accused member for a while, even if it returns as `leave`.
   const bool was_accused =
       update.before && update.before != ringpop::Status::alive && update.before != ringpop::Status::leave;
   const bool is_cleared = change.status == ringpop::Status::alive || change.status == ringpop::Status::leave;
@@ -137,7 +137,7 @@ void Node::follow_up(Now now, const Update& update, Learned how, Newcomers newco
 }
 
 // A dead member keeps its place in the ring while a new member with its name is pinged (newcomers.hpp). This
-// needs the whole batch, which may contain the two in any order.
+// runs after the whole batch is applied, because the death and the new member may come in either order.
 void Node::keep_places(std::span<const Update> updates) {
   for (const Update& update : updates) {
     const std::string& address = update.change->address;
@@ -157,7 +157,7 @@ void Node::keep_places(std::span<const Update> updates) {
   }
 }
 
-// The list of a seed vouches for the members that the seed has reached. Otherwise two lists are needed.
+// Verifies the members that a list marks as reached. A seed's list is enough; otherwise two lists are needed.
 void Node::take_vouched(Now now, std::span<const ringpop::Change> changes, Learned how,
                         std::string_view sender, Outbox& out) {
   if (how != Learned::by_join && how != Learned::by_catch_up) return;
@@ -172,13 +172,13 @@ void Node::spread(const ringpop::Change& change, Learned how) {
   if (how == Learned::by_join || how == Learned::by_catch_up) return dissemination_.forget(change.address);
   ringpop::Change gossip = change;
   gossip.unverified = false;
-  // A list names its sender as the source of every row. Clear it, or the sender would count as an accuser.
+  // A member list names its sender as the source of every row, but the sender must not count as an accuser.
   if (how == Learned::by_list && gossip.status == ringpop::Status::suspect) gossip.source.clear();
   dissemination_.record(std::move(gossip));
 }
 
-// A confirmation is the same change with another source (Lifeguard). It is gossiped, so that other members
-// count it. Peers that do not count sources see nothing new in it.
+// A confirmation is a known suspicion that arrives with another source (Lifeguard). It is gossiped, so that
+// other members count it too. Peers without Lifeguard ignore it as a duplicate.
 void Node::take_confirmations(std::span<const ringpop::Change> changes) {
   for (const ringpop::Change& change : changes) {
     if (change.status == ringpop::Status::suspect &&
@@ -301,7 +301,7 @@ void Node::leave(Now now, Outbox& out) {
 
 void Node::rejoin(Now now, Outbox& out) {
   own_.yielded = own_.left = false;
-  // Tells members with status `leave` soon. If all had left, each would otherwise rejoin a ring of its own.
+  // Pings members with status `leave` soon. If all members had left, each would otherwise form its own ring.
   left_members_.ping_all_soon(now.steady);
   update_self(now, out);
 }

@@ -4,9 +4,9 @@
 // the caller's Outbox: calls, replies and notices. There is no clock, socket, thread or logger here, and one
 // next_deadline() covers all timers. A Node runs on the control thread; the simulator runs hundreds.
 //
-// A shell has to complete every Send exactly once by on_response (it times calls out at Send::deadline). It
-// can rely on this: every on_request is answered exactly once, at once or later; after on_deadline(now) the
-// next deadline is later than now.
+// The shell (the code that drives the node) must complete every Send exactly once by on_response, and time
+// calls out at Send::deadline. The node guarantees that every on_request is answered exactly once, at once or
+// later, and that after on_deadline(now) the next deadline is later than now.
 //
 // The functions are defined in node.cpp (inputs, commands, changes of the member list), node_probe.cpp,
 // node_death.cpp, node_serve.cpp, node_join.cpp, node_self.cpp (this node's row) and node_heal.cpp.
@@ -48,9 +48,9 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // `self` is this node's ipv4:port as peers dial it. The first incarnation is now.wall.
   Node(std::string self, Config config, Rng rng, Now now);
 
-  // Joins through these addresses, skipping this node's own. Rounds repeat with a back-off until join_size of
-  // them, or all, have answered. Another call replaces the list. With no other address the node is ready at
-  // once.
+  // Joins through these seeds, skipping this node's own address. Rounds repeat with a back-off until
+  // join_size seeds have answered, or a round ends with at least one answer. Calling join() again replaces
+  // the seeds. With no other address the node is ready at once.
   void join(Now, std::span<const std::string> seeds, Outbox&);
   void on_request(Now, ReplyId, const ringpop::Request&, Outbox&);
   void on_response(Now, CallId, Result<ringpop::Response>, Outbox&);
@@ -77,14 +77,14 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // Ringpop's /admin/* commands. A command with a TicketId reports its end in Outbox::done, exactly once.
   void stop_gossip() { prober_.stop(); }  // no more protocol periods; peers are still answered and timers run
   void start_gossip(Now);
-  // Runs one protocol period now, even when stopped. A period in progress is used instead.
+  // Runs one protocol period now, even after stop_gossip(). If a period is in progress, awaits its end.
   void tick(Now, TicketId, Outbox&);
   // Makes all faulty members tombstones (spec I.3). Returns how many.
   std::size_t reap(Now, Outbox&);
   // Makes another member a tombstone, whatever its status. If that member is alive, it will refute.
   void evict(Now, const std::string& address, Outbox&);
-  // Looks for members of lost partitions at these addresses and merges the lists (spec H). HealDue asks for
-  // it from time to time. With a ticket it also joins a node whose seeds have not answered.
+  // Looks for lost partitions at these addresses and merges the member lists (spec H). Call it on each
+  // HealDue notice. With a ticket, it also completes this node's join if no seed has answered.
   void heal(Now, std::optional<TicketId>, std::span<const std::string> hosts, Outbox&);
   // Declares this node faulty and notifies some of the members at once (spec I.2).
   void evict_self(Now, TicketId, Outbox&);
@@ -146,8 +146,8 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
     return answer ? std::get_if<Body>(&*answer) : nullptr;
   }
 
-  // How changes became known. Those of a join or while catching up are not gossiped (spec C.3). The sender of
-  // a list is the source of all its rows, so it does not count as an accuser.
+  // How changes became known. Changes from a join or a catch-up are not gossiped (spec C.3). The sender of a
+  // whole member list is the source of all its rows, so the sender does not count as an accuser.
   enum class Learned : std::uint8_t { by_gossip, by_list, by_join, by_catch_up };
 
   // node.cpp
@@ -292,7 +292,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // Joining
   Joiner joiner_{config_};
   CatchUp catch_up_{config_.catch_up, config_.period};
-  struct {  // what the join answers said about this node and the current time
+  struct {  // what the join answers said about this node, and their highest incarnation (a timestamp)
     std::int64_t highest_incarnation = 0;
     std::vector<int> damp_scores;
     bool was_faulty = false;
@@ -300,7 +300,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
 
   struct {
     std::int64_t born;    // the first incarnation of this process
-    App app, wanted_app;  // wanted_app takes effect at next_app_change
+    App app, wanted_app;  // current and requested app state; the latter applies at next_app_change
     bool app_was_ready;   // the app has been ready at least once since this process started
     DampScore score;      // this node's flap score; each return to the ring raises it
     OwnReach reach;

@@ -20,8 +20,8 @@ ringpop::Change suspicion(const std::string& address, std::int64_t incarnation) 
   return {address, ringpop::Status::suspect, incarnation, "", 0, {}};
 }
 
-// The members that each side has to suspect before the two lists can be merged. The changes have no source:
-// gossip is not sent back to its source.
+// The members that each side has to suspect before the two lists can be merged. The changes name no source,
+// because gossip is not sent back to its source, and they must reach every member.
 struct Repair {
   std::vector<ringpop::Change> for_us;
   std::vector<ringpop::Change> for_them;
@@ -92,7 +92,7 @@ void Node::on_heal_list(Now now, const Call& call, const Answer& answer, Outbox&
   }
   note_dialect(call.to, *response, out);
   attempt.reached.push_back(call.to);
-  // The members that a reached target can ping itself need no attempt.
+  // Targets that are live in this member's list belong to the same partition, so they are skipped.
   for (const ringpop::Change& row : response->membership)
     if (lives(row.status, row.labels)) std::erase(attempt.targets, row.address);
   if (!ready_) {  // no seed has answered, and an operator has named this member instead

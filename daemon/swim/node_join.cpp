@@ -36,7 +36,7 @@ void Node::on_seed_list(Now now, const Call& call, const Answer& answer, Outbox&
     error = seed + ": " + answer.error().message();
   } else if (const auto* rejection = std::get_if<ringpop::Rejection>(&*answer)) {
     is_ourselves = rejection->type == "ringpop.self-join";
-    // A different member at a remembered address is no sign of a running cluster, so it does not count.
+    // Another member at a remembered address is no sign that the cluster runs, so turned_away stays false.
     turned_away = rejection->type != other_member_rejection;
     error = seed + ": " + rejection->message;
   } else if (const auto* response = std::get_if<ringpop::JoinResponse>(&*answer)) {

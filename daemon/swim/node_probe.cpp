@@ -39,8 +39,8 @@ Duration Node::ping_wait() const {
   return std::clamp<Duration>(10 * prober_.usual_time(), least, config_.ping_timeout);
 }
 
-// If this node is cut off, every probe fails, and the normal timeouts would make each last many seconds. No
-// helper answers, so no member is accused. Frequent pings restore contact as soon as the network is back.
+// A cut-off node uses short timeouts, because otherwise each failing probe would last many seconds. This
+// accuses no member, since no helper answers. Frequent pings restore contact once the network is back.
 bool Node::unheard(Now now) const {
   constexpr auto a_while = 3s;
   return config_.ping_timeout_min < config_.ping_timeout && now.steady - heard_at_ > a_while;

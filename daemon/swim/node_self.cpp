@@ -11,9 +11,10 @@ namespace {
 
 constexpr const char* nonce_label = "__nonce";  // applications cannot set labels with "__" (spec C.7)
 
-// The operator's labels and the internal ones. A negative label checksum would lose to "no labels", which is
-// what a ringpop-node peer relays about this node, so a nonce makes it positive. If there is no name and no
-// operator's label, the reason is omitted too, for compatibility with ringpop-node.
+// Returns the operator's labels and the internal ones. A ringpop-node peer relays this node's row without
+// labels (checksum 0), which would override a negative label checksum. So a nonce label makes the checksum
+// positive. A node with neither a name nor operator's labels gets no labels, not even `reason` (why it is
+// out of the ring), for compatibility with ringpop-node.
 ringpop::Labels own_labels(const Config& config, const char* reason) {
   ringpop::Labels::List labels = config.labels.list();
   if (!config.name.empty()) labels.emplace_back(ringpop::identity_label, config.name);
@@ -76,7 +77,7 @@ void Node::update_self(Now now, Outbox& out) {
   for (const std::string& address : namesakes()) meet_namesake(now, address, out);
 }
 
-// Gossips this node's row at once: until the others know that it owns keys, their rings differ from its own.
+// Gossips this node's row at once, because the rings differ until the others know that this node owns keys.
 void Node::announce_self(Now now) {
   if (config_.death_fanout > 0 && reachable(me().status)) urgent_.add(now.steady);
 }
@@ -207,7 +208,7 @@ void Node::meet_namesake(Now now, const std::string& address, Outbox& out) {
   if (is_new && is_past) return declare(now, address, ringpop::Status::faulty, incarnation, out);
   out.notices.emplace_back(NameConflict{config_.name, self(), address});
   if (!other_is_later) return;  // the other member will leave the ring
-  if (is_new) {                 // it takes this node for its dead predecessor; a refutation makes it leave
+  if (is_new) {                 // the other thinks that this node is dead; refuting makes the other leave
     set_self(now, me().status, incarnation, out);
   } else {
     own_.yielded = true;

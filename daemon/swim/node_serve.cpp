@@ -16,8 +16,8 @@ void reject_not_ready(ReplyId id, Stat stat, Outbox& out) {
 
 }  // namespace
 
-// Joins are answered before this node is ready: two members that start together depend on it. A join does not
-// change the list; the joiner makes itself known by its pings.
+// Joins are answered before this node is ready, or two members that start together would wait for each other.
+// A join does not change the member list; the joiner makes itself known by its pings.
 void Node::serve(Now now, ReplyId id, const ringpop::Join& join, Outbox& out) {
   if (join.source == self())
     return reject(id, "ringpop.self-join",
@@ -64,9 +64,9 @@ void Node::serve(Now now, ReplyId id, const ringpop::PingReq& ping_req, Outbox& 
             ping_wait(), out);
 }
 
-// The helper's ping never changes the target's status. The requester decides that (spec B.1), and needs to
-// know whether the target's host refuses connections. A connection that broke may have been an old one, so
-// the ping is repeated.
+// Answers a ping-req once this node, the helper, has pinged the target. Only the requester changes the
+// target's status (spec B.1), and it needs to know whether the target's host refuses connections. A
+// connection that broke may have been stale, so the ping is then repeated once.
 void Node::on_pong_for_other(Now now, const Call& call, const Answer& answer, Outbox& out) {
   const bool answered = take_pong(now, call, answer, out, Stat::ping_for_other_time);
   Requester requester = call.requester;

@@ -18,10 +18,10 @@ struct Config : Settings {
   std::string app = "ringside";  // name of the cluster; joins and pings with another name are refused
   std::string name;            // identity label; empty: the ring hashes the address (ring.identity: address)
   ringpop::Labels labels;      // the operator's labels, without internal ones
-  int weight = 1;              // multiplies the member's ring points; other than 1 only with a name
+  int weight = 1;              // multiplies the member's ring points; must be 1 if `name` is empty
   App app_state = App::ready;  // the app's state when the node starts
   std::string store{};         // names the store of the keys' state; empty: there is none
-  std::string actor_types{};   // the app's actor types, in label format; empty: none
+  std::string actor_types{};   // the app's actor types, as the value of actors_label; empty: none
   std::string app_life{};      // changes whenever the app loses its memory; empty: not gossiped
   Millis join_timeout{1000};
   int join_size = 3;  // answers wanted from a join round
@@ -45,7 +45,7 @@ struct Send {
   // The name of the member that is known at that address. Any other member must reject the call with
   // other_member_rejection (decision 0081). Empty: any member at the address may answer.
   std::string addressee{};
-  bool is_from_join = false;  // `to` was given to join() and has not called this node
+  bool is_from_join = false;  // `to` is a seed given to join(), not a peer added by Joiner::offer()
 };
 inline constexpr std::string_view other_member_rejection = "ringside.other-member";  // a Rejection's type
 struct Reply {
@@ -80,12 +80,12 @@ struct MemberRow {
   ringpop::Status status = ringpop::Status::alive;
   std::int64_t incarnation = 0;
   ringpop::Labels labels;    // as gossiped, internal ones included
-  App app = App::ready;      // read from its label; meaningless if the member is faulty or has left
+  App app = App::ready;      // app state from app_label; meaningless if the member is faulty or has left
   bool silent = false;       // has status `leave` and did not answer the last ping
   bool damped = false;       // out of the ring for a while: flap damping
   bool unreachable = false;  // out of the ring: it reports that no member can connect to it
   bool unverified = false;   // not in this node's ring yet: known by gossip only
-  bool holds_place = false;  // dead, but in the ring until its successor has answered a ping
+  bool holds_place = false;  // dead, but in the ring while a new member with its name is pinged
   int weight = 1;            // multiplies the member's number of ring points
   friend bool operator==(const MemberRow&, const MemberRow&) = default;
 };

@@ -46,7 +46,7 @@ struct Refuted {  // gossip about this member was wrong; `incarnation` is the ne
 };
 struct FullSync {
   std::string peer;
-  bool reverse = false;  // this node received the list
+  bool reverse = false;  // true: this node received the member list; false: it sent the list
   std::size_t members = 0;
 };
 struct Damped {  // this member leaves the ring until its score has decayed
@@ -67,7 +67,7 @@ struct OwnAddressJudged {
 struct MemberUnreachable {  // another member reports itself unreachable
   std::string name, address;
 };
-struct HealDue {};  // call heal() now, with the current seeds
+struct HealDue {};  // asks the shell to call Node::heal() now, with the current seeds
 struct HealEnded {  // an attempt to find lost partitions is over
   std::size_t reached = 0, failed = 0;
   std::string last_error;

@@ -4,9 +4,9 @@
 // after it has joined and when it was declared suspect or faulty. While it is unreachable it owns no keys and
 // repeats the check.
 //
-// A refusal is proof. A timeout may have other causes, so it is accepted only after several checks in a row,
-// and only if this node's pings were answered meanwhile. OwnReach decides; node_self.cpp sends. Control
-// thread only.
+// A refused connection proves that this node is unreachable. A timeout may have other causes, so it counts
+// only after several checks in a row, and only if this node's own pings were answered meanwhile. OwnReach
+// decides; node_self.cpp sends the ping-reqs. Control thread only.
 #pragma once
 
 #include <algorithm>
@@ -40,7 +40,7 @@ class OwnReach {
     abort_check();
     unreachable_ = false;
   }
-  // Called when a ping from this node timed out. The helpers' timeouts may have the same cause.
+  // Called when this node's ping timed out. Discards the helpers' timeouts, which may have the same cause.
   void own_ping_failed() { silences_ = 0; }
   [[nodiscard]] Instant next_deadline() const { return next_; }
 

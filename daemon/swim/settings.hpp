@@ -44,12 +44,12 @@ struct Settings {
   } reap;
   struct {
     Millis period{30'000};
-    Millis lonely_period{1000};  // initial period once half of the cluster is lost; 0: no faster checks
+    Millis lonely_period{1000};  // initial heal period once most peers are faulty; 0: no faster checks
     Millis doubt{10'000};  // for this long after a member returns, its death reports only cause suspicion
   } heal;
-  bool catch_up = true;        // after the start, request full lists until they agree
+  bool catch_up = true;        // after the join, fetch whole member lists until the checksums agree
   int death_fanout = 5;        // members that are told of a join or a death immediately
-  int retransmit_mult = 10;    // a change is sent this many times log10 of the members
+  int retransmit_mult = 10;    // a change is sent retransmit_mult * ceil(log10(members)) times
   Millis full_sync_pause{10};  // pause between sending two full lists, per row of the list
   Lifeguard lifeguard;
   bool proof_of_death = true;

@@ -29,7 +29,7 @@ namespace ringside::swim {
 // The members that accuse a suspect. Each counts once, up to `wanted` confirmations.
 class Suspicion {
  public:
-  // `first` accuser: empty if unknown. `others`: number of members that could confirm it.
+  // `first`: the first accuser; empty if unknown. `others`: how many members could confirm the suspicion.
   Suspicion(std::string_view first, int wanted, std::size_t others);
   bool confirm(std::string_view accuser);  // returns true if it is a new confirmation
   [[nodiscard]] int confirmations() const { return std::max(0, static_cast<int>(accusers_.size()) - 1); }

@@ -22,14 +22,14 @@ using namespace cli;
 
 namespace {
 
-constexpr std::uint64_t key_seed = 1;  // the same keys each time
+constexpr std::uint64_t key_seed = 1;  // fixed, so that every run uses the same keys
 constexpr auto progress_period = std::chrono::seconds(1);
 constexpr int progress_lines = 10;  // progress lines per run if the output is no terminal
 constexpr int dials_at_once = 32;   // concurrent connects; each briefly takes three more descriptors
 
 struct Load {
   Endpoint at;
-  HttpRequest request;  // its target is the path at the app
+  HttpRequest request;  // template for all requests; its target is the path that the app sees
   std::uint64_t keys = 1;
   int connections = 1;
   Millis time{};
@@ -39,7 +39,7 @@ struct Tally {
   std::uint64_t requests = 0;
   std::uint64_t failed = 0;                        // no response, a 5xx, or a response from ringside itself
   std::map<std::string, std::uint64_t> results{};  // by status and code: "200", "503 no_owner", "no answer"
-  std::map<std::string, std::uint64_t> owners{};   // by Ringside-Owner
+  std::map<std::string, std::uint64_t> owners{};   // response counts by Ringside-Owner
   Latencies latencies{};                           // of requests with a response
 
   void add(const HttpResponse& response, Duration took) {

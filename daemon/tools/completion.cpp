@@ -17,7 +17,7 @@ namespace {
 
 struct Completions {
   std::string command, summary;
-  std::vector<std::string> words;  // the choices for its first word; empty: any
+  std::vector<std::string> words;  // the choices for the command's first argument; empty: any
   std::vector<Flag> flags;
 };
 
@@ -137,7 +137,7 @@ std::string bash(const std::vector<Completions>& all) {
                  {"WORDS", words}});
 }
 
-// Escapes the characters that are special to _arguments, inside [help] and after it.
+// Escapes the characters that are special to zsh's _arguments, in a flag's [help] text and after it.
 std::string for_arguments(std::string_view text) {
   std::string out;
   for (const char c : text) out += std::string(c == '[' || c == ']' || c == ':' || c == '\\' ? "\\" : "") + c;

@@ -1,5 +1,5 @@
-// dev: a cluster in one terminal. The shell around DevCluster: processes, keys or lines, the clock and the
-// screen. It runs on one thread, plus those that wait for responses of the nodes.
+// dev: a cluster in one terminal. This file does the I/O for DevCluster: processes, keystrokes or command
+// lines, the clock and the screen. It runs on one thread; helper threads wait for responses of the nodes.
 #include <poll.h>
 #include <termios.h>
 #include <unistd.h>
@@ -52,14 +52,14 @@ bool has_result(const std::future<T>& result) {
 
 // --- The requests to the nodes. They wait for responses, so they run on other threads.
 
-using Nodes = std::map<int, Address>;  // API addresses by number
+using Nodes = std::map<int, Address>;  // API addresses by node number
 
 // The state of the cluster as the nodes report it at one time.
 struct Sample {
   struct Member {
     std::string status, app;
     double share = 0;        // the member's share of the ring, 0 to 1
-    bool from_self = false;  // only its own report is known, in which it is always alive
+    bool from_self = false;  // only the member itself has reported this, and it never suspects itself
   };
   std::map<int, std::uint64_t>
       requests;  // by responding node: the requests that its app got since the daemon started
@@ -77,7 +77,7 @@ std::uint64_t count_requests(const std::string& metrics) {
   return all;
 }
 
-// Drops what a node sends to `peer`, or no longer drops it. Throws Stop.
+// Tells the node at `at` to start or stop dropping what it sends to `peer`. Throws Stop.
 void set_fault(const Address& at, const std::string& peer, bool drop) {
   const HttpRequest request{"/v1/faults/" + peer, drop ? "PUT" : "DELETE",
                             drop ? Json{{"drop", true}} : Json()};
@@ -166,7 +166,7 @@ class LoadGenerator {
   std::vector<std::jthread> threads_;  // declared last, because the threads use the other members
 };
 
-// Reads single keys, without echo, until it is destroyed; without a terminal it does nothing.
+// Makes the terminal deliver single keystrokes without echo while it exists. Does nothing without a terminal.
 class KeyInput {
  public:
   KeyInput() {
@@ -213,7 +213,7 @@ class TempFolder {
 // The processes of one node, and how they are started.
 struct Host {
   run::Command daemon, app;
-  std::string api;              // as a URL
+  std::string api;              // URL of the daemon's API
   std::array<pid_t, 2> pids{};  // by Child; 0: not running
   bool ready = false;           // the node's API has responded since its start
   bool partitioned = false;     // the current partition has been sent to the node
@@ -266,7 +266,7 @@ class Dev {
     for (auto& [node, one] : hosts_)
       for (const Child child : run::children) {
         if (one.pid(child) != pid) continue;
-        if (run::group_lives(pid)) run::signal_group(pid, SIGKILL);  // the app's child processes
+        if (run::group_lives(pid)) run::signal_group(pid, SIGKILL);  // kills leftover child processes
         one.pid(child) = 0;
         if (child == Child::daemon) one.ready = one.partitioned = false;
         return step(&DevCluster::on_ended, node, child, end);
@@ -441,7 +441,7 @@ class Dev {
     return table(rows);
   }
 
-  // "3 nodes running, 3 answering, one view", and with `members`: ": n1 alive, n2 alive, n3 alive".
+  // Returns e.g. "3 nodes running, 3 answering, one view". `members` adds ": n1 alive, n2 alive, n3 alive".
   [[nodiscard]] std::string summary(bool members) const {
     const auto running = std::ranges::count(cluster_.nodes(), NodeState::running, &DevCluster::Node::state);
     std::string text = plural(static_cast<std::uint64_t>(running), "node") + " running, " +
@@ -478,7 +478,7 @@ class Dev {
   bool has_dev_flag_;
   DevCluster cluster_;
   run::Descriptor signals_;    // blocks the signals, so it must precede the threads below
-  std::map<int, Host> hosts_;  // by number
+  std::map<int, Host> hosts_;  // by node number
   std::set<std::uint16_t> ports_;
   std::string typed_;  // an incomplete line
   bool input_open_ = true;
@@ -508,7 +508,7 @@ void refuse_per_node_options(const config::Loaded& loaded) {
 
 void dev(const Context& given) {
   Context cli = given;
-  // The container image sets this variable for its single daemon. These daemons are many and store nothing.
+  // The container image sets this variable for a single daemon. `dev` runs several, which store nothing.
   std::erase_if(cli.environment,
                 [](const auto& variable) { return variable.first == "RINGSIDE_NODE_DATA_DIR"; });
   const config::Loaded loaded = load_settings(cli, cli.rest);

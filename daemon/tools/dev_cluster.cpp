@@ -69,7 +69,7 @@ void DevCluster::start(DevOutbox& out) {
   for (int node = 1; node <= count(); ++node) begin(node, out);
 }
 
-// Starts the processes of a node that do not run.
+// Starts the node's daemon and app, skipping either if it already runs.
 void DevCluster::begin(int node, DevOutbox& out) {
   Node& one = at(node);
   one.state = NodeState::running;

@@ -32,12 +32,12 @@ enum class Operation : std::uint8_t { kill, stop, resume, partition, heal, load,
 
 struct DevInput {
   Operation operation;
-  int node = 0;  // from 1; 0: the selected one
+  int node = 0;  // node number, from 1; 0: the selected node
   friend bool operator==(const DevInput&, const DevInput&) = default;
 };
 
 [[nodiscard]] std::optional<Operation> operation_of_key(char key) noexcept;
-// A line of a script: "kill 2", "load". The error is one sentence.
+// Parses a command such as "kill 2" or "load". The error is one sentence.
 [[nodiscard]] Result<DevInput, std::string> parse_dev_input(std::string_view line);
 
 struct StartChild {
@@ -49,8 +49,8 @@ struct SignalChild {
   Child child;
   int number;
 };
-struct SwitchLoad {};  // loading() has changed
-struct Partition {};   // partition() has changed
+struct SwitchLoad {};  // DevCluster::loading() has changed
+struct Partition {};   // DevCluster::partition() has changed
 struct ShowStatus {};
 using DevAction =
     std::variant<StartChild, SignalChild, SwitchLoad, Partition, ShowStatus, run::Say, run::Exit>;

@@ -14,7 +14,7 @@ namespace ringside::tools {
 class EchoConnection {
  public:
   explicit EchoConnection(std::string_view app_name) : app_name_(app_name) {}
-  // Responds to complete requests. `bytes` may end anywhere.
+  // Buffers `bytes`, which may end within a request, and responds to each complete request.
   void receive(std::string_view bytes);
   [[nodiscard]] const std::string& output() const { return output_; }
   void sent(std::size_t bytes) { output_.erase(0, bytes); }
@@ -23,7 +23,7 @@ class EchoConnection {
  private:
   bool read_head();
   bool read_body();
-  bool refuse(const http1::Refusal&);  // returns false
+  bool refuse(const http1::Refusal&);  // responds with the parser's error; always returns false
   void respond(int status, std::string_view body);
 
   std::string app_name_;

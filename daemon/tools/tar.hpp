@@ -1,4 +1,4 @@
-// A tar archive of a few texts, in the ustar interchange format of POSIX.1-2017, pax. Pure.
+// Builds a tar archive of a few texts in memory, in the ustar format (POSIX.1-2017, pax utility). No I/O.
 #pragma once
 
 #include <cassert>

@@ -1,5 +1,5 @@
 // top: the members of the cluster with their requests and errors per second, updated periodically. With
-// --browser it opens the page of the node instead.
+// --browser it opens the node's web page (/ui) instead.
 #include <unistd.h>
 
 #include <iostream>
@@ -15,10 +15,10 @@ namespace {
 
 struct Poll {
   Instant at{};
-  Json cluster{};  // response of GET /v1/cluster; each member's counters begin at its start
+  Json cluster{};  // response of GET /v1/cluster; counters are totals since each member started
 };
 
-// Returns the member's report in the previous poll; null if it missed a poll or restarted between the two.
+// Returns the member's report in the previous poll; null if the member missed that poll or restarted since.
 const Json* report_before(const Poll& before, const Json& member) {
   for (const Json& each : before.cluster.at("members")) {
     if (each.at("address") != member.at("address") || each.at("report").is_null()) continue;

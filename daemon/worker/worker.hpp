@@ -1,6 +1,6 @@
 // One data thread. It accepts clients on every listener except the peer listener, takes over peer links from
-// the control thread, and forwards requests. It shares only `Shared`: a new View is posted to it, and
-// only this thread writes its counters, which other threads read.
+// the control thread, and forwards requests. Workers have only `Shared` in common. Each new View is posted to
+// the worker. Only the worker writes its counters; other threads read them.
 #pragma once
 
 #include <functional>
@@ -32,14 +32,14 @@ struct Context;
 
 // What all workers of a node share. It must outlive them.
 struct Shared {
-  // `metrics` must have a set for each worker.
+  // `metrics.workers` must already have an entry for each worker.
   Shared(const config::Config&, obs::Metrics& metrics, std::uint64_t seed);
 
   std::shared_ptr<AppSlots> slots;  // null without app.max_concurrency
   std::shared_ptr<AppRoom> room;
   keys::KeyService key_service;
   std::optional<keys::StoreThreads> store;  // nullopt without state.store
-  // Makes a worker's part of the adapter. The first worker also sends all timers. Null: there is no adapter.
+  // Makes a worker's part of the adapter; null: no adapter. `is_first`: this worker delivers all timers.
   std::function<std::unique_ptr<Adapter>(Context&, bool is_first)> make_adapter;
 };
 
@@ -55,7 +55,7 @@ class Worker {
   struct Listeners {
     std::span<const net::ListeningSocket> api{}, ingress{}, tchannel{}, telemetry{}, adapter{};
   };
-  void start(const Listeners&, std::unique_ptr<net::Uring>);  // nullptr: uses epoll only
+  void start(const Listeners&, std::unique_ptr<net::Uring>);  // with a null Uring, the worker uses epoll
 
   // These functions may be called from any thread.
   void set_view(api::ViewPtr);
@@ -63,7 +63,7 @@ class Worker {
   void adopt_tchannel(int fd, std::string first_bytes);  // the same for a peer's TChannel connection
   void adopt_tls(int fd, std::string first_bytes, std::string remote);  // TlsAcceptor detects the protocol
   // Set before start(), and whenever keys, certificates or tokens change. `clients` is for the TLS listeners.
-  // With null tokens, none is required of clients and none is sent to the app.
+  // Null `tokens`: clients need no token. Null `app_token`: no token is sent to the app.
   struct Security {
     security::PeerSecurity peers{};
     security::TlsPtr clients{};

@@ -31,10 +31,10 @@ struct Field {
   }
 };
 
-// The fields after a body. The readers have dropped those that are not allowed there.
+// The fields after a body. The parsers have already dropped the fields that are forbidden as trailers.
 using Trailers = std::vector<Field>;
 
-// Trailers that own their bytes. The views stay valid when it is moved.
+// Trailers that own their bytes. The views stay valid when this object is moved.
 class OwnedTrailers {
  public:
   void assign(const Trailers&);
@@ -58,8 +58,8 @@ struct Framing {
 
 struct RequestHead {
   std::string_view method;     // case kept
-  std::string_view target;     // origin form: path and query, or "*"; absolute forms are split
-  std::string_view authority;  // Host, or the absolute form's authority, which wins (RFC 9112 3.2.2)
+  std::string_view target;     // path and query, or "*"; an absolute URL is split into this and `authority`
+  std::string_view authority;  // from an absolute URL in the request line, else from Host (RFC 9112 3.2.2)
   std::vector<Field> fields;   // without Host; order kept
   Framing framing;
   bool http10 = false;
@@ -84,7 +84,7 @@ struct ResponseHead {
 [[nodiscard]] bool equals_ignore_case(std::string_view a, std::string_view b) noexcept;  // ASCII only
 // First field of that name (any case), or nullopt.
 [[nodiscard]] std::optional<std::string_view> find(const std::vector<Field>&, std::string_view name) noexcept;
-// Finds a field by its known name, which must not be Name::other or a prefix family (X-Forwarded-*, ...).
+// Finds a field by its known name. `name` must stand for a single name: not other, x_forwarded or ringside.
 [[nodiscard]] std::optional<std::string_view> find(const std::vector<Field>&, Name name) noexcept;
 // Whether a comma list (e.g. a Connection value) holds the token, any case.
 [[nodiscard]] bool list_contains(std::string_view list, std::string_view token) noexcept;
@@ -99,14 +99,14 @@ struct ResponseHead {
 
 // Removes hop-by-hop fields (RFC 9110 7.6.1): Connection and the fields it names, Keep-Alive,
 // Proxy-Connection, TE, Trailer, Transfer-Encoding, Upgrade, HTTP2-Settings, Proxy-Authenticate,
-// Proxy-Authorization, Expect, and Content-Length, which is written anew. Connection cannot remove Host, the
-// framing fields and those in `kept`.
+// Proxy-Authorization, Expect, and Content-Length, which is written anew. Naming Host, a framing field or a
+// field of the comma list `kept` in Connection has no effect.
 void remove_hop_by_hop(std::vector<Field>&, std::string_view kept = {});
 
 // Fields that are not allowed as trailers (RFC 9110 6.5.1): those that decide framing, routing, access or how
 // the content is read, and those of ringsides and proxies (Ringside-*, X-Forwarded-*). Merged into the head
-// they would enable attacks. Ringside-* trailers of an app's response are for the reader itself, which must
-// not pass them on.
+// they would enable attacks. TrailersOf::app allows Ringside-* trailers, because the app addresses them to
+// this node. The caller must not pass them on.
 enum class TrailersOf : bool { anybody, app };
 [[nodiscard]] bool is_forbidden_trailer(const Field&, TrailersOf = TrailersOf::anybody) noexcept;
 // Like imitates_reserved_name() in names.hpp, but skips the check for fields with a known name.

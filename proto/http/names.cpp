@@ -87,7 +87,7 @@ constexpr std::size_t names = static_cast<std::size_t>(Name::ringside) + 1;
 constexpr std::array<std::uint8_t, names> traits = [] {
   std::array<std::uint8_t, names> table{};
   for (const Row& row : rows) table[static_cast<std::size_t>(row.name)] = row.traits;
-  // Families are recognized by their prefix.
+  // X-Forwarded-* and other Ringside-* names match by prefix, so their traits are set here.
   table[static_cast<std::size_t>(Name::x_forwarded)] = not_in_trailers;
   table[static_cast<std::size_t>(Name::ringside)] = not_in_trailers | single_use;
   return table;
@@ -118,12 +118,12 @@ constexpr std::array<std::uint8_t, slots> index = [] {
   return table;
 }();
 
-// Whether `name` begins with `known`, ignoring case. `known` must consist of lower-case letters, digits and '-'.
+// Whether `name` begins with `known`, ignoring case. `known` may have only lower-case letters, digits, '-'.
 bool begins(std::string_view name, std::string_view known) noexcept {
   if (name.size() < known.size()) return false;
   if (known.size() < 8)
     return std::equal(known.begin(), known.end(), name.begin(), [](char k, char c) { return k == lower(c); });
-  // Compares eight bytes. Only the letters of `known` have the bit 0x40, and the bit 0x20 is their case.
+  // Compares eight bytes. In `known` only letters have bit 0x40; shifted to 0x20, it lower-cases `name`.
   const auto is_same_at = [&](std::size_t at) {
     std::uint64_t got = 0, wanted = 0;
     std::memcpy(&got, name.data() + at, 8);
@@ -184,7 +184,7 @@ bool imitates_reserved_name(std::string_view name) noexcept {
   const auto equals = [&](std::string_view reserved) {
     return name.size() == reserved.size() && resembles(reserved);
   };
-  // Most names differ from all of these in their length or first letter, so they are not read to their end.
+  // The scan for symbols comes last: most names differ from the reserved ones in length or first byte.
   const bool reserved = resembles("ringside-") || resembles("x-forwarded-") || equals("x-request-id") ||
                         equals("content-length") || equals("transfer-encoding") || equals("keep-alive") ||
                         equals("proxy-connection") || equals("proxy-authenticate") ||

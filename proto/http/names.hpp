@@ -1,5 +1,5 @@
 // The field names that matter to a proxy, with their properties: hop-by-hop, forbidden as trailers, different
-// in each message. A name is looked up once; then every rule is one bit.
+// in each message. A name is looked up once; after that, checking a property tests one bit.
 #pragma once
 
 #include <cstdint>
@@ -77,7 +77,7 @@ enum class Name : std::uint8_t {
 // Looks up a field name, ignoring case. Returns Name::other if it is not in the table.
 [[nodiscard]] Name name_of(std::string_view field_name) noexcept;
 
-// Returns the name in lower case; empty for `other` and for the prefix families x_forwarded and ringside.
+// Returns the name in lower case; empty for `other`, x_forwarded and ringside, which stand for many names.
 [[nodiscard]] std::string_view text_of(Name) noexcept;
 
 // Hop-by-hop fields (RFC 9110 7.6.1), and Content-Length, which is regenerated from the framing.

@@ -106,7 +106,7 @@ std::optional<Refusal> BodyReader::size(char c) {
     return std::nullopt;
   }
   if (digits_ == 0) return bad_body("a chunk size is malformed");
-  if (c == ' ' || c == '\t') return enter(State::size_space);  // "bad white space": only before an extension
+  if (c == ' ' || c == '\t') return enter(State::size_space);  // allowed only before an extension (BWS)
   if (c == ';') return enter(State::extension_start);
   return bad_body("a chunk size is malformed");
 }

@@ -13,7 +13,7 @@ std::optional<std::uint64_t> parse_length(std::string_view text) noexcept {
   return number;
 }
 
-// A repeated Content-Length or a list is refused, even with equal numbers. RFC 9112 6.3 allows that.
+// A repeated Content-Length or a list is refused, even with equal numbers. RFC 9112 6.3 permits the refusal.
 void FramingFields::content_length(std::string_view value) noexcept {
   const auto number = parse_length(value);
   if (sized_ || !number) malformed_ = true;

@@ -21,7 +21,7 @@ class FramingFields {
   void transfer_encoding(std::string_view value) noexcept;
   [[nodiscard]] Verdict verdict() const noexcept;
   [[nodiscard]] bool has_transfer_encoding() const noexcept { return coded_; }
-  [[nodiscard]] std::uint64_t length() const noexcept { return length_; }  // with Verdict::length
+  [[nodiscard]] std::uint64_t length() const noexcept { return length_; }  // valid with Verdict::length
 
  private:
   std::uint64_t length_ = 0;

@@ -85,7 +85,7 @@ struct Facts {
   }
 };
 
-// Sets `framing` as the fields announce it: none if they are absent. A refusal has the status for a request.
+// Sets `framing` from the fields; none if they are absent. ResponseParser replaces a refusal's status by 502.
 std::optional<Refusal> judge_framing(const FramingFields& fields, bool http10, http::Framing& framing) {
   if (http10 && fields.has_transfer_encoding())
     return Refusal{400, "Transfer-Encoding in HTTP/1.0"};  // RFC 9112 6.1

@@ -61,8 +61,8 @@ class ResponseParser {
 };
 
 // Reads the body after a head: the caller passes the bytes that follow, and the reader says which of them are
-// body. Refusals have the status for requests (400, 431). For a body of the app they all mean 502, or an
-// aborted response if the head has been sent.
+// body. A Refusal has the status for a bad request (400, 431). If the body is the app's response, the client
+// gets 502 instead, or an aborted response if the head has been sent.
 class BodyReader {
  public:
   struct Piece {
@@ -128,7 +128,7 @@ class BodyReader {
   std::size_t digits_ = 0;  // digits of the chunk size read so far
   std::size_t line_ = 0;    // bytes of the chunk line, or of all trailers, so far
   std::size_t trailers_ = 0;
-  std::string trailer_lines_;   // as received
+  std::string trailer_lines_;   // the trailer lines as received, with their CRLFs
   std::uint64_t left_ = 0;      // bytes left in the body or in the current chunk
   std::uint64_t overhead_ = 0;  // bytes of chunk framing so far
   std::uint64_t payload_ = 0;   // bytes of data so far

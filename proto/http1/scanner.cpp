@@ -95,8 +95,8 @@ bool HeadScanner::whole_status(std::string_view bytes) {
   return true;
 }
 
-// Skips bytes of the class. Limits are checked afterwards, before the byte that stopped it, so the verdict
-// does not depend on how many bytes arrive at once.
+// Advances over all bytes of `byte_class`. step() then checks the limits before it examines the next byte, so
+// the verdict does not depend on how many bytes arrive at once.
 void HeadScanner::run(std::string_view bytes, http::ByteClass byte_class) noexcept {
   while (at_ < bytes.size() && is(bytes[at_], byte_class)) ++at_;
 }
@@ -210,7 +210,7 @@ std::optional<Refusal> HeadScanner::version(char c) {
   return std::nullopt;
 }
 
-// Three digits, 100 to 599 (RFC 9110 15), then a space and the reason phrase. Some servers omit both.
+// Reads a status of three digits, 100 to 599 (RFC 9110 15). Some servers omit the space and reason after it.
 std::optional<Refusal> HeadScanner::status_code(char c) {
   const std::size_t index = at_ - part_;
   if (index < 3) {

@@ -2,7 +2,7 @@
 // parts and refuses what a lenient reader would accept. It stores positions only, so the buffer may move
 // between calls. It refuses at the first wrong byte instead of waiting for the empty line.
 //
-// A field line has usually arrived as a whole and is read in one loop; the states handle the other cases.
+// A field line usually arrives whole and is read in one loop; a state machine handles the other cases.
 #pragma once
 
 #include <cassert>
@@ -42,7 +42,7 @@ class HeadScanner {
 
   HeadScanner(Kind kind, const Limits& limits) : limits_(limits), kind_(kind) {}
 
-  // `bytes`: all since the first byte of the head; only the new ones are scanned. A refusal is final. After
+  // `bytes` must begin at the first byte of the head; only new bytes are scanned. A refusal is final. After
   // nullopt the head is complete(), or more bytes are needed.
   std::optional<Refusal> scan(std::string_view bytes);
   [[nodiscard]] bool complete() const noexcept { return state_ == State::complete; }
@@ -61,7 +61,7 @@ class HeadScanner {
   void fields(std::string_view bytes, std::vector<http::Field>& out) const;  // replaces what is in `out`
 
  private:
-  // Offsets within Limits::head. They have 32 bits, because an idle connection keeps the memory of `lines_`.
+  // A range of offsets within Limits::head. 32 bits save memory: an idle connection keeps `lines_` allocated.
   struct Part {
     Part() : Part(0, 0) {}
     Part(std::size_t from, std::size_t to)

@@ -7,7 +7,7 @@
 
 namespace ringside::http2 {
 
-using StreamId = std::int32_t;  // 31 bits: the highest one is reserved
+using StreamId = std::int32_t;  // 31 bits; the highest bit is reserved
 
 // RFC 9113 section 7; only the codes that are used here.
 enum class Code : std::uint32_t {
@@ -53,8 +53,8 @@ enum class Setting : std::uint16_t {
   max_header_list_size = 6,
   enable_connect_protocol = 8,  // RFC 8441
   no_rfc7540_priorities = 9,    // RFC 9218 2.1
-  // Private, from the range for experiments (RFC 9113 11.3), between ringsides: hashes of `cluster`, of
-  // `app.id` and of the name of the member that is the server.
+  // Private settings between ringsides, from the range for experiments (RFC 9113 11.3). They carry hashes of
+  // the options `cluster` and `app.id`, and of the name of the member that accepts the connection.
   ringside_cluster = 0xf0c1,
   ringside_app = 0xf0c2,
   ringside_member = 0xf0c3,

@@ -122,8 +122,8 @@ http::Field HeadReader::field(const Span& span) const noexcept {
   return {text.substr(span.name, span.name_length), text.substr(span.value, span.value_length), span.known};
 }
 
-// RFC 9113 8.2.3: several Cookie fields become one before they leave HTTP/2. Empty ones add nothing: behind
-// the last "; " they would leave white space at the end, which HTTP/1 removes.
+// Joins several Cookie fields into one, as required before they leave HTTP/2 (RFC 9113 8.2.3). Empty fields
+// are skipped: the value could otherwise end in "; ", and HTTP/1 removes trailing white space.
 void HeadReader::join_cookies() {
   if (cookies_ < 2) return;
   const auto is_cookie = [](const Span& span) { return span.known == Name::cookie; };
@@ -189,7 +189,7 @@ const http::ResponseHead* HeadReader::response(bool end, bool to_head, bool conn
   if (text(status).size() != 3 || !http::all_of(text(status), http::digit_byte)) return nullptr;
   auto& head = response_;
   head.status = static_cast<int>(*number(text(status)));
-  // As in HTTP/1 (RFC 9110 15), but without 101: HTTP/2 switches protocols in another way (RFC 9113 8.6).
+  // The status range is that of HTTP/1 (RFC 9110 15), without 101, which HTTP/2 forbids (RFC 9113 8.6).
   if (head.status < 100 || head.status >= 600 || head.status == 101) return nullptr;
   const bool interim = head.status < 200;
   if (interim && (end || length_)) return nullptr;  // RFC 9113 8.1, RFC 9110 8.6

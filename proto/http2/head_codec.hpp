@@ -70,8 +70,8 @@ class HeadReader {
 // must see heads in the order of sending, and a head that is dropped unsent must not change them.
 class PlainHead {
  public:
-  // Writes `:scheme: http`. Never indexed: :path, `Ringside-*` and other single-use fields. Omits Host,
-  // Content-Length and hop-by-hop fields, which :authority and the framing replace.
+  // The scheme is always http. :path, `Ringside-*` and other single-use fields stay out of the HPACK table.
+  // Host, Content-Length and hop-by-hop fields are omitted: :authority and the framing replace them.
   void assign(const http::RequestHead&);
   void assign(const http::ResponseHead&);
   void assign(const http::Trailers&);
@@ -89,10 +89,10 @@ class PlainHead {
   struct Field {
     std::uint32_t name_length, value_length;
     HpackEncoder::Kind kind;
-    std::uint8_t index;  // in the static table, or not_looked_up
+    std::uint8_t index;  // index in HPACK's static table, or not_looked_up
   };
   void add(std::string_view name, std::string_view value, http::Name known, bool single_use = false);
-  // `index`: of the name in the static table; with Kind::whole, of name and value.
+  // `index` is the static table's entry for the name; with Kind::whole, for both name and value.
   void add_pseudo(std::uint8_t index, std::string_view value, HpackEncoder::Kind kind);
   void add_whole(std::uint8_t index) { fields_.push_back({0, 0, HpackEncoder::Kind::whole, index}); }
   void add_fields(const std::vector<http::Field>&);

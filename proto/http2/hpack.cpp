@@ -132,7 +132,7 @@ const std::array<http::Name, static_fields>& static_names() noexcept {
   return names;
 }
 
-// The four bytes from `at`, or from as near to it as the text allows. A shorter text is taken whole.
+// Returns the four bytes at `at`, or the last four if fewer remain. A shorter text is taken whole.
 std::uint32_t word(std::string_view text, std::size_t at) noexcept {
   std::uint32_t value = 0;
   if (text.size() >= 4)
@@ -142,7 +142,7 @@ std::uint32_t word(std::string_view text, std::size_t at) noexcept {
   return value;
 }
 
-// Hashes only the ends of both texts. Fields with the same hash are told apart by comparing them.
+// Hashes only the length, start, middle and end of both texts. find() resolves collisions by comparing.
 std::uint32_t hash_of(std::string_view name, std::string_view value) noexcept {
   std::uint32_t hash = static_cast<std::uint32_t>(name.size() * 31 + value.size());
   const auto mix = [&hash](std::uint32_t more) {
@@ -351,8 +351,8 @@ void HpackEncoder::add(std::string& out, std::string_view name, std::string_view
   remember(name, value, hash);
 }
 
-// Index of an equal entry; 0: not found. The hash table stores an entry at one of two places. If newer
-// entries took both, it is not found, and the field is sent in full again.
+// Returns the HPACK index of an equal dynamic entry; 0: not found. An entry has two possible hash slots. If a
+// newer entry has overwritten its slot, the entry is not found, and the field is sent in full again.
 std::size_t HpackEncoder::find(std::string_view name, std::string_view value,
                                std::uint32_t hash) const noexcept {
   if (places_.empty()) return 0;

@@ -104,8 +104,8 @@ class HpackEncoder {
     whole,       // `index` stands for name and value
   };
   static constexpr std::uint8_t not_looked_up = 0xff;
-  // `name` is in lower case. `index`: of the name in the static table, 0 if it is not there. With an index
-  // the name may be empty.
+  // Encodes one field. `name` is in lower case. `index` is the name's position in the static table, or 0 if
+  // the name is not there. With such a position, `name` may be empty.
   void add(std::string& out, std::string_view name, std::string_view value, Kind kind,
            std::uint8_t index = not_looked_up);
 

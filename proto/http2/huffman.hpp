@@ -7,7 +7,7 @@
 
 namespace ringside::http2 {
 
-// Replaces `out`. False: the code is incomplete, contains EOS, or has padding other than up to seven ones.
+// Decodes into `out`, replacing it. False: `code` is incomplete, has EOS, or its padding is not 0 to 7 ones.
 [[nodiscard]] bool decode_huffman(std::string_view code, std::string& out);
 
 }  // namespace ringside::http2

@@ -13,8 +13,8 @@ constexpr std::size_t continuations_max = 8;  // CONTINUATION frames per head
 constexpr std::size_t settings_max = 32;      // settings per SETTINGS frame
 constexpr std::size_t acks_queued_max = 1000;
 constexpr std::size_t setting_bytes = 6, priority_bytes = 5;
-// Control frames that are queued while the other side does not read. The limit has room for the resets and
-// window updates of all streams; more is a flood of frames that demand an answer.
+// Limit for the control frames that queue up while the other side does not read. It has room for the resets
+// and window updates of all streams. Exceeding it indicates a flood of frames that demand an answer.
 constexpr std::size_t control_bytes_max = 256 * 1024;
 
 }  // namespace
@@ -60,7 +60,7 @@ std::size_t Session::take_frame(std::string_view bytes) {
   } else if (header.length > settings_.frame_bytes) {
     fail(Code::frame_size_error);
   } else if (open_head_ && (header.type != FrameType::continuation || header.stream != open_head_->stream)) {
-    fail(Code::protocol_error);  // 6.10
+    fail(Code::protocol_error);  // RFC 9113 6.10: a header block must not be interrupted
   }
   if (failed_) return bytes.size();
   if (header.type == FrameType::data) {
@@ -253,7 +253,7 @@ void Session::on_continuation(const FrameHeader& header, std::string_view payloa
   on_block(first, block_);
 }
 
-// The decoder must process every block, also if the head is then refused or ignored.
+// Every block is decoded, even if its head is then refused or ignored, to keep the HPACK table in sync.
 void Session::on_block(const FrameHeader& header, std::string_view fields) {
   const bool fresh = is_idle(header.stream);
   if (fresh && role_ == Role::client) return fail(Code::protocol_error);
@@ -352,7 +352,7 @@ void Session::apply(Setting setting, std::uint32_t value) {
       peer_stream_window_ = value;
       for (auto& [id, stream] : streams_) {
         stream->send_window += more;
-        if (stream->send_window > window_max) return fail(Code::flow_control_error);  // 6.9.2
+        if (stream->send_window > window_max) return fail(Code::flow_control_error);  // RFC 9113 6.9.2
         schedule(*stream);
       }
       return;
@@ -384,7 +384,7 @@ void Session::on_goaway(const FrameHeader& header, std::string_view payload) {
   if (header.stream != 0) return fail(Code::protocol_error);
   if (payload.size() < 8) return fail(Code::frame_size_error);
   const auto last = static_cast<StreamId>(read_number(payload.data(), 4) & 0x7fffffff);
-  if (last > goaway_last_stream_) return fail(Code::protocol_error);  // 6.8
+  if (last > goaway_last_stream_) return fail(Code::protocol_error);  // must not rise: RFC 9113 6.8
   goaway_last_stream_ = last;
   if (!std::exchange(goaway_received_, true)) events_.on_goaway();
   if (role_ == Role::server) return;

@@ -65,7 +65,7 @@ bool Session::wants_write() const {
 void Session::take_output(std::string& out, std::size_t limit) {
   const std::size_t enough = out.size() + limit;
   do {
-    send_control(out);  // closing a stream may add more
+    send_control(out);  // in the loop, because closing a stream may queue more control frames
     assert(ready_at_ <= ready_.size());
     send_resets(out);
     while (out.size() < enough && ready_at_ < ready_.size()) {
@@ -88,7 +88,7 @@ std::size_t Session::open_frame(StreamId id, std::size_t size, std::string& out)
     return 0;
   const std::size_t now = std::min({size, std::size_t{peer_frame_bytes_}, send_window(*stream)});
   if (now < std::min(size, std::size_t{frame_bytes_min})) return 0;
-  send_control(out);  // the frame may depend on settings that are not acknowledged yet
+  send_control(out);  // a queued SETTINGS ACK goes first: the DATA frame may rely on those settings
   append_frame_header(out, {now, FrameType::data, 0, id});
   stream->send_window -= static_cast<std::int64_t>(now);
   send_window_ -= static_cast<std::int64_t>(now);
@@ -103,7 +103,7 @@ void Session::send_control(std::string& out) {
 
 // Sends the queued resets. A stream whose HEADERS were never sent is closed without RST_STREAM.
 void Session::send_resets(std::string& out) {
-  for (std::size_t i = 0; i < resets_queued_.size(); ++i) {  // closing may add more
+  for (std::size_t i = 0; i < resets_queued_.size(); ++i) {  // by index: close() may queue more resets
     const auto [id, code] = resets_queued_[i];
     const Stream* stream = find(id);
     if (stream != nullptr && (role_ == Role::server || stream->head_sent)) append_reset(out, id, code);
@@ -131,7 +131,7 @@ bool Session::sendable(const Stream& stream) const {
 // Sends the heads, then one DATA frame. A stream with more data goes to the end of the list.
 void Session::send_some(Stream& stream, std::string& out) {
   send_heads(stream, out);
-  if (stream.reset) return;  // the head is too large
+  if (stream.reset) return;  // send_heads() found the head too large
   if (stream.head_sent && !stream.local_closed) {
     const std::size_t size =
         std::min({stream.queue.size(), send_window(stream), std::size_t{peer_frame_bytes_}, turn_bytes});
@@ -200,7 +200,7 @@ void Session::send_block(std::string& out, StreamId id, const PlainHead& head, b
   }
 }
 
-// After the complete response, the rest of the request is not needed (RFC 9113 8.1).
+// Called after END_STREAM was sent. A server resets an incomplete request: it needs no more (RFC 9113 8.1).
 void Session::on_half_sent(Stream& stream, std::string& out) {
   if (!stream.remote_closed) {
     if (role_ == Role::client || stream.tunnel) return;

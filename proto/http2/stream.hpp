@@ -10,7 +10,7 @@
 
 namespace ringside::http2 {
 
-inline constexpr std::size_t low_mark = 64 * 1024;  // below it a send queue asks its owner for more
+inline constexpr std::size_t low_mark = 64 * 1024;  // a send queue that drains below this causes on_writable
 
 // Bytes to be sent on one stream.
 class SendQueue {
@@ -46,7 +46,7 @@ class SendQueue {
 struct Stream {
   StreamId id = 0;
   // To be sent, in this order: interim responses, the head, the queue, trailers.
-  int continues = 0;                     // number of 100s
+  int continues = 0;                     // number of queued 100 Continue responses
   std::vector<PlainHead> interim_heads;  // other interim responses
   PlainHead head;
   SendQueue queue;
@@ -59,7 +59,7 @@ struct Stream {
   bool scheduled = false;
   bool head_ends = false;  // the head ends the stream
   bool head_sent = false;
-  bool known = false;          // the owner knows the stream and gets on_close
+  bool known = false;          // the session's owner has learnt of the stream, and so gets on_close
   bool to_head = false;        // client: the request was HEAD
   bool connect = false;        // client: the request was an extended CONNECT
   bool tunnel = false;         // server: answered with 101

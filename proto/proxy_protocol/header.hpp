@@ -19,14 +19,14 @@ struct Header {
   };
   std::size_t length = 0;  // size of the header
   From from = From::unknown;
-  std::string source;  // numeric, without brackets and port
+  std::string source;  // the client's IP address, without brackets and port
 };
 struct Refusal {
-  std::string_view reason;  // one clause
+  std::string_view reason;  // static text about the connection, to be embedded in a message
 };
 using Step = std::variant<NeedMore, Header, Refusal>;
 
-// Version 2 allows any number of extra fields; longer headers are refused.
+// Longer headers are refused. A limit is needed because version 2 allows any number of extra fields.
 inline constexpr std::size_t header_bytes_max = 4096;
 
 // Parses the PROXY header at the start of `bytes`.

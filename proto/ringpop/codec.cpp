@@ -62,8 +62,8 @@ constexpr Field<PingResponse> fields_of<PingResponse>[] = {
     {"checksum", &PingResponse::checksum},
     {"source", &PingResponse::source},
     {"sourceIncarnationNumber", &PingResponse::source_incarnation}};
-// Ringpop's own test suite allows only the first three fields. `refused` is sent to ringsides, which ask for
-// it.
+// Ringpop's own test suite allows only the first three fields. `refused` is a ringside extension that is
+// written only if true; Ringpop peers ignore it.
 template <>
 constexpr Field<PingReqResponse> fields_of<PingReqResponse>[] = {
     {"pingStatus", &PingReqResponse::ping_status},
@@ -118,7 +118,7 @@ class Cursor {
   const char** seen_;
 };
 
-// SAX handler. Every event returns whether to continue; the library defines the names.
+// SAX handler. Each callback returns whether to continue; nlohmann::json prescribes the callbacks' names.
 class BodyReader {
  public:
   BodyReader(std::string_view body, std::vector<Slot> slots, const DecodeLimits& limits)

@@ -18,11 +18,11 @@ inline constexpr std::string_view join_endpoint = "/protocol/join";
 inline constexpr std::string_view ping_endpoint = "/protocol/ping";
 inline constexpr std::string_view ping_req_endpoint = "/protocol/ping-req";
 
-// Limits of one body (daemon/base/limits.hpp sets the number of records to the member cap).
+// Limits for decoding one body. The daemon sets `changes_max` to limits::members (daemon/base/limits.hpp).
 struct DecodeLimits {
   std::size_t changes_max = 4096;
   std::size_t labels_max = 32;        // per record; Ringpop's own limits are 5 (go) and 10 (Temporal)
-  std::size_t label_bytes_max = 256;  // of one key or one value
+  std::size_t label_bytes_max = 256;  // longest key or value of a label
 };
 
 std::string encode(const Request&);   // the body (arg3) of the call
@@ -33,7 +33,7 @@ std::string_view endpoint(const Request&) noexcept;
 // `left_out` gets the number of changes that were skipped because they break a rule.
 Parsed<Request> decode_request(std::string_view endpoint, std::string_view body, const DecodeLimits& = {},
                                std::size_t* left_out = nullptr);
-// The body of a response. `app_error` is the call response's code 1: the body becomes a Rejection.
+// Decodes a response body. With `app_error` (the TChannel response has code 1), the result is a Rejection.
 Parsed<Response> decode_response(std::string_view endpoint, bool app_error, std::string_view body,
                                  const DecodeLimits& = {}, std::size_t* left_out = nullptr);
 

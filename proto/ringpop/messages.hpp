@@ -14,7 +14,7 @@
 
 namespace ringside::ringpop {
 
-// Ordered by precedence at equal incarnation: a later one overrides an earlier one.
+// Ordered by precedence: at equal incarnation, a status overrides those listed before it.
 enum class Status : std::uint8_t { alive, suspect, faulty, leave, tombstone };
 
 // Returns the name of a status, as used on the wire, in checksums and in output for users.
@@ -29,8 +29,8 @@ constexpr std::string_view to_string(Status status) noexcept {
   return status == Status::alive || status == Status::suspect;
 }
 
-// Sorted by key, keys unique. Labels are replaced as a whole, never changed, and each record of a member
-// repeats them. So copies share one list, which also makes comparing them fast.
+// A member's labels, sorted by key, with unique keys. They are replaced as a whole, never changed, and each
+// record of the member repeats them. So copies share one list, which also makes comparing them fast.
 class Labels {
  public:
   using List = std::vector<std::pair<std::string, std::string>>;
@@ -60,7 +60,7 @@ inline constexpr const char* identity_label = "__identity";
 
 // One gossip record: the state of the member `address`.
 struct Change {
-  std::string address;                  // the subject, ipv4:port; also its key in the member list
+  std::string address;                  // the member's ipv4:port, which is also its key in the member list
   Status status = Status::alive;        // a tombstone travels as faulty with a flag; the codec translates
   std::int64_t incarnation = 0;         // the member's incarnation, in ms since 1970; 0 when absent
   std::string source;                   // the member that first declared this state; may be empty
@@ -78,10 +78,10 @@ struct Join {
 };
 
 struct Ping {
-  std::string app;  // empty: not sent
+  std::string app;  // the sender's app name; omitted from the JSON if empty
   std::string source;
   std::int64_t source_incarnation = 0;
-  std::uint32_t checksum = 0;  // of the sender's membership
+  std::uint32_t checksum = 0;  // checksum of the sender's member list
   std::vector<Change> changes;
   friend bool operator==(const Ping&, const Ping&) = default;
 };

@@ -1,9 +1,9 @@
 // The heads of /proxy/req, by which ringpop-node sends an HTTP request through TChannel
 // (proto/spec/forwarding.md, "Owners that are ringpop-node"): arg2 is a head as JSON, arg3 the body.
 //
-// JSON holds text, HTTP fields hold bytes: a byte of a field value is the code point of the same number, as
-// in node's http module. Repeated fields follow the rules of that module. Keys are UTF-8 as they are. No I/O.
-// All sizes are limited, and what HTTP cannot carry is refused.
+// JSON holds text, but HTTP fields hold bytes. Each byte of a field value becomes the code point of the same
+// number, as in the http module of Node.js. Repeated fields follow that module's rules. Ring keys are UTF-8
+// and are not converted. All sizes are limited, and what HTTP cannot carry is refused. No I/O.
 #pragma once
 
 #include <cstdint>

@@ -25,7 +25,7 @@ class RunningChecksum {
   [[nodiscard]] std::uint32_t value() const noexcept { return value_; }
   // Whether a frame with the checksum `value` is intact. Types that are not computed here are accepted.
   [[nodiscard]] bool accepts(std::uint32_t value) const noexcept {
-    // farmhash is not verified: go sends 0, node a hash without a seed.
+    // farmhash is not verified: tchannel-go sends 0, and tchannel-node sends a hash without a seed.
     return type_ == ChecksumType::none || type_ == ChecksumType::farmhash || value == value_;
   }
 

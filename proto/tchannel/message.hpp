@@ -1,5 +1,5 @@
-// TChannel v2 frames and messages (proto/spec/tchannel.md) without I/O. The caller owns the buffers; no view
-// is kept after a call.
+// TChannel v2 frames and messages (proto/spec/tchannel.md) without I/O. The caller owns the buffers; no
+// function keeps a view into them after it returns.
 //
 // A frame is 16 bytes of header and a payload of at most 65,519 bytes. write() spreads a large call over
 // continuation frames, Assembler puts it together again.
@@ -28,7 +28,7 @@ inline constexpr std::uint8_t more_follow = 0x01;  // flag of a call frame: a co
 inline constexpr std::size_t frame_bytes_max = 65535;
 inline constexpr std::uint32_t no_message_id = 0xffffffff;
 inline constexpr std::uint16_t protocol_version = 2;
-inline constexpr std::size_t init_bytes_max = 4096;  // so that an init's first byte is never TLS's 0x16
+inline constexpr std::size_t init_bytes_max = 4096;  // keeps an init's first byte below 0x16, which means TLS
 inline constexpr std::size_t headers_max = 128;
 inline constexpr std::size_t header_key_bytes_max = 16;
 inline constexpr std::size_t arg1_bytes_max = 16 * 1024;  // limit for a request's arg1 (the endpoint)
@@ -172,7 +172,7 @@ class Assembler {
     Call call;
     RunningChecksum sum{ChecksumType::none};
     int args_begun = 0;
-    std::size_t bytes = 0;  // of all arguments so far
+    std::size_t bytes = 0;  // total size of the arguments read so far
   };
   // One id space: requests or responses.
   template <class Call>

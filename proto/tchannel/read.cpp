@@ -1,4 +1,4 @@
-// Reads frames, the messages that always fit one, and calls (proto/spec/tchannel.md).
+// Reads frames, single-frame messages, and calls (proto/spec/tchannel.md).
 #include <algorithm>
 #include <type_traits>
 
@@ -28,7 +28,8 @@ Tracing read_tracing(wire::Reader& in) {
   return t;
 }
 
-// The transport headers of a call: nh:1 (key~1 value~1){nh}. `add` returns false for a duplicate.
+// Reads a call's transport headers: a count byte, then keys and values, each after a length byte. The
+// specification writes this as nh:1 (key~1 value~1){nh}. `add` returns false for a duplicate.
 template <class Add>
 void read_call_headers(wire::Reader& in, Add add) {
   const std::size_t count = in.u8();

@@ -1,4 +1,4 @@
-// Reads big-endian integers and counted texts from untrusted bytes.
+// Reads big-endian integers and length-prefixed texts from untrusted bytes.
 //
 // The first error sticks: after a read past the end or fail(), every read returns zero or nothing. So a
 // parser can read all fields and check for errors once, at the end. Nothing here allocates; texts are views
@@ -28,8 +28,8 @@ class Reader {
     const auto taken = take(size);
     return {reinterpret_cast<const char*>(taken.data()), taken.size()};
   }
-  std::string_view text8() noexcept { return text(u8()); }    // x~1: a byte of length, then that many bytes
-  std::string_view text16() noexcept { return text(u16()); }  // x~2: the same with two bytes of length
+  std::string_view text8() noexcept { return text(u8()); }    // a length byte, then the text (TChannel's x~1)
+  std::string_view text16() noexcept { return text(u16()); }  // two length bytes, then the text (x~2)
 
   // Only the first error is kept.
   void fail(WireErrc code) noexcept { fail_at(code, at_); }

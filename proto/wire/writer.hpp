@@ -1,4 +1,4 @@
-// Appends big-endian integers and counted texts to a string. Lengths that are known later can be patched in.
+// Appends big-endian integers and length-prefixed texts to a string. A length can also be patched in later.
 #pragma once
 
 #include <algorithm>

@@ -16,7 +16,7 @@ namespace {
 using PlainJson = nlohmann::json;
 
 constexpr std::array<std::pair<std::string_view, RingpopCommand>, 20> command_names{{
-    {"/admin/gossip", RingpopCommand::gossip_start},  // a toggle in ringpop-go; must be idempotent here
+    {"/admin/gossip", RingpopCommand::gossip_start},  // ringpop-go toggles; here it must be idempotent
     {"/admin/gossip/start", RingpopCommand::gossip_start},
     {"/admin/gossip/stop", RingpopCommand::gossip_stop},
     {"/admin/gossip/status", RingpopCommand::gossip_status},
@@ -52,7 +52,7 @@ RingpopAnswer lookup(std::string_view body, const View& view) {
   const auto owner = view.ring->owner(request["key"].get_ref<const std::string&>());
   if (!owner) return refused("ringside.no-owner", "the ring is empty");
   PlainJson answer{{"dest", view.ring->server(*owner).address}};
-  if (request.contains("ring") && request["ring"] == true)  // sent by a ringside (cluster.cpp)
+  if (request.contains("ring") && request["ring"] == true)  // only ringsides ask for this (cluster.cpp)
     answer["ring"] = {{"version", view.ring->version()}, {"checksum", hex32(view.ring->checksum())}};
   return {true, dump(answer)};
 }
@@ -76,7 +76,7 @@ double percentile(const std::vector<double>& sorted, double share) {
   return sorted[below - 1] + (at - static_cast<double>(below)) * (sorted[below] - sorted[below - 1]);
 }
 
-// Ringpop's histogram of the last periods, in milliseconds as in ringpop-node (ringpop-go: nanoseconds).
+// Ringpop's histogram of recent gossip periods, in milliseconds as in ringpop-node (ringpop-go: nanoseconds).
 PlainJson timing(std::span<const Duration> periods) {
   if (periods.empty()) return PlainJson::object();
   std::vector<double> times;
@@ -102,7 +102,7 @@ PlainJson timing(std::span<const Duration> periods) {
           {"p999", percentile(times, 0.999)}};
 }
 
-// The response to /admin/stats. Ringpop's test suite requires exactly these JSON fields (spec B.3).
+// The response to /admin/stats. Ringpop's tests require exactly these fields (proto/spec/ringpop.md, B.3).
 RingpopAnswer stats(const View& view, const RingpopStats& stats) {
   PlainJson members = PlainJson::array();
   for (const auto& row : stats.members) members.push_back(ringpop_member_json(view, row));
@@ -225,7 +225,7 @@ RingpopAnswer damp_scores(std::string_view body, const View& view) {
                    "the body must have a list of flappers");
   if (!request["flappers"].is_array())
     return refused("ringpop.server.damp-req.bad-request.flappers-array", "flappers must be a list");
-  // A 64 KiB body can name thousands of members, and this runs on the gossip thread: one lookup for each.
+  // Uses a binary search per entry: a 64 KiB body can name thousands, and this runs on the gossip thread.
   std::set<const MemberView*> asked;
   for (const PlainJson& entry : request["flappers"]) {
     if (!entry.is_string()) continue;

@@ -30,7 +30,7 @@ struct RingpopStats {
 };
 
 struct RingpopAnswer {
-  bool ok = true;  // false: an application error
+  bool ok = true;  // false: sent as a TChannel application error
   std::string body;
 };
 
@@ -67,7 +67,7 @@ std::optional<RingpopCommand> ringpop_command(std::string_view endpoint);
 // False for read-only commands.
 [[nodiscard]] bool changes_something(RingpopCommand) noexcept;
 
-// Responses. ringpop-node sometimes sends bare words; these are always JSON, which both toolsets accept.
+// Command responses. ringpop-node may send bare words; ringside sends JSON, which Go and Node tools accept.
 [[nodiscard]] RingpopAnswer done(std::string_view status);  // {"status":"ok"}
 [[nodiscard]] RingpopAnswer refused(std::string_view type, std::string_view message);
 [[nodiscard]] RingpopAnswer ticked(std::uint32_t checksum);
@@ -82,7 +82,7 @@ std::optional<RingpopCommand> ringpop_command(std::string_view endpoint);
 // Pure; the control plane applies changes. A setting that cannot change at run time is rejected, and the
 // error names the option to restart with.
 
-// TEST_KEY only tests that setting a value works. ringpop-node guarantees that it always exists.
+// Default of TEST_KEY, a dummy setting that ringpop-node always has, so that tools can test changing a value.
 inline constexpr std::int64_t test_key_default = 100;
 
 struct RunningSettings {

@@ -1,5 +1,5 @@
-// /trace/add and /trace/remove of ringpop-node (spec B.4): subscriptions to membership checksum changes, each
-// with a sink and an expiry. Pure: parses the bodies and builds the report.
+// /trace/add and /trace/remove of ringpop-node (proto/spec/ringpop.md, B.4). A trace reports changes of the
+// membership checksum to a sink until it expires. Pure: parses the bodies and builds the report.
 #pragma once
 
 #include <cstdint>
@@ -15,11 +15,11 @@ namespace ringside::api {
 struct TraceSink {
   enum class Kind : std::uint8_t { log, tchannel };
   Kind kind = Kind::log;
-  std::string message;                  // for Kind::log
+  std::string message;                  // for Kind::log: the message to log
   obs::Level level = obs::Level::info;  // for Kind::log; ignored by same_as()
   std::string address;                  // for Kind::tchannel: ip:port
   std::string service;                  // for Kind::tchannel; ignored by same_as()
-  std::string endpoint;                 // for Kind::tchannel
+  std::string endpoint;                 // for Kind::tchannel: the endpoint to call
   [[nodiscard]] bool same_as(const TraceSink& other) const {
     return kind == other.kind && message == other.message && address == other.address &&
            endpoint == other.endpoint;

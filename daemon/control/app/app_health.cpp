@@ -14,7 +14,7 @@ using api::AppState;
 
 AppHealth::AppHealth(const config::AppSettings& settings, Now now) {
   move(settings, now);
-  app_.answers = 0;  // the first state is not a change
+  app_.answers = 0;  // move() has counted the initial state as a change; undo that
 }
 
 void AppHealth::move(const config::AppSettings& settings, Now now) {
@@ -45,7 +45,7 @@ bool AppHealth::on_probe(Now now, const AppSigns& signs, Probed probed) {
 
   if (!passed) {
     const bool refused = probed.result == Probed::Result::refused;
-    if (refused) {  // the next listener may be another process
+    if (refused) {  // another process may listen next, so forget what is known about the app's concurrency
       serves_several_ = false;
       probes_beside_ = 0;
     } else if (up && !asked_) {
@@ -105,8 +105,8 @@ bool AppHealth::end_grace(Now now) {
   return true;
 }
 
-// An app that is up may be busy with a slow request, so the probe keeps waiting in its queue. An app that is
-// not up may have vanished together with the connection, so it is probed again.
+// Handles an overdue probe. An app that is up may be busy, so the probe keeps waiting. An app that is not up
+// may have vanished without closing the connection, so it gets a new probe after limits::app_ask_again_time.
 bool AppHealth::on_late(Now now) {
   probe_.late = true;
   probe_.late_at = now.steady + settings_.health.interval;

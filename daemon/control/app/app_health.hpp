@@ -31,7 +31,7 @@ namespace ringside::control {
 enum class ProbeKind : std::uint8_t {
   connection,     // whether the port accepts connections
   answer,         // whether the app responds
-  answer_beside,  // whether it responds while another connection is open
+  answer_beside,  // whether the app responds while the probe keeps a second, idle connection open
 };
 
 // How a probe ended.
@@ -42,8 +42,8 @@ struct Probed {
     refused,  // nothing listens: there is no need to wait for a timeout
   };
   Result result = Result::passed;
-  bool serves_several = false;  // it responded while another connection was open
-  std::string why{};            // why it did not pass
+  bool serves_several = false;  // the app responded while another connection was open
+  std::string why{};            // why the probe did not pass
   Address at{};                 // the address that was probed; empty: none was reachable
 };
 

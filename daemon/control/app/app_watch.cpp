@@ -70,7 +70,7 @@ std::string in_one_line(std::string text) {
 
 Address address_of(const config::AppSettings& settings) {
   auto parsed = parse_address(settings.address);
-  return parsed ? *parsed : Address{};  // empty without an app; otherwise validated on input
+  return parsed ? *parsed : Address{};  // fails only if there is no app: addresses are validated on input
 }
 
 }  // namespace
@@ -87,7 +87,7 @@ Address address_of(const config::AppSettings& settings) {
 class AppProbe {
  public:
   using OnDone = std::function<void(Probed)>;
-  // `token`: the token that the app requires; null: none. Calls back as AskOnce does.
+  // `token`: the token that the app requires; null: none. `on_done` follows the rules of AskOnce::OnDone.
   AppProbe(boost::asio::io_context& io, net::Timers& timers, std::vector<Address> app,
            const config::AppSettings& settings, ProbeKind kind, const security::AppTokenPtr& token,
            OnDone on_done)
@@ -116,8 +116,8 @@ class AppProbe {
     ask_.emplace(io_, timers_, std::move(question_), std::bind_front(&AppProbe::on_answer, this));
   }
 
-  // Some working apps fail on GET / or never respond to it. A live app closes the connection at the latest
-  // when the probe half-closes it.
+  // Whether a close without a response passes the probe. Some working apps fail on GET / or never respond to
+  // it, but a live app closes the connection at the latest when the probe half-closes it.
   [[nodiscard]] bool passes_when_closed() const {
     return settings_.health.path.empty() && settings_.protocol == AppProtocol::http1;
   }
@@ -144,7 +144,7 @@ class AppProbe {
   const config::AppSettings settings_;
   AskOnce::Question question_;
   OnDone on_done_;
-  // An idle connection. An app that responds while it is open serves several connections at once.
+  // Opens the idle connection `silent_`. An app that responds meanwhile serves several connections at once.
   std::optional<net::Connector> beside_;
   std::optional<net::Socket> silent_;
   // Closes `silent_`; a single-connection app cannot respond until then.
@@ -179,7 +179,7 @@ void AppWatch::refused() {
 void AppWatch::advance() {
   const AppState before = app().state;
   if (health_.on_time(net::now(), signs())) note(before);
-  if (const auto kind = health_.take_probe(net::now(), signs()))  // cancels a probe that is still in flight
+  if (const auto kind = health_.take_probe(net::now(), signs()))  // the new probe cancels any old one
     probe_ = std::make_unique<AppProbe>(io_, timers_, host_.addresses(), settings(), *kind, token_,
                                         std::bind_front(&AppWatch::on_probe, this));
   const auto counted = std::exchange(counted_, health_.tally());
@@ -201,8 +201,8 @@ AppSigns AppWatch::signs() const {
   return all;
 }
 
-// Returns an id of the app's process, derived from its listening socket; empty if that is not on loopback.
-// A new id means that the app has lost its memory. life() ignores restarts shorter than app.grace.
+// Returns an id of the app's process, derived from its listening socket; empty if the app is not on loopback.
+// A new id means that the app has lost its memory. life() keeps its id if a restart ends within app.grace.
 std::string AppWatch::find_life() const {
   const auto& at = host_.addresses();
   if (at.empty() || at.front().is_unix() || !at.front().is_loopback()) return {};

@@ -65,7 +65,7 @@ class AppWatch {
   std::set<std::string> logged_causes_;         // the logged reasons why the app is not up yet
 };
 
-// Asks the app for what the adapter needs to know. Control thread.
+// The adapter's hook for querying the app, for example for its actor types. Control thread.
 class AppObserver {
  public:
   virtual ~AppObserver() = default;

@@ -155,8 +155,8 @@ void AddressKeeper::check() {
   if (unreachable_ && Clock::now() - moved_ >= limits::own_address_trial) try_next();
 }
 
-// Whether `host` may replace the current address. Loopback never replaces another kind of address: only
-// this machine can reach loopback, and it can reach the other address as well.
+// Whether `host` may replace the current address. Loopback never replaces a non-loopback address: only local
+// peers can reach loopback, and they can reach the current address as well.
 bool AddressKeeper::is_better(const std::string& host) const {
   return !host.empty() && host != now_.host && (!is_loopback_host(host) || is_loopback_host(now_.host));
 }

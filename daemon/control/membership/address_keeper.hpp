@@ -2,10 +2,10 @@
 // ringside chooses one of this machine's addresses. It chooses again when there is a better candidate or the
 // current one has failed:
 //
-// - the seeds name this member by another address, or it reaches them from another one (before it has
-// joined);
-// - a peer that joins has connected to another one (while it knows nobody);
-// - this machine no longer has the address: a lease has ended, a container has changed its network;
+// - before this member has joined: the seeds list it under another local address, or the route to the seeds
+//   starts at another local address;
+// - while this member is alone: a joining peer has connected to another local address;
+// - this machine no longer has the address: a DHCP lease has ended, a container has changed its network;
 // - the other members cannot connect to the address, but some are connected to another local address.
 //
 // A configured address is never changed; if this machine loses it, that is logged. The check runs once a
@@ -53,9 +53,9 @@ class AddressKeeper {
   AddressKeeper(boost::asio::io_context&, Address now, bool chosen, Network);
 
   void start() { timer_.after(limits::own_address_time); }
-  // Before this member has joined: the resolved seeds (ip:port, including this node's own).
+  // Reports the resolved seeds (ip:port, including this node's own). Call only before this member has joined.
   void on_seeds(const std::vector<std::string>& seeds);
-  // A seed responded on a connection from this local address, or a peer connected to it.
+  // Reports the local IP address of a connection on which a seed responded or a peer joined.
   void on_connected(const std::string& host);
   // Whether the other members report that they can connect to the current address.
   void on_judged(bool reachable);
@@ -72,7 +72,7 @@ class AddressKeeper {
   net::Timers timers_;
   net::Timer timer_{timers_, [this] { check(); }};
   bool named_by_seeds_ = false;  // the address is in join.seeds, so connections do not change it
-  bool had_it_ = false;          // the address was one of this machine's
+  bool had_it_ = false;          // this machine had the advertised address at the last check
   bool unreachable_ = false;
   Instant moved_{};
   std::set<std::string> tried_;  // addresses tried since other members last reached this node

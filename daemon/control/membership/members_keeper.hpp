@@ -36,7 +36,7 @@ using MemberNames = std::map<std::string, std::string>;  // by address; members 
 // The checksum is CRC-32C of all lines before its own. Unknown fields from later releases are skipped. A
 // release that changes a field's meaning changes the number in the first line.
 struct MembersFile {
-  std::string cluster;                 // its name: printable, without spaces
+  std::string cluster;                 // the cluster's name: printable, without spaces
   std::vector<std::string> addresses;  // host:port
   MemberNames names{};
   friend bool operator==(const MembersFile&, const MembersFile&) = default;
@@ -60,7 +60,7 @@ class MembersKeeper {
   [[nodiscard]] std::string remembered_name(const std::string& address) const;  // empty: none
   // Whether the file held a member with this name, or one with this address.
   [[nodiscard]] bool remembers(std::string_view name, const std::string& address) const;
-  // Sets the other members, in order. An empty list is not written: this member may not have found them yet.
+  // Schedules a write of the other members, in order. An empty list is ignored: the join may be incomplete.
   void keep(std::vector<std::string> addresses, MemberNames = {});
 
  private:

@@ -13,7 +13,7 @@ constexpr std::size_t first_bytes_max = 8 * 1024;  // enough bytes to detect the
 constexpr std::string_view plain_refusal =
     "this member speaks TLS only: give yours the same security.cluster_key_file";
 
-// Tells relayed calls from gossip by the init message. The control thread gets and reports malformed ones.
+// Tells relayed calls from gossip by the init message. A malformed init goes to gossip, which reports it.
 PeerProtocol tell_tchannel(std::string_view bytes) {
   if (net::init_too_large(bytes)) return PeerProtocol::tchannel;
   const auto step = tchannel::next_frame({reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size()});
@@ -72,8 +72,8 @@ void PeerPort::take(bool plain, bool tls) {
 
 void PeerPort::accept(net::Socket socket, std::string remote) {
   if (events_.allows && !events_.allows(remote)) return events_.turned_away(TurnedAway::stranger, remote);
-  // Active peers are classified quickly, so the oldest connection is the best one to drop. Otherwise silent
-  // connections would lock out every new peer.
+  // At the limit, drops the oldest undecided connection, because real peers send their first bytes quickly.
+  // Refusing the new connection instead would let silent connections lock out every new peer.
   if (undecided_.size() >= undecided_max_) drop(*undecided_.begin()->second, TurnedAway::too_many);
   const std::uint64_t serial = next_serial_++;
   undecided_.emplace(serial,
@@ -89,7 +89,7 @@ void PeerPort::decide(Undecided& connection) {
   const std::string_view bytes = connection.stream.buffered();
   const bool is_tls = bytes.starts_with(security::handshake_record);
   if (is_tls && !takes_tls_) return drop(connection, TurnedAway::tls);
-  if (!is_tls && !takes_plain_) {  // Ringpop and older ringsides log the error
+  if (!is_tls && !takes_plain_) {  // sends a TChannel error frame, which Ringpop and older ringsides log
     tchannel::write(connection.stream.out(), tchannel::no_message_id,
                     tchannel::Error{tchannel::ErrorCode::fatal, {}, std::string(plain_refusal)});
     connection.stream.flush();

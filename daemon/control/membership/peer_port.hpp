@@ -33,11 +33,11 @@ enum class PeerProtocol : std::uint8_t {
 class PeerPort {
  public:
   enum class TurnedAway : std::uint8_t {
-    stranger,  // its address is not allowed
+    stranger,  // the remote address is not in security.allow_cidrs
     too_many,
     silent,
-    plain,  // only TLS is accepted here
-    tls,    // TLS is not configured here
+    plain,  // the peer uses no TLS, but this node requires it
+    tls,    // the peer uses TLS, but this node has none configured
   };
   struct Events {
     std::function<bool(const std::string& remote)> allows{};  // whether `remote` may connect; null: all may

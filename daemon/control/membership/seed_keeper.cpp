@@ -57,7 +57,7 @@ void SeedKeeper::add_remembered(std::vector<std::string>& addresses) {
   rng_.shuffle(std::span(remembered_));
   const auto some = std::span(remembered_).first(std::min(remembered_.size(), limits::remembered_seeds));
   const auto added = addresses.insert(addresses.end(), some.begin(), some.end());
-  std::sort(added, addresses.end());  // if all are used, the list is the same each time
+  std::sort(added, addresses.end());  // undoes the shuffle, so that equal samples give equal lists
 }
 
 void SeedKeeper::look_up() {
@@ -69,7 +69,7 @@ void SeedKeeper::on_resolved(const net::Resolved& resolved) {
   addresses_ = resolved.addresses;
   auto found = others(resolved);
   add_remembered(found);
-  // An empty result is retried sooner. This node's own address alone is fine: it is then the first member.
+  // An empty result is retried sooner. A result with only this node is normal for a cluster's first member.
   timer_.after(resolved.addresses.empty() ? std::exchange(retry_, std::min(2 * retry_, refresh_)) : refresh_);
   if (std::exchange(looked_up_, true) && found.empty()) return;
   found_(found);
@@ -99,7 +99,7 @@ void SeedKeeper::ask(Found answer) {
   if (!answering_) answer_waiting();
 }
 
-// A concurrent call starts a new lookup afterwards: the one in progress may already have read the file.
+// Resolves for the waiting ask() calls. Later calls get a new lookup: this one may have read an older file.
 void SeedKeeper::answer_waiting() {
   answering_ = true;
   asked_resolver_.resolve(seeds_,

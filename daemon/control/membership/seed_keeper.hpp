@@ -20,8 +20,8 @@ namespace ringside::control {
 
 class SeedKeeper {
  public:
-  // `found` receives every address but this node's: always after the first lookup, later only if there are
-  // any.
+  // Receives the addresses to join, without this node's. The constructor's `found` is always called after the
+  // first lookup, and after later lookups only if the list is not empty.
   using Found = std::function<void(const std::vector<std::string>&)>;
   SeedKeeper(boost::asio::io_context&, std::vector<std::string> seeds, std::vector<std::string> remembered,
              Rng rng, std::string self, Duration refresh, Found found);
@@ -33,13 +33,13 @@ class SeedKeeper {
   // The result of the last lookup: ip:port each, including this node's address.
   [[nodiscard]] const std::vector<std::string>& addresses() const { return addresses_; }
   [[nodiscard]] bool names(const std::string& address) const;
-  [[nodiscard]] bool all_found() const { return complaints_.empty(); }  // every seed resolved in that lookup
+  [[nodiscard]] bool all_found() const { return complaints_.empty(); }  // no seed failed in the last lookup
   [[nodiscard]] std::string last_failure() const;  // "seed: error" of a failed seed; empty: none
   void set_self(std::string self);                 // this node's address has changed
   // Resolves the seeds now, outside the schedule: rereads files and resolves names again.
   void ask(Found answer);
-  // Replaces the files among the seeds with this one. If it is unusable, or if no seed is a file, nothing
-  // changes and the error says why in one sentence.
+  // Replaces all `file:` seeds with `file`. If `file` is unusable, or if no seed is a file, nothing changes
+  // and the error says why in one sentence.
   void reload(const std::string& file, std::function<void(const std::string& error)> done);
 
  private:
@@ -60,7 +60,7 @@ class SeedKeeper {
   Found found_;
   std::optional<net::FileWatch> watch_;
   net::SeedResolver resolver_{io_, limits::seed_look_up_time, self_};
-  // For ask(), so that it and the scheduled lookup do not cancel each other.
+  // A separate resolver for ask(), so that ask() and the scheduled lookup do not cancel each other.
   net::SeedResolver asked_resolver_{io_, limits::seed_look_up_time, self_};
   net::SeedResolver reload_resolver_{io_, limits::seed_look_up_time, self_};
   bool reloading_ = false;

@@ -12,7 +12,7 @@
 namespace ringside::control {
 namespace {
 
-constexpr std::string_view addressee_header = "ringside_to";  // swim::Send::addressee
+constexpr std::string_view addressee_header = "ringside_to";  // names the member that a call is meant for
 constexpr ringpop::DecodeLimits decode_limits{.changes_max = limits::members};
 constexpr std::uint8_t ok = 0;
 constexpr std::uint8_t application_error = 1;

@@ -25,10 +25,10 @@ struct Speaker {
 // The name of the member at an address; empty: unknown.
 using NameOf = std::function<std::string(const std::string& address)>;
 
-// With certificates, a member may speak only for itself: its gossip about itself must match its certificate.
-// Its gossip about other members is trusted, as SWIM requires.
-// Why the message cannot come from the speaker, in one sentence; empty: it is valid. A request must have the
-// speaker as its source and match its certificate. A response must not give it another member's name.
+// Returns why the message cannot come from the speaker, in one sentence; empty: the message is valid. With
+// certificates, a member may speak only for itself. A request must have the speaker as its source. In
+// requests and responses, the speaker's name must match its certificate. Gossip about other members is
+// trusted, as SWIM requires.
 [[nodiscard]] std::string false_source(const Speaker&, const ringpop::Request&, const NameOf&);
 [[nodiscard]] std::string false_source(const Speaker&, const ringpop::Response&);
 

@@ -21,7 +21,7 @@ void answer(const net::CallResponder& responder, ProxyAnswer&& answer) {
 }  // namespace
 
 // Returns a refusal if the ring or a key's owner differs, else nullopt. A mismatch is counted even if it is
-// not enforced. With receive(), the checks have ringpop-node's order: head, ring, keys, capacity.
+// not enforced. receive() and this function check in ringpop-node's order: head, ring, keys, capacity.
 std::optional<ProxyAnswer> RingpopProxy::refuse(const ringpop::ProxyRequest& head, const api::View& view) {
   if (head.checksum != view.ring->checksum()) {
     metrics_.proxy_checksums_differ.add();

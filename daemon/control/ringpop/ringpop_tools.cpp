@@ -51,7 +51,7 @@ bool RingpopTools::serve(const net::IncomingCall& call) {
   }
   const auto command = api::ringpop_command(request.arg1);
   if (!command) return false;
-  // If members must authenticate, no member may send commands to another.
+  // With TLS between members, commands that change something are accepted only on listen.tchannel.
   if (plane_.security.tls && !call.local && api::changes_something(*command))
     answer(api::refused("ringside.forbidden",
                         "with TLS between members, orders are taken on listen.tchannel alone"));

@@ -17,7 +17,7 @@ namespace ringside::control {
 
 class ControlPlane;
 
-// The subscribers to membership checksum changes (spec B.4): a few sinks, each with an expiry. Pure.
+// The few subscribers to membership checksum changes, each with an expiry (proto/spec/ringpop.md, B.4). Pure.
 class TraceStore {
  public:
   // Returns false if the store is full. An existing sink is renewed.
@@ -30,7 +30,7 @@ class TraceStore {
   void remove(const api::TraceSink& sink) {
     std::erase_if(orders_, [&](const api::TraceOrder& order) { return order.sink.same_as(sink); });
   }
-  // Removes the expired orders and returns the others.
+  // Removes the expired subscriptions and returns the others.
   [[nodiscard]] const std::vector<api::TraceOrder>& current(WallTime now) {
     std::erase_if(orders_, [&](const api::TraceOrder& order) { return order.until <= now; });
     return orders_;
@@ -45,7 +45,7 @@ class RingpopTools {
  public:
   explicit RingpopTools(ControlPlane& plane) : plane_(plane) {}
 
-  // Returns false, without responding, if the endpoint is not one of the tools'.
+  // Handles a call of a Ringpop tool. Returns false, without responding, for any other endpoint.
   [[nodiscard]] bool serve(const net::IncomingCall&);
   // Reports a new membership checksum to the sinks of traces, as a log line or a fire-and-forget call. Call
   // it with each new view.
@@ -69,7 +69,7 @@ class RingpopTools {
   std::optional<obs::Level> quiet_level_;  // the log level before debugSet; nullopt: debugSet is off
   std::int64_t test_key_ = api::test_key_default;
   TraceStore traces_;
-  std::uint32_t checksum_ = 0;  // of the previous view
+  std::uint32_t checksum_ = 0;  // membership checksum of the previous view
 };
 
 }  // namespace ringside::control

@@ -23,10 +23,10 @@ class StatsdExporter {
  public:
   StatsdExporter(boost::asio::io_context&, const config::Config&, const std::string& self, obs::Metrics&);
 
-  // The error is one sentence. An unresolvable server name is not an error: the lookup is retried.
+  // Starts the export, or returns a one-sentence error. A failed name lookup is no error: it is retried.
   [[nodiscard]] Result<void, std::string> open();
 
-  // Call before the outbox's contents are moved out.
+  // Sends the statistics of one step of swim::Node. Call before the outbox's contents are moved out.
   void on_step(const swim::Outbox&, std::uint32_t membership_checksum);
   void on_ring(const ring::SnapshotPtr&);
   void on_lookup(Duration took);

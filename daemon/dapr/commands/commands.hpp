@@ -1,4 +1,4 @@
-// What Dapr adds to the command line. daemon/cli/cli.cpp calls these.
+// The functions that the Dapr adapter adds to the command line. daemon/cli/cli.cpp calls them.
 #pragma once
 
 #include "daemon/cli/cli.hpp"
@@ -10,7 +10,7 @@ namespace ringside::dapr_commands {
 // or will not work afterwards, and then throws Stop if there was any such problem.
 void import_actors(const cli::Context&);
 
-// With listen.dapr: chooses its port, and gives the app the variables that `dapr run` sets.
+// For `ringside run` with listen.dapr: chooses that port, and sets the app's environment as `dapr run` does.
 void amend_plan(const run::PlanInput&, const run::Ports&, run::Plan&);
 
 }  // namespace ringside::dapr_commands

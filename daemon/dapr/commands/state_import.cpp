@@ -38,7 +38,7 @@ class Redis {
     stream_.connect(at.host, std::to_string(at.port));
     if (!stream_)
       throw Stop(not_reachable, "no Redis at " + at.to_string() + ": " + stream_.error().message());
-    // Otherwise a command is sent in many writes, and Nagle's algorithm delays each command by 40 ms.
+    // With unitbuf, a command is sent in many writes, and Nagle's algorithm delays each command by 40 ms.
     stream_.unsetf(std::ios::unitbuf);
     boost::system::error_code ignored;
     stream_.socket().set_option(boost::asio::ip::tcp::no_delay(true), ignored);
@@ -112,7 +112,7 @@ DaprStore parse_dapr_store(const Context& cli, std::string_view text, std::uint1
     while (source.password.ends_with('\n')) source.password.pop_back();
     text = text.substr(0, mark);
   }
-  if (text.find_first_of("@?") != text.npos)  // not quoted in the error: it may contain a password
+  if (text.find_first_of("@?") != text.npos)  // the error omits `text`, which may contain a password
     throw Stop(usage,
                "a source is HOST:PORT/DB without a user; name a file with the password by ?passfile=FILE");
   const auto slash = std::min(text.find('/'), text.size());
@@ -125,13 +125,13 @@ DaprStore parse_dapr_store(const Context& cli, std::string_view text, std::uint1
 
 // Each master of a Redis Cluster lists its own keys only, so each has to be a source.
 struct RedisMasters {
-  std::map<std::string, std::string> addresses;  // addresses by id
+  std::map<std::string, std::string> addresses;  // each master's address, by its Redis node id
   std::set<std::string> read;
 
   void note(Redis& redis, dapr::Import& import) {
     const auto nodes = redis.ask({"CLUSTER", "NODES"});
     if (nodes.is_error) {
-      const auto about = redis.ask({"HELLO", "2"});  // allowed for every user
+      const auto about = redis.ask({"HELLO", "2"});  // unlike CLUSTER NODES, HELLO needs no permission
       if (std::ranges::any_of(about.parts, [](const auto& part) { return part.text == "cluster"; }))
         import.add_problem("Redis Cluster",
                            "it does not name its masters, so keys may be missing: " + *nodes.text);
@@ -172,7 +172,7 @@ void read_redis_key(Redis& redis, const std::string& key, dapr::Import& import) 
   if (left.is_error || millis < gone || millis > longest)
     return import.add_problem(key, "Redis gives no usable time to live for it: " + left.text.value_or(""));
   if (millis == gone)
-    return import.add_row(key, {}, WallTime(Millis(1)));  // it has expired since it was listed
+    return import.add_row(key, {}, WallTime(Millis(1)));  // the key has expired since SCAN listed it
   if (!value.text) return import.add_problem(key, "it has no field 'data', in which Dapr keeps a value");
   import.add_row(key, std::move(*value.text),
                  millis == for_ever ? WallTime{} : net::wall_now() + Millis(millis));
@@ -205,7 +205,7 @@ void read_redis(const DaprStore& source, const std::string& app, RedisMasters& m
   }
 }
 
-// Returns the query for Dapr's state table. Version 1 stores JSON (binary values as base64), version 2 bytes.
+// Returns the query for Dapr's state table. Schema 1 stores JSON (binary values as base64), schema 2 bytes.
 std::string select_rows(bool is_second) {
   const std::string value = is_second ? "value" : "convert_to(value::text, 'UTF8')";
   const std::string expires =
@@ -258,7 +258,7 @@ void read_postgres(const std::string& url, const std::string& app, dapr::Import&
     }
 }
 
-// Returns the first key of the next page; empty: last page; nullopt: not a valid etcd page from `from` on.
+// Imports the etcd page that starts at `from`. Returns the next start; empty: last page; nullopt: invalid.
 std::optional<std::string> read_etcd_page(const std::string& body, const std::string& from,
                                           dapr::Import& import) try {
   const Json page = Json::parse(body);
@@ -350,8 +350,8 @@ std::int64_t value_max_of(const Context& cli) {
   return *size;
 }
 
-// Returns the versions that the actors' keys have in the store. nullopt: existing state would be overwritten;
-// the problems are added.
+// Returns the versions that the actors' keys have in the store. Returns nullopt if a key has state already
+// and `replaces` is false. Each such key is added to `import` as a problem.
 std::optional<std::vector<keys::Version>> read_versions(store::Store& target, dapr::Import& import,
                                                         bool replaces) {
   std::vector<std::string_view> names;
@@ -380,7 +380,7 @@ void write_actors(store::Store& target, const dapr::Import& import, std::span<co
   try {
     for (const auto& [key, imported] : import.documents()) {
       dapr::Document document = imported;
-      // A new stamp keeps an actor instance that has read an earlier import from saving over this import.
+      // With a new stamp (document.hpp), an actor instance that read an earlier import can no longer save.
       if (document.stamp != 0) document.stamp = rng.next() | 1;
       const dapr::Reminder* const next = document.next_reminder();
       const Millis lifetime = document.lifetime(now);
@@ -422,7 +422,7 @@ void import_actors(const Context& cli) {
   cli.err << actors << " of " << *app << ": " << plural(counts.values, "value") << ", "
           << plural(counts.reminders, "reminder") << "\n";
   if (counts.expired > 0) cli.err << "left out: " << counts.expired << " that are over\n";
-  // Problems are printed before each next step, because that step may end the command.
+  // Prints the problems that are new. It is called after each step, because the next step may throw.
   std::set<std::string> printed;
   const auto print_problems = [&] {
     for (const std::string& problem : import.problems())

@@ -98,7 +98,8 @@ std::optional<keys::Change> ActorStorage::fail(std::string why) {
   return std::nullopt;
 }
 
-// A document may already exceed the limit, after an import or a lowered state.value_max. It may still shrink.
+// Fails if the document exceeds state.value_max and has grown. A stored document may already be too large,
+// after an import or after the limit was lowered.
 std::optional<keys::Change> ActorStorage::change_within_limit(const Document& document,
                                                               const keys::Seen& seen) {
   auto change = change_to(document, seen, net::wall_now());
@@ -205,7 +206,7 @@ std::optional<keys::Change> ActorStorage::read_reminder(const keys::Seen& seen) 
 std::optional<keys::Change> ActorStorage::set_reminder(const keys::Seen& seen) {
   auto document = document_in(seen);
   if (!document) return fail(foreign_value(key_));
-  // Refused while an instance with erased state exists: its call could store erased data in the reminder.
+  // An instance that has outlived the erasure of its state could copy erased data into the reminder.
   if (sidecar_.service.use(key_, [this](Actors& actors) { return actors.has_erased_instance(key_); }))
     return fail("the actor's state was erased during a call; the actor is activated anew after that call");
   if (!overwrites_ && document->find_reminder(target_.name) != nullptr) {

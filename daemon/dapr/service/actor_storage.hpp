@@ -1,5 +1,6 @@
-// Serves a request of Dapr's HTTP API for an actor's state, reminder or timer. The receiving node serves
-// state requests: daprd accepts state changes only at the actor's host. The host serves reminders and timers.
+// Serves a request of Dapr's HTTP API for an actor's state, reminder or timer. Requests for reminders and
+// timers are routed to the actor's host. State requests are served by the node that receives them; as in
+// daprd, a change is accepted only if that node is the actor's host.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// Fetches the app's actor types (GET /dapr/config) whenever it comes up. Needs listen.dapr. Control thread.
+// Fetches the actor types (GET /dapr/config) whenever the app comes up. Control thread; needs listen.dapr.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -20,7 +20,7 @@ struct AppActors final : api::AdapterView, AppConfig {
 
 class ActorTypes final : public control::AppObserver {
  public:
-  // `changed` is called when view() changes. It receives the types in label format.
+  // `changed` is called when the app reports another configuration. It receives the result of label_of().
   ActorTypes(boost::asio::io_context&, const control::AppWatch&,
              std::function<void(std::string types)> changed);
 

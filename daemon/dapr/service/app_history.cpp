@@ -8,7 +8,7 @@
 namespace ringside::dapr {
 namespace {
 
-// Members may have new names with each rollout, so the row expires unless it is written again.
+// A member's history row expires unless it is refreshed, because a rollout may give the members new names.
 constexpr Millis lifetime = std::chrono::days(30), refresh_time = std::chrono::days(1);
 constexpr Millis dropped_pause = std::chrono::seconds(10);
 
@@ -40,7 +40,7 @@ void AppHistory::write() {
       [this](const RowEdit::End& end) { written(end); });
 }
 
-// Actor calls wait until this row is stored. If it is locked or rejected, they proceed without it.
+// Actor calls wait until the history row is stored. If the row is locked or rejected, they proceed anyway.
 void AppHistory::written(const RowEdit::End& end) {
   if (!end && end.error().code != api::Code::state_not_stored) return again_.after(limits::store_pause);
   service_.use_all([this](Actors& actors) { actors.set_history(history_); });

@@ -1,6 +1,6 @@
 // Detects whether an earlier run of this member has served the same app process, which may then still have
 // actor instances (decisions/0082). The store's row dapr//MEMBER names the process that was served last. One
-// worker serves the whole node.
+// worker does this for the whole node.
 #pragma once
 
 #include <optional>

@@ -15,7 +15,7 @@
 namespace ringside::dapr {
 namespace {
 
-constexpr std::string_view api_version = "1.16.0+ringside." RINGSIDE_VERSION;  // of Dapr's API
+constexpr std::string_view api_version = "1.16.0+ringside." RINGSIDE_VERSION;  // reported as Dapr's version
 constexpr std::size_t error_bytes = 8 * 1024;  // most bytes of an app's response quoted in an error
 
 // gRPC clients refuse a head above 8 KiB, and the encoding of grpc-message may triple the size.
@@ -60,7 +60,7 @@ bool is_of_this_hop(const http::Field& field, bool is_rpc) {
                     field.known == http::Name::te || field.name.starts_with("grpc-"));
 }
 
-// Detects a path (/actors/TYPE/ID/method/NAME) at which the app gets reminders or timers; null: another path.
+// Returns the callback if `target` is /actors/TYPE/ID/method/remind/... or .../method/timer/...; else null.
 const routes::Callback* callback_among_methods(std::string_view target) {
   static const routes::Callbacks callbacks{routes::Callback::below("listen.dapr", "/method/remind/"),
                                            routes::Callback::below("listen.dapr", "/method/timer/")};
@@ -328,7 +328,7 @@ std::size_t DaprRequest::reply_backlog() const {
 void DaprRequest::finish() {
   if (status_ / 100 == 2 && !of_ringside_)
     return is_cut_ ? fail(too_large("the response")) : reply_rpc(reply_);
-  // ActorStorage has chosen the status of its errors.
+  // An error from ActorStorage keeps its status. All other errors are reported as 500.
   const bool is_storage_error = !of_ringside_ && target_.what != What::call;
   fail({.status = is_storage_error ? status_ : 500,
         .code = too_deep_ ? too_deep : error_code(target_.what, method_),

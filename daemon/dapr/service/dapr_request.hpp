@@ -74,13 +74,13 @@ class DaprRequest final : public AdapterRequest, Downstream {
   bool to_head_ = false, body_ended_ = false;
   std::string method_;
   Target target_;
-  OwnedHead head_;  // a copy for use while the request waits
+  OwnedHead head_;  // a copy of the request head, kept while the phase is `gathering` or `waiting`
   Route route_;
   std::string chain_;
-  http::RequestHead sent_;  // memory for the head that the exchange gets
+  http::RequestHead sent_;  // the head that is passed to the exchange; a member, so that its memory is reused
 
   bool is_rpc_ = false;
-  std::string rpc_name_, message_;  // message_: as received, with its prefix
+  std::string rpc_name_, message_;  // the gRPC method, and the request message with its length prefix
   std::optional<Rpc> rpc_;
   std::string_view unsent_;  // the part of rpc_'s body that has not been passed to the exchange
 

@@ -19,7 +19,7 @@ class OtherApps {
 
   // The app's address in dapr.apps; null if the app is not listed.
   [[nodiscard]] const std::string* address_of(std::string_view app) const;
-  // Starts the exchange's current attempt. Returns false if limits::app_links connections are full.
+  // Sends the exchange's current attempt to `app`. False: all limits::app_links connections to it are full.
   [[nodiscard]] bool start(worker::HttpExchange&, std::string_view app);
 
  private:

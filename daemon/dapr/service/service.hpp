@@ -1,5 +1,5 @@
-// Dapr's actors on this node, for all its threads (decisions/0076). Each shard of the keys has one Actors, which
-// that shard's lock guards.
+// Dapr's actors on this node, shared by all threads (decisions/0076). Each shard of the KeyService has one
+// Actors object, which that shard's lock guards.
 #pragma once
 
 #include <deque>
@@ -26,7 +26,7 @@ class Service {
   // Called on the control thread with the view that the workers get next.
   void on_view(const api::View&);
 
-  // Calls `use` with the Actors that has this key, and returns the result.
+  // Calls `use` with the Actors object of the key's shard, under the shard's lock, and returns the result.
   template <class Use>
   auto use(std::string_view key, const Use& use) {
     const std::size_t shard = keys_.shard_of(ring::fingerprint32(key));
@@ -43,7 +43,7 @@ class Service {
   const bool is_on_;
   Actors::Totals totals_;
   std::deque<Actors> shards_;
-  // From the last view. The ring and the members' actor types determine the hosts of actors.
+  // The app's process, all members' actor types and the ring of the last view, kept to detect changes.
   std::string process_, types_;
   ring::SnapshotPtr ring_;
 };
@@ -53,8 +53,8 @@ class Service {
   return static_cast<const AppActors*>(view.adapter.get());
 }
 
-// The host of an actor is the key's owner or, if its app lacks the actor's type, the next member in the ring whose app
-// has it. Members announce their apps' types in a label.
+// The host of an actor is the key's owner or, if the owner's app lacks the actor's type, the next member in
+// the ring whose app has the type. Members announce their apps' types in a label.
 [[nodiscard]] keys::Place place_of_actor(const api::View&, std::string_view key);
 
 // Decodes the value of an actor's key. nullopt: the value is not an actor's document.

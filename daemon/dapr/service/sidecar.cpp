@@ -17,7 +17,7 @@ bool was_cancelled(const OwnResult& result) {
 
 }  // namespace
 
-// Without listen.dapr a key is an actor only if another member has its type.
+// Without listen.dapr, normal placement applies unless the owner lacks the type and another member has it.
 std::optional<keys::Place> Sidecar::place(std::string_view key) const {
   if (!is_actor(key)) return std::nullopt;
   const keys::Place place = place_of_actor(*context.view, key);
@@ -73,7 +73,7 @@ void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
   const OwnRequest request{
       .method = due.timer || due.activates ? "PUT" : "DELETE", .timer = due.number, .pinned = true};
   call_actor(delivery, request, path, [this, &delivery, &due, path](const OwnResult& result) {
-    // No warning for an activation (its method never exists) or an undelivered request (it is retried).
+    // No warning for an activation (RingsideActivate never exists) or an undelivered request (it is retried).
     if (!due.activates && !result.was_not_run) warn_of(path, result);
     using End = Actors::End;
     const End end = result.was_not_run      ? End::undelivered
@@ -109,7 +109,7 @@ void Sidecar::send_reminder(Delivery& delivery, const Reminder& reminder) {
   const OwnRequest request{
       .method = "PUT",
       .alarm = delivery.due.alarm,
-      // As long as the actor's turn: a shorter timeout would repeat a slow reminder that succeeds.
+      // The timeout equals an actor's longest turn. A shorter one would repeat a slow but successful call.
       .timeout = turn_factor * context.config.forward.timeout};
   call_actor(delivery, request, path, [this, &delivery, reminder, path](const OwnResult& result) {
     warn_of(path, result);

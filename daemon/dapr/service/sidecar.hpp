@@ -1,6 +1,6 @@
-// One worker's part of the adapter for Dapr. Requests to listen.dapr begin in dapr_request.hpp, and pass the stages of
-// stages.hpp. sidecar.cpp sends this node's own requests to actors: due reminders and timers (PUT), and deactivations
-// of idle or moved actors (DELETE). Each of them waits for the actor's turn.
+// One worker's part of the adapter for Dapr. Requests to listen.dapr begin in dapr_request.hpp, and pass the
+// stages of stages.hpp. sidecar.cpp sends this node's own requests to actors: due reminders and timers (PUT),
+// and deactivations of idle or moved actors (DELETE). Each of these requests waits for the actor's turn.
 #pragma once
 
 #include "daemon/dapr/service/app_history.hpp"

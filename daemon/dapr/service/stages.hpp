@@ -21,8 +21,8 @@ class DestinationStage final : public Stage {
   DestinationStage(HttpExchange& exchange, Sidecar& sidecar, GateStage& gate)
       : Stage(exchange), sidecar_(sidecar), gate_(gate), call_(sidecar, exchange) {}
 
-  // If the last host of the type has gone meanwhile, the ring owner must not get the request. Its app lacks the
-  // type, and a member without the adapter could take a request for a reminder for one of /v1/state.
+  // Refuses the request if no member hosts the actor's type any more. The ring owner must not get it: its app
+  // lacks the type, and a member without the adapter could mistake a reminder request for a /v1/state call.
   Next on_action(const forward::Action& action) override {
     const bool is_sent = std::holds_alternative<forward::SendToPeer>(action) ||
                          std::holds_alternative<forward::SendToApp>(action);
@@ -48,7 +48,7 @@ class DestinationStage final : public Stage {
   }
 
  private:
-  // False for a call of /v1/state with an actor's key, which any member can serve.
+  // Whether only the actor's host can serve the request. Any member can serve /v1/state for an actor's key.
   [[nodiscard]] bool needs_host() const {
     if (request_.metadata.of_state) return request_.http().target.starts_with(actors_path);
     return http::find(request_.http().fields, http::Name::actor_chain).has_value();
@@ -63,9 +63,9 @@ class DestinationStage final : public Stage {
     return Next::stop;
   }
 
-  // Calls of one chain have the same Dapr-Reentrancy-Id, which replaces the tickets of Ringside-Call-Chain. Only
-  // listen.dapr and this node add the field. A request without it comes from an ordinary client that has
-  // chosen an actor's key, and is refused.
+  // Calls of one chain have the same Dapr-Reentrancy-Id, which replaces the tickets of Ringside-Call-Chain.
+  // Only calls through listen.dapr and this node's own requests have that field. Any other request comes from
+  // an ordinary client that has chosen an actor's key, and is refused.
   Next join_chain() {
     if (!request_.has_key()) return Next::go;
     request_.metadata.callers.clear();
@@ -118,7 +118,7 @@ class InstanceStage final : public Stage {
       case Actors::Entry::outdated:
       case Actors::Entry::too_early: break;
     }
-    if (context_.draining)  // no deactivation starts during a drain
+    if (context_.draining)  // a retry is useless, because no deactivation starts during a drain
       return answer({Code::draining, "this member leaves, and cannot activate the actor anew"});
     gate_.release();
     exchange_.failed(forward::Outcome::not_executed,

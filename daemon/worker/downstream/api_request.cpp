@@ -225,7 +225,7 @@ void Watch::look_after_stream() {
     leave();
     return downstream_.abort_reply();
   }
-  const bool silent = kind_ == api::Later::stream && backlog == 0;  // only events have SSE comments
+  const bool silent = kind_ == api::Later::stream && backlog == 0;  // log streams have no SSE comments
   if (silent && std::exchange(quiet_, true))
     downstream_.send_reply_body(subscription_->comment(*context_.view));
   backlog_ = downstream_.reply_backlog();

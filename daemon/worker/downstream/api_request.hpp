@@ -43,7 +43,7 @@ class ApiRequest {
   const Client* client_ = nullptr;  // owned by the connection, which outlives its requests
 };
 
-// Whether the response is a stream. A response to HEAD has no body, so it is not a stream.
+// Whether the response is a stream. The caller must exclude HEAD, whose response has no body to stream.
 [[nodiscard]] inline bool has_no_end(api::Later later) {
   return later == api::Later::stream || later == api::Later::logs;
 }
@@ -57,8 +57,9 @@ class ApiRequest {
 // slow reader costs only a bounded buffer and delays no other reader.
 class Watch {
  public:
-  // `first`: the initial response, which defers the rest. `to_head`: no body is sent; a HEAD request for a
-  // stream needs no Watch. The Watch must outlive the reply_end or abort_reply call that it makes.
+  // `first`: the API's initial response, which says what to wait for. `to_head`: the method is HEAD, so no
+  // body is sent; HEAD for a stream needs no Watch. The Watch must not be destroyed during its own call of
+  // send_reply_end() or abort_reply().
   Watch(Context&, Downstream&, ApiRequest, api::Response first, bool to_head);
   ~Watch();
   Watch(const Watch&) = delete;
@@ -87,7 +88,7 @@ class Watch {
   Context& context_;
   Downstream& downstream_;
   ApiRequest request_;
-  api::Later kind_;  // `no`: finished
+  api::Later kind_;  // what the request waits for or streams; `no`: finished
   bool to_head_;
   std::optional<api::Subscription> subscription_;
   std::optional<obs::LogTap> log_;
@@ -95,7 +96,7 @@ class Watch {
   bool quiet_ = true;            // for a stream: nothing was written since the last check
   std::size_t backlog_ = 0;      // unread output at the last check, in bytes
   Instant stuck_since_ = never;  // since when the reader has made no progress
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // guards posted callbacks
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // reset at the end, to skip posted callbacks
   net::Timer timer_;
 };
 

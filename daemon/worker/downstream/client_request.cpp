@@ -36,7 +36,7 @@ void ClientRequest::begin(const http::RequestHead& head, const Client& client, b
   watch_.reset();
   scatter_.reset();
   to_head_ = head.method == "HEAD";
-  grpc_ = head.http2 && is_grpc(head.fields);  // over HTTP/1 any client can send this content type
+  grpc_ = head.http2 && is_grpc(head.fields);  // gRPC needs HTTP/2; the content type is not enough
   from_peer_ = refused_ = response_began_ = tunnel_ = false;
   body_ended_ = end;
   body_bytes_ = 0;
@@ -117,7 +117,7 @@ void ClientRequest::body_end(const http::Trailers& trailers) {
 
 void ClientRequest::continue_sent() {
   if ((kind_ != Kind::exchange && kind_ != Kind::adapter) || !timer_.pending()) return;
-  await_body();  // until now the client was waiting for this node
+  await_body();  // restarts the body's timeout: until now the client was waiting for 100 Continue
 }
 
 // Refuses a body that arrives too slowly: it occupies a request slot and a connection to the app.
@@ -140,7 +140,7 @@ void ClientRequest::check_body() {
   timer_.after(body_check_time);
 }
 
-// The app may have acted on the head and a part of the body.
+// The error says whether the app may already have acted on the head and a part of the body.
 void ClientRequest::fail(api::Problem problem) {
   problem.has_reached_app = exchange()->active() && (exchange()->attempt().sent() ||
                                                      exchange()->forwarding().routing().executed_maybe());

@@ -1,6 +1,6 @@
-// One request above the framing of its connection: from here on, HTTP/1 and HTTP/2 are the same. A request
-// for a key or a member becomes an HttpExchange. A request for the API is answered from the view, by the
-// control thread, or by a Watch.
+// Handles one request in the same way for HTTP/1 and HTTP/2; the connection does the framing. A request for a
+// key or a member becomes an HttpExchange. A request for the API is answered from the view, by the control
+// thread, or by a Watch.
 //
 // The connection reports its input to this class, and sends the output that it is given (Downstream).
 #pragma once
@@ -48,7 +48,7 @@ class ClientRequest {
   ClientRequest(Context&, Downstream& connection);
 
   // --- from the connection
-  // Begins another request. `end`: it has no body. The head's views are needed only during the call.
+  // Begins the next request. `end`: it has no body. The head's views are needed only during the call.
   void begin(const http::RequestHead&, const Client&, bool end);
   void begin_for_peer(const http::RequestHead&, bool end);  // a request from a ringside
   // Answers a request whose head could not be read. It is also written to the access log.
@@ -63,10 +63,10 @@ class ClientRequest {
   // Fails the request because its body is invalid, so that the app cannot mistake the body for complete.
   void fail(api::Problem);
 
-  void drained();  // reply_backlog() has fallen
+  void drained();  // the connection has room for more of the response
   // The client has ended its half of the connection. Returns false if the response is no longer needed.
   [[nodiscard]] bool client_ended();
-  void client_ended_and_waits();  // limits::half_closed_time has passed since client_ended()
+  void client_ended_and_waits();  // answers 408: no response came within limits::half_closed_time
   void cancel();                  // the client is gone
   void cut(Cut what) {
     if (kind_ == Kind::exchange) exchange_->cut(what);
@@ -75,7 +75,7 @@ class ClientRequest {
   }
 
   // --- what the connection has sent
-  void continue_sent();  // from now on the body is awaited
+  void continue_sent();  // 100 Continue was sent; restarts the body's timeout
   void response_began(const http::ResponseHead&);
   void response_sent(std::size_t bytes);
   void response_ended();
@@ -89,7 +89,7 @@ class ClientRequest {
   }
   [[nodiscard]] bool is_exchange() const { return kind_ == Kind::exchange && exchange_->active(); }
   [[nodiscard]] bool is_command() const { return kind_ == Kind::command; }
-  [[nodiscard]] bool refused() const { return refused_; }  // if so, its body may be partly unread
+  [[nodiscard]] bool refused() const { return refused_; }  // if true, the request body may be partly unread
   [[nodiscard]] bool to_head() const { return to_head_; }
   [[nodiscard]] bool has_response() const { return response_began_; }
 

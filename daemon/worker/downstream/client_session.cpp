@@ -95,7 +95,7 @@ void ClientSession::process() {
   }
 }
 
-// Returns true once the buffered bytes are HTTP.
+// Handles the PROXY header and the start of TLS, if any. Returns true if the buffer can now be read as HTTP.
 bool ClientSession::greet() {
   if (client_.announced && !read_proxy_header()) return false;
   if (client_.secured) return begin_tls();
@@ -407,7 +407,7 @@ void ClientSession::on_eof() {
   switch (state_) {
     case State::request:
       if (upgraded_) return read_body();
-      return body_left_ ? close() : await_response();  // the rest of the request will never arrive
+      return body_left_ ? close() : await_response();  // an incomplete body can never be finished now
     case State::answered: return;
     case State::greeting:
     case State::head: return end();
@@ -425,7 +425,7 @@ void ClientSession::on_broken(boost::system::error_code error) {
 }
 
 void ClientSession::on_reset() {
-  if (!upgraded_) close();  // the app still receives what came through a tunnel before
+  if (!upgraded_) close();  // a tunnel stays open until the app has the bytes received before the reset
 }
 
 // --- a client that has ended its half of the connection

@@ -32,8 +32,8 @@ class ClientSession final : public Downstream,
   }
 
   void send_continue() override;
-  // Python's requests and others mistake a 102 or 103 for the final response. RFC 8297 3 omits them for such
-  // clients.
+  // Interim responses are dropped, as RFC 8297 3 allows. Some HTTP/1.1 clients, such as Python's `requests`,
+  // mistake a 102 or 103 for the final response.
   void send_interim(const http::ResponseHead&) override {}
   void send_reply(const http::ResponseHead&, bool end) override;
   void send_reply_body(std::string_view) override;
@@ -58,7 +58,7 @@ class ClientSession final : public Downstream,
     head,       // between requests, or inside a head
     request,    // a request is in progress
     answered,   // the reply has been written, the next request may be read
-    lingering,  // output complete; still reads, so that the client can receive the output
+    lingering,  // no more output; input is discarded, because closing now could lose unread output
     closed,
   };
 
@@ -94,7 +94,7 @@ class ClientSession final : public Downstream,
   State state_ = State::greeting;
   bool head_timed_ = false;  // the head's deadline is running
   bool secured_ = false;     // the TLS handshake is over
-  bool asked_ = false;       // a request has begun
+  bool asked_ = false;       // at least one request has begun on this connection
 
   // --- state of the current request
   bool body_left_ = false;  // some of the request body is still buffered or not yet received
@@ -109,8 +109,8 @@ class ClientSession final : public Downstream,
   ClientRequest request_;
 };
 
-// Closes connections over the limit at once, after accepting them. Each is counted, and at most one a second
-// is logged.
+// turn_away() refuses a newly accepted connection that exceeds the worker's limit. Each refusal is counted,
+// and at most one a second is logged.
 
 // An HTTP client gets a 503 with Retry-After, unless it has yet to begin TLS.
 void turn_away(Context&, net::Socket, const Client&);

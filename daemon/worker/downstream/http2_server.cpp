@@ -74,7 +74,7 @@ void ServedStream::open_window() {
 void ServedStream::gone() {
   gone_ = true;
   request_.cancel();
-  std::string().swap(pending_);  // nearly always empty; this object may be unused for long
+  std::string().swap(pending_);  // frees the memory, because this object may wait long for reuse
 }
 
 bool ServedStream::reads_answers() const {
@@ -152,8 +152,8 @@ std::size_t ServedStream::reply_backlog() const {
   return gone_ ? 0 : link_.session_.queued(id_);
 }
 
-// Returns how many reply bytes are accepted now. Queued bytes are copied three times, so a spliced body waits
-// in its source socket. Only a short piece is queued, and more is accepted once that piece has been sent.
+// Returns how many reply bytes are accepted now. A spliced body waits in its source socket, because queuing
+// it costs three copies. At most a short piece is queued, and more only once that is sent.
 std::size_t ServedStream::reply_room() const {
   if (!spliced_ || gone_) return Downstream::reply_room();
   if (reply_backlog() > 0) return 0;
@@ -249,8 +249,9 @@ void Http2Server::on_view() {
   watch_.set_liveness(member_.empty() ? Liveness::alive : liveness_of(api::member_at(view, member_address_)));
 }
 
-// If a dead or stale connection still works, its sender may have been mistaken for a former member at its address.
-// A connection to this node's former address stays stale: that address may work for a while, and then be removed.
+// Input on a connection that counts as dead or stale may come from a new member at a former member's address,
+// so the sender is identified again. A connection to this node's former address stays stale: that address may
+// work for a while, and then be removed.
 void Http2Server::on_heard() {
   watch_.heard();
   if (watch_.liveness() == Liveness::alive) return;
@@ -273,7 +274,7 @@ void Http2Server::flush() {
   for (auto& stream : closed_streams_)
     if (spent_.size() < most) spent_.push_back(std::move(stream));
   closed_streams_.clear();
-  if (!closed_ && stream_.backlog() > 0) stream_.flush();  // the rest of a long piece
+  if (!closed_ && stream_.backlog() > 0) stream_.flush();  // first sends the bytes left from an earlier write
   while (!closed_ && session_.wants_write() && stream_.backlog() == 0) {
     session_.take_output(stream_.out(), limits::link_buffer_bytes);
     if (stream_.out().empty()) break;
@@ -294,7 +295,7 @@ void Http2Server::on_bytes() {
     flush();
     return close();
   }
-  if (!closed_) on_heard();  // after the input, because the watch starts only on a connection with a request
+  if (!closed_) on_heard();  // must follow receive(): PeerWatch starts only if a stream is open
   wants_flush();
 }
 
@@ -350,7 +351,7 @@ void Http2Server::on_request(http2::StreamId id, const http::RequestHead& head, 
 }
 
 void Http2Server::on_response(http2::StreamId, const http::ResponseHead&, bool) {
-}  // a server session has none
+}  // a server session receives no responses
 
 void Http2Server::on_data(http2::StreamId id, std::string_view data) {
   if (ServedStream* stream = find(id)) {

@@ -20,8 +20,8 @@ namespace ringside::worker {
 
 class Http2Server;
 
-// One stream of an accepted HTTP/2 connection: the framing that ClientRequest needs. Requests of another
-// ringside have their key in the head. Those of a client are not trusted, as on an HTTP/1 connection
+// One stream of an accepted HTTP/2 connection. It does the framing for a ClientRequest. Requests of another
+// ringside have their key in the head. A client's requests are untrusted, as they are over HTTP/1
 // (client_session.hpp).
 class ServedStream final : public Downstream {
  public:
@@ -66,7 +66,7 @@ class ServedStream final : public Downstream {
   bool body_ended_ = false;       // the sender has sent the whole body
   bool gone_ = false;
   bool spliced_ = false;        // the reply passes from socket to socket, to a peer
-  bool wants_continue_ = true;  // always for a peer: 100 tells it that the request was accepted
+  bool wants_continue_ = true;  // a 100 is still owed; a peer always wants one, as the sign of acceptance
 
   ClientRequest request_;
 };
@@ -91,8 +91,8 @@ class Http2Server final : public net::StreamEvents,
   [[nodiscard]] bool plain() const { return stream_.tls() == nullptr; }
   void drain();   // sends GOAWAY: finishes the current requests, accepts no new ones
   void cut(Cut);  // ends the current requests that the Cut selects
-  // For a connection from another ringside. If that member is dead or the connection is stale, silence ends the
-  // connection. Otherwise a half-sent request would hold its key's turn until TCP gives up.
+  // Call on a peer's connection after a view change. If the peer is dead or the connection stale, silence
+  // closes the connection. Otherwise a half-sent request would hold its key's turn until TCP gives up.
   void on_view();
 
   void on_bytes() override;
@@ -145,7 +145,7 @@ class Http2Server final : public net::StreamEvents,
 
   std::string_view origin_ = context_.self_address;  // this node's address when it accepted the connection
   std::string remote_host_ = sender_ == Sender::peer ? stream_.remote_host() : std::string();
-  std::string member_address_, member_;  // of the sender; empty: its IP address identifies no member
+  std::string member_address_, member_;  // the sender's address and name; empty: not identified by its IP
   PeerWatch watch_{context_.timers, *this};
 };
 

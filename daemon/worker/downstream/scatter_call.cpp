@@ -65,7 +65,7 @@ class ScatterCall::Part final : public Downstream {
   std::string member_, key_, type_;
   bool encoded_ = false;  // the body has a Content-Encoding
   int status_ = 0;
-  std::string error_;          // the error code, if a ringside refused it
+  std::string error_;          // ringside's error code, if the request failed
   std::string buffer_;         // the response body
   std::size_t taken_ = 0;      // bytes at the start of buffer_ that are already written
   std::size_t body_sent_ = 0;  // bytes of the request body that were sent
@@ -145,7 +145,7 @@ void ScatterCall::Part::free() {
   line_.reset();
 }
 
-// --- its line
+// --- the output line of one part
 
 void ScatterCall::Part::begin_line(std::string& out) {
   using Form = api::AnswerLine::Form;
@@ -302,7 +302,7 @@ std::size_t ScatterCall::room() const {
 }
 
 // Chooses the part whose line is written next. Complete responses come first, because a response that is
-// longer than its buffer could stall.
+// still arriving could stall in the middle of its line and block all others.
 bool ScatterCall::choose() {
   if (!complete_.empty()) {
     writing_ = complete_.front();

@@ -18,20 +18,20 @@ namespace ringside::worker {
 
 class ScatterCall {
  public:
-  // The connection and its Client must outlive this.
+  // `client` and the request's Client must outlive this object.
   ScatterCall(Context&, Downstream& client, const ApiRequest&, std::shared_ptr<const api::Scatter>);
   ~ScatterCall();
   ScatterCall(const ScatterCall&) = delete;
   ScatterCall& operator=(const ScatterCall&) = delete;
 
-  void drained() { wake(); }  // reply_backlog() has fallen
+  void drained() { wake(); }  // the client's connection has room for more output
   void cancel();              // the client is gone
   void cut(Cut);
 
  private:
   class Part;
   enum class Phase : unsigned char {
-    gathering,  // the head waits until enough apps have answered
+    gathering,  // the response head is withheld until min_coverage apps have answered
     answering,
     late,  // the apps' deadline has passed; the client may still read the output
     over,

@@ -29,7 +29,7 @@ class TlsAcceptor::Handshake final : public net::StreamEvents, public net::Delet
 
   void on_secured() override { door_.finish(*this); }
   void on_broken(boost::system::error_code error) override { door_.refuse(*this, error); }
-  // Nothing is read here after the handshake, and an end of the stream during the handshake is a failure.
+  // Unused: the stream is handed on after the handshake, and an EOF during the handshake calls on_broken().
   void on_bytes() override {}
   void on_eof() override {}
   void on_drained() override {}

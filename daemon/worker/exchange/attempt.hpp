@@ -30,7 +30,7 @@ class Upstream {
   virtual ~Upstream() { release(); }
 
   void attach(Attempt&);  // both ends must be unlinked
-  // Ends the attempt, and returns the request for the last call: the end of the response, or a failure.
+  // Ends the attempt. Returns the exchange, so that the caller can report the response's end or a failure.
   [[nodiscard]] HttpExchange& detach();
   void release();  // ends the attempt, if any, without notifying the request
 
@@ -46,7 +46,7 @@ class Upstream {
   // Tells the app that the rest of the body will not come, and keeps waiting for its response. Returns false
   // if the protocol cannot signal that without ending the attempt.
   [[nodiscard]] virtual bool break_off_body() { return false; }
-  virtual void is_queued() {}  // the member reported that the request waits for its key
+  virtual void is_queued() {}  // the remote member reported that the request waits for its key's turn
 
   Attempt* attempt_ = nullptr;
 };
@@ -88,7 +88,7 @@ class Attempt {
 
   // The Dispatcher sets these two for each attempt at another member.
   std::string address;     // the member that the attempt is sent to
-  bool is_detour = false;  // that member passes it on to the owner, which this node cannot reach
+  bool is_detour = false;  // that member relays the request, because this node cannot reach the owner
 
  private:
   friend class Upstream;
@@ -96,14 +96,14 @@ class Attempt {
   Upstream* upstream_ = nullptr;
 };
 
-// Gives attempts to their Upstream (worker/upstream/connections.hpp), or reports to the exchange why it cannot.
+// Finds an Upstream for each attempt (worker/upstream/connections.hpp), or tells the exchange why it cannot.
 class Dispatcher {
  public:
   // `is_resent`: the attempt has been given to another connection before.
   virtual void to_app(HttpExchange&, bool is_resent) = 0;
   virtual void to_member(HttpExchange&, std::string_view owner_address) = 0;
-  virtual void after_delay(HttpExchange&, bool lost) = 0;  // an injected delay is over (forward::Deliver)
-  virtual void answered(HttpExchange&) = 0;                // the attempt's response is passed on
+  virtual void after_delay(HttpExchange&, bool lost) = 0;  // a delay injected by /v1/faults is over
+  virtual void answered(HttpExchange&) = 0;                // called as the response head is passed on
   [[nodiscard]] virtual bool is_oldest_at_app(const HttpExchange&) const = 0;
 
  protected:

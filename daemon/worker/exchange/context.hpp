@@ -143,8 +143,8 @@ struct Waiting {
 
   WaitingLimit waiting_limit;  // limits the requests that wait for an owner or for the app
   RingWaiters ring_waiters;
-  Instant owner_until = Clock::now() + limits::owner_expected;  // end of the wait for a first owner
-  // Tunnels, event streams and long polls, which end when their key moves. Each stores its own index.
+  Instant owner_until = Clock::now() + limits::owner_expected;  // requests await a first owner until then
+  // Tunnels, event streams and long polls, which end when their key moves. Each knows its index in this list.
   std::vector<OpenEndedStage*> open_ended;
   forward::PastRings past_rings;  // recent rings, to tell whether this node owned a key
 };
@@ -170,8 +170,8 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
     return member == nullptr || member->name == address ? std::string() : member->name;
   }
 
-  // Whether a connection that was made from this node's address `origin` to the member `name` at `target` is
-  // stale: this node has another address now, or another member has `target`. `name` is empty if it was unknown.
+  // Whether a connection between this node's address `origin` and the member `name` at `target` is stale:
+  // this node has another address now, or another member has `target`. `name` is empty if it was unknown.
   [[nodiscard]] bool is_stale(std::string_view origin, std::string_view target, std::string_view name) const {
     const std::string there = name.empty() ? std::string() : name_of(target);
     return origin != self_address || (!there.empty() && there != name);
@@ -229,7 +229,7 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
   forward::RetryBudget retry_budget;
   api::ViewPtr view;                    // latest membership and ring; replaced only between handlers
   std::string_view self_address;        // this node's address in the ring, as of `view`
-  std::set<std::string> own_addresses;  // all addresses that this node has had
+  std::set<std::string> own_addresses;  // all addresses this node has had; keeps views of them valid
   bool draining = false;
 };
 

@@ -23,7 +23,7 @@ inline std::string content_of(net::Pipe& pipe) {
   return bytes;
 }
 
-// HttpExchange calls these functions, and none of them may destroy it. By default the output is dropped.
+// HttpExchange calls these functions; none of them may destroy the exchange. By default output is dropped.
 class Downstream {
  public:
   virtual void send_continue() {}  // the request was accepted: the rest of its body may come

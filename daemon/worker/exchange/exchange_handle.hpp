@@ -11,7 +11,7 @@
 
 namespace ringside::worker {
 
-// Owns the HttpExchange of a Downstream, which is reused for consecutive requests.
+// Owns the HttpExchange of a Downstream. The exchange is reused for consecutive requests.
 class ExchangeHandle {
  public:
   ExchangeHandle(Context&, Downstream&);
@@ -39,10 +39,10 @@ class DetachedRequests final : public Downstream {
   // `on_idle` is called when the last request has ended.
   DetachedRequests(Context& context, std::function<void()> on_idle)
       : context_(context), on_idle_(std::move(on_idle)) {}
-  ~DetachedRequests() { std::exchange(all_, {}).clear(); }  // their destructors call ended()
+  ~DetachedRequests() { std::exchange(all_, {}).clear(); }  // each exchange's destructor calls ended()
 
   void take(std::unique_ptr<HttpExchange> exchange) { all_.emplace(exchange.get(), std::move(exchange)); }
-  void ended(HttpExchange&);  // destroys it at the end of the event loop's iteration
+  void ended(HttpExchange&);  // destroys the exchange at the end of the event loop's iteration
   void cut(Cut);
   [[nodiscard]] bool idle() const { return all_.empty(); }
 

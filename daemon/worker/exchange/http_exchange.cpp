@@ -369,7 +369,7 @@ void HttpExchange::finish() {
   stages_->in_reverse(&Stage::on_end);
   body_.free_memory();
   if (!has_client()) context_.detached->ended(*this);
-  // A response that ends here may still have views into the head. They are valid until the next request.
+  // The response may still point into the upstream head, which stays valid until another request takes it.
   context_.upstream_heads->give_back(std::move(upstream_head_));
 }
 

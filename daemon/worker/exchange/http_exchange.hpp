@@ -34,7 +34,7 @@ class HttpExchange final : public net::Deletable {
   [[nodiscard]] std::size_t body_room() const;  // bytes that body() accepts now
   void body(std::string_view);                  // at most body_room() bytes
   void body_end(const http::Trailers&);
-  void reply_drained();  // reply_backlog() has fallen
+  void reply_drained();  // the Downstream has room for more of the response
   // For ExchangeHandle::leave(). Returns true if the request continues with `nobody` as its Downstream.
   // Otherwise it has ended.
   [[nodiscard]] bool outlive_client(Downstream& nobody);
@@ -53,28 +53,28 @@ class HttpExchange final : public net::Deletable {
   void compose(UpstreamHead::Towards);
   [[nodiscard]] http::RequestHead& head() { return upstream_head_->get(); }
   void send_buffered_body();          // call after Upstream::attach()
-  void accepted();                    // the request is being executed, or passed on and accepted there
+  void accepted();                    // the request runs or a member accepted it; the whole body may follow
   void interim(http::ResponseHead&);  // an interim response of the app, except 101
   void reply(http::ResponseHead&, bool end);       // passes on the response head, and modifies it
-  [[nodiscard]] std::size_t reply_room() const;    // response bytes that can be passed on now
-  [[nodiscard]] std::size_t reply_window() const;  // bytes that may be in flight; at least reply_room()
+  [[nodiscard]] std::size_t reply_room() const;    // response bytes that fit now; at most reply_window()
+  [[nodiscard]] std::size_t reply_window() const;  // response bytes that the upstream may send ahead
   void reply_body(std::string_view);
   void reply_body_of(net::Pipe&);  // the pipe's whole content, at most reply_room() bytes
   void reply_end(const http::Trailers&);
   void reply_broken();                                  // the response body was truncated
-  void body_drained();                                  // body_backlog() has fallen
+  void body_drained();                                  // the upstream has room for more of the request body
   void failed(forward::Outcome, std::string_view why);  // no response head arrived
   // Connecting to the app has failed. `nobody_listens`: the connection was refused; the app is not running.
   void app_unreachable(const std::string& why, bool nobody_listens);
   void refused_by_app(std::string_view why);  // the app has certainly not run the request
-  // The app closed a reused connection instead of responding, or had corrupted it before. Called only if
-  // may_use_kept_connection().
+  // A reused connection to the app was closed instead of responding, or had stray bytes from an earlier
+  // response. Called only if may_use_kept_connection().
   void kept_connection_lost(std::string_view why);
   [[nodiscard]] bool may_use_kept_connection() const;
 
   // --- from stages
 
-  [[nodiscard]] forward::Facts facts() const;  // what most events of forwarding() need to know
+  [[nodiscard]] forward::Facts facts() const;  // the current state, as input for forwarding()'s events
   void act(const forward::Action&);            // carries out an action that forwarding() returned
   void set_timer();                            // call after an event that returns no action
   void send_continue();                        // tells the client to send its body
@@ -82,9 +82,9 @@ class HttpExchange final : public net::Deletable {
   void note_failure(std::string_view why) { last_failure_ = why; }  // quoted in the final error
   // A limit has stopped the attempt. The request is refused, unless it may wait for another attempt.
   void limit_reached(api::Code, obs::Counter& limit, std::string why);
-  void refuse(api::Code, obs::Counter& limit, std::string why);  // answer() that also counts `limit`
-  void answer(api::Problem);  // ends the request with an error, to which it adds the key and the routing
-  void fail_client(forward::Failure);  // sends the client an error; the attempt may continue without it
+  void refuse(api::Code, obs::Counter& limit, std::string why);  // increments `limit`, then calls answer()
+  void answer(api::Problem);  // ends the request with this error, after adding the key and routing details
+  void fail_client(forward::Failure);  // sends an error; the attempt may continue without the client
   void finish();                       // ends the request without a response
   // Routes the rest of the response through `stage` first. Null ends the diversion.
   void divert(Stage* stage) { diverted_to_ = stage; }

@@ -84,7 +84,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   request.target = target_;
 }
 
-// Only reads are retried, because another write may come between a write and its retry.
+// Only reads of /v1/state are retried: a retried write could overwrite another write made in between.
 void IncomingRequest::take_state_call() {
   metadata.of_state = true;
   metadata.repeatable = http::is_safe(http().method);
@@ -146,7 +146,7 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   if (!request.pinned && !request.of_state) overrides.place = forward::Place::local_only;
 }
 
-// --- how it is to be served
+// --- how the request is to be served
 
 Millis IncomingRequest::response_time(const Context& context) const {
   if (!metadata.response_timeout) return context.config.forward.timeout;
@@ -163,7 +163,7 @@ int IncomingRequest::retries(const Context& context) const {
   return metadata.retries >= 0 ? std::min(most, metadata.retries) : most;
 }
 
-// Browsers ask for an event stream with this type first (HTML, server-sent events).
+// A browser's request for an event stream has this type first in Accept (HTML, server-sent events).
 bool IncomingRequest::is_event_stream() const {
   if (http().method != "GET") return false;
   const auto accept = http::find(http().fields, http::Name::accept);
@@ -228,7 +228,7 @@ forward::Place IncomingRequest::place(const Context& context) const {
 
 // --- members that the request names
 
-// Resolves the address once. Only a request of a session follows its member to another address (SessionStage).
+// Resolves the address once. Only a session's request follows its member to another address (SessionStage).
 void IncomingRequest::find_node(const api::View& view, const std::string& name) {
   const api::MemberView* member = api::find_member(view, name);
   here_only = name == view.name || (member != nullptr && member->self);
@@ -265,12 +265,12 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
   return std::nullopt;
 }
 
-// Every member on the path checks for callbacks, because the entry node may have other settings than the
-// owner, or no app.
+// A callback is a path of the app that only ringside may call. Every member that the request passes checks
+// for one, because the entry node may have other settings than the owner, or no app.
 const routes::Callback* IncomingRequest::forbidden_callback(const api::View& view) const {
   if (is_own_ || metadata.of_state || !other_app.empty()) return nullptr;
   const routes::Callback* callback = routes::find_callback(view.callbacks, http());
-  // The adapter gives this field to each call of an actor. The entry removes it from all other requests.
+  // The adapter adds the actor_chain field to each actor call. The entry removes it from all other requests.
   const bool calls_actor = callback != nullptr && callback->path() == routes::actors_folder &&
                            http::find(http().fields, http::Name::actor_chain);
   return calls_actor ? nullptr : callback;
@@ -295,7 +295,7 @@ std::optional<api::Problem> IncomingRequest::node_trouble(const api::View& view)
   if (member->silent)
     return problem_of(Code::peer_unreachable, "the member " + node + " does not answer any more");
   switch (member->app) {
-    case api::MemberApp::up: return std::nullopt;  // even if damped (out of the ring)
+    case api::MemberApp::up: return std::nullopt;  // a damped member is off the ring, but its app serves
     case api::MemberApp::down: return problem_of(Code::app_down, "the app of " + node + " is down");
     case api::MemberApp::none: return problem_of(Code::app_down, "the member " + node + " has no app");
     case api::MemberApp::unknown: break;

@@ -18,7 +18,7 @@ namespace ringside::worker {
 // A request that this node itself sends for a key, because one of the key's timers is due.
 struct OwnRequest {
   std::string_view key{}, method{}, target{};
-  std::string_view body{};  // JSON or a gRPC message. Only its size is read here
+  std::string_view body{};  // JSON or a gRPC message; from_node() reads only its size
   bool is_grpc = false;
   std::optional<http::Field> field{};  // an additional header field
   std::optional<WallTime> alarm{};     // if the request is an alarm: its due time
@@ -53,7 +53,7 @@ struct IncomingRequest {
   void prepare(forward::Request& forwarding, const Context&, Instant started, bool awaits_continue) const;
   // Whether the key stays at its holder. A session goes to its host or, if that is gone, to its id's holder.
   [[nodiscard]] bool stays() const { return metadata.stays && follows_ring(); }
-  [[nodiscard]] bool has_key() const { return !key.empty() && !metadata.keyless; }  // not a generated key
+  [[nodiscard]] bool has_key() const { return !key.empty() && !metadata.keyless; }  // false if generated
   [[nodiscard]] bool keeps_state(const Context& context) const {
     return has_key() && !context.config.state.store.empty();
   }
@@ -84,16 +84,16 @@ struct IncomingRequest {
   std::string key;           // empty: the request is for a member, not for a key
   bool from_member = false;  // another ringside has sent it
   bool here_only = false;    // for this node's app, regardless of the key's owner
-  // The key is placed at another member than its ring owner (keys::Place::Rule::host). The attempt names that
-  // member, because one of an earlier version would pass the request on to the ring owner.
+  // The key is placed at a member other than its ring owner (keys::Place::Rule::host). The attempt names that
+  // member in Ringside-Node, because an older ringside would otherwise pass the request on to the ring owner.
   bool goes_to_host = false;
-  std::string node, node_address;        // the other member whose app it is for; empty: none
-  std::string other_app;                 // the app whose ringside the adapter sends it to; empty: none
+  std::string node, node_address;        // the remote member that the request names; empty: none
+  std::string other_app;                 // id of another app that the adapter calls; empty: none
   const routes::Entry* route = nullptr;  // the matched route; null: none, or sent by another member
   std::string path_prefix;               // prefix of the client's path that the app does not see
-  std::optional<WallTime> alarm;         // OwnRequest::alarm
-  std::uint64_t timer = 0;               // OwnRequest::timer
-  std::string session_host, session_id;  // at the entry node: the session's host; empty: a new session
+  std::optional<WallTime> alarm;         // if the request is an alarm: its due time
+  std::uint64_t timer = 0;               // the adapter's id of the timer that is due; 0: none
+  std::string session_host, session_id;  // set at the entry node; no host: a new session, or host not found
   // At the entry node: the sessions of all routes, and the client's ids for them (views into `head`).
   std::span<const routes::Session> sessions;
   std::vector<routes::MarkedId> sent_ids;
@@ -117,7 +117,7 @@ struct IncomingRequest {
   // Memory for values in `head`.
   ForwardedStore forwarded_;
   routes::Store session_values_;
-  std::vector<std::string> unknown_marks_;  // the session's ids, kept until this node knows the members
+  std::vector<std::string> unknown_marks_;  // marked session ids, to be looked up once this node has joined
   std::string target_, traceparent_;
 };
 

@@ -9,11 +9,11 @@ namespace ringside::worker {
 
 // The head's string views point into the response. No body follows if the response has none.
 [[nodiscard]] http::ResponseHead head_of(const api::Response&);
-// Sends a complete response, with `more` fields. `to_head`: without its body.
+// Sends a complete response, with `more` fields. `to_head`: the request was a HEAD, so the body is omitted.
 void send_whole(Downstream&, const api::Response&, bool to_head, std::span<const http::Field> more = {});
 
-// Adds the fields for the caller of a request that was routed by key, whichever node generated the response.
-// `attempts` is memory for one value.
+// At the entry node, adds Ringside-Owner, -Attempts and -Version for a request that was routed by key,
+// whichever node generated the response. `attempts` stores the value of Ringside-Attempts.
 void add_routing_fields(std::vector<http::Field>&, const api::View&, const IncomingRequest&,
                         const forward::Routing&, std::string& attempts);
 

@@ -5,7 +5,7 @@
 namespace ringside::worker {
 namespace {
 
-constexpr std::size_t first_out = 16;  // requests released before the first response
+constexpr std::size_t first_out = 16;  // requests released to a restarted app before its first response
 
 }  // namespace
 

@@ -4,7 +4,7 @@
 // few at first and more with every response, so that the restarted app is not overloaded. New requests wait
 // behind them. If the app is declared down, each request is told to go elsewhere.
 //
-// Bounded by Context::waiting_limit. Worker thread.
+// Context::waiting_limit bounds the queue. Only the worker's thread may use it.
 #pragma once
 
 #include <cstddef>
@@ -65,7 +65,7 @@ class RestartQueue {
   void for_each_waiting(Tell);
 
   Context& context_;
-  std::map<std::uint64_t, AppWaiter*> waiting_;  // by ticket
+  std::map<std::uint64_t, AppWaiter*> waiting_;  // keyed by arrival number (RestartPlace::ticket_)
   std::uint64_t last_ticket_ = 0;
   bool holding_ = false;
   bool releasing_ = false;

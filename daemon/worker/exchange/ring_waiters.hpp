@@ -1,6 +1,6 @@
-// Requests and calls that wait for an owner, because theirs does not respond or there is none yet. They are
+// Requests and calls that wait because their key has no owner yet, or its owner does not respond. They are
 // woken when the ring changes, and each has its own timeout. limits::waiting and waiting_bytes bound them per
-// worker, together with the requests that wait for this node's app (RestartQueue). Worker thread.
+// worker, together with the requests that wait for this node's app (RestartQueue). Used on a worker thread.
 #pragma once
 
 #include <cassert>
@@ -80,7 +80,7 @@ class RingWaiters {
     limit_.give_back(place.bytes_);
     metrics_.owner_waiting.add(-1);
   }
-  // Iterates over a copy, because a woken waiter may end, and others with it.
+  // Iterates over a copy, because waking one waiter may remove it and others from the list.
   void wake() {
     const auto woken = waiters_;
     for (RingWaiter* waiter : woken)

@@ -30,7 +30,8 @@ void IncomingRequest::find_session(Context& context, const Client& client) {
   session_id = ids.empty() ? std::string_view() : ids.front().id;
   if (!find_session_host(view, ids) && view.phase == api::Phase::joining)
     for (const auto& id : ids) unknown_marks_.push_back(routes::join_mark(id));
-  // New sessions of one connection begin at the same member: a page loads its parts before it has the cookie.
+  // New sessions of one connection share a key, because a browser sends several requests before it has the
+  // cookie, and they must all reach the same member.
   metadata.stays = !session_id.empty();
   key = session_id.empty() ? "session of " + std::to_string(client.number) : session_key(session_id);
 }

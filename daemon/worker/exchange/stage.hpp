@@ -21,10 +21,10 @@ enum class Next : bool { go, stop };
 struct Response {
   http::ResponseHead& head;
   bool end;            // no body follows
-  ReplyNotes notes{};  // set by ReportStage, which removes the Ringside-* fields that it has received
+  ReplyNotes notes{};  // values of received fields, which ReportStage reads before it removes Ringside-*
   std::string_view served_by{};  // the member whose app has responded; set by ReportStage too
-  std::string_view repeat{};     // Ringside-Repeat of a response of this node's app; empty: none
-  bool is_endless = false;       // forward::Flow::endless
+  std::string_view repeat{};     // the Ringside-Repeat value that this node adds; empty: none
+  bool is_endless = false;       // an event stream or gRPC, which may be silent indefinitely
   LinkStore values{};            // owns the values of added fields
 };
 
@@ -46,25 +46,25 @@ class Stage {
   virtual Next on_body(std::string_view) { return Next::go; }
   virtual Next on_body_end() { return Next::go; }
   virtual Next on_timeout(const forward::Facts&) { return Next::go; }
-  // As HttpExchange::app_unreachable(). One stage has to handle it.
+  // Connecting to the app has failed (HttpExchange::app_unreachable). One stage must return Next::stop.
   virtual Next on_unreachable(const std::string& /*why*/, bool /*nobody_listens*/) { return Next::go; }
   virtual void on_half_close() {}  // the client has closed its half of the connection, and may be gone
-  // The client is gone. Setting `until` lets the attempt continue without it.
+  // The client is gone. A stage may set `until` to let the attempt continue up to that time.
   virtual void on_client_left(std::optional<Instant>& /*until*/) {}
   virtual void on_failure(forward::Failure, api::Problem&) {}  // may improve the error that the client gets
 
   // --- hooks that are called in reverse order
-  virtual Next on_action(const forward::Action&) { return Next::go; }  // before the exchange carries it out
+  virtual Next on_action(const forward::Action&) { return Next::go; }  // before the action is carried out
   virtual Next on_interim(http::ResponseHead&) { return Next::go; }
   virtual Next on_response(Response&) { return Next::go; }
-  virtual void on_trailers(http::Trailers&) {}  // only if they have a Ringside-* field
+  virtual void on_trailers(http::Trailers&) {}  // called only for trailers with a Ringside-* field
   virtual void on_end() {}  // gives back what the stage holds; also called if on_start() was not
 
   // --- only for the stage that was given to HttpExchange::divert()
   virtual Next on_response_body(std::string_view) { return Next::go; }
   virtual Next on_response_end(const http::Trailers&) { return Next::go; }
   virtual Next on_response_broken() { return Next::go; }
-  // Bytes that the Upstream has to count as unread. nullopt: the client's backlog applies.
+  // Response bytes that this stage holds, for back-pressure. nullopt: the client's backlog applies.
   [[nodiscard]] virtual std::optional<std::size_t> backlog() const { return std::nullopt; }
 
  protected:

@@ -78,10 +78,10 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
     if (!metadata.alarm.empty())
       head_.fields.push_back({"Ringside-Alarm", metadata.alarm, http::Name::ringside_alarm});
   }
-  const bool to_holder = state.routing().to_holder() && !detour;  // a member on a detour is not the holder
+  const bool to_holder = state.routing().to_holder() && !detour;  // a relaying member is not the holder
   if (request.stays()) add("Ringside-Stay", to_holder ? "held" : "1");
-  // Ringside-Visit is a separate field, so that an older version serves the visit as a request that stays
-  // instead of refusing it.
+  // A visit (keys::StayUse::visit) is marked by a separate field. An older ringside ignores that field and
+  // serves the visit as a request with `stay`, instead of refusing it.
   if (!request.stays() && to_holder) {
     add("Ringside-Stay", "held");
     add("Ringside-Visit", "1");
@@ -95,7 +95,7 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
     add("Ringside-Node", request.node);
   } else {
     if (request.goes_to_host) add("Ringside-Node", state.routing().owner());
-    // Forces the owner check: neither a detour's member nor a former holder may serve the request.
+    // Forces the ownership check, so that a relaying member or a former holder does not serve the request.
     const bool unchecked = metadata.check == config::ForwardCheck::none;
     const auto check =
         (detour || state.routing().to_holder()) && unchecked ? config::ForwardCheck::key : metadata.check;

@@ -22,11 +22,11 @@ class UpstreamHead {
 
   // Starts a new request. Its key and Via are the same for all attempts.
   void begin(const Context&, const IncomingRequest&);
-  // Replaces the previous attempt's head. `detour`: it goes to a member that relays it to the owner.
+  // Replaces the previous attempt's head. `detour`: the attempt goes to a member that relays it to the owner.
   void compose(Towards, Context&, const IncomingRequest&, const forward::Request&, bool body_ended,
                bool detour);
 
-  // The connection that sends it may change the framing and keep_alive.
+  // The connection that sends the head may change its framing and keep_alive.
   [[nodiscard]] http::RequestHead& get() { return head_; }
   [[nodiscard]] const http::RequestHead& get() const { return head_; }
   [[nodiscard]] const std::string& key() const { return key_; }  // encoded as a field value
@@ -53,10 +53,10 @@ class UpstreamHead {
   std::size_t client_fields_ = 0;  // how many of the leading fields of `head_` are the client's
   // The View used by compose(). The head points into it, and may be written after the worker gets a new View.
   api::ViewPtr view_;
-  // Memory for values of its fields.
+  // Storage for the field values of `head_`.
   std::string key_, binary_key_, via_, hops_, timeout_, passport_, retry_, response_timeout_, check_,
       session_, since_, deadline_;
-  std::int64_t printed_since_ = 0;  // the number in `since_`, which most keys share
+  std::int64_t printed_since_ = 0;  // the number formatted in `since_`; cached because most keys share it
   TimeText alarm_{};
   security::AppTokenPtr app_token_;
 };

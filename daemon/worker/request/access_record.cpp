@@ -36,7 +36,7 @@ void add_plain(std::string& line, std::string_view text) {
   }
 }
 
-// "10/Oct/2000:13:55:36 +0000"
+// Appends the time in the form "10/Oct/2000:13:55:36 +0000".
 void add_common_time(std::string& line, WallTime time) {
   const std::time_t seconds = std::chrono::system_clock::to_time_t(time);
   std::tm parts{};

@@ -40,7 +40,7 @@ class AccessRecord {
   std::string owner_, served_by_, hops_, attempts_, error_, request_id_;
 };
 
-// Collects a worker's log lines and hands them over once per event loop iteration.
+// Collects a worker's log lines, and passes them to obs::write_access_log() once per event loop iteration.
 class AccessLog final : public net::Flushable {
  public:
   AccessLog(const config::Config&, net::WriteBatch&);

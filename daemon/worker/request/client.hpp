@@ -32,8 +32,8 @@ class ApiAccess {
   explicit ApiAccess(const Address& listener) : local_(listener.is_loopback() || listener.is_unix()) {}
   void set_tokens(security::TokensPtr tokens) { tokens_ = std::move(tokens); }
 
-  // Describes a new connection, and does not change when tokens do. For a unix socket it asks the kernel who
-  // is at the other end.
+  // The origin of a connection, which does not depend on the tokens. For a unix socket, caller() asks the
+  // kernel which user is at the other end.
   struct Caller {
     bool is_local = true;     // the listener is on the loopback interface or a unix socket
     bool is_operator = true;  // root or the daemon's user, through a unix socket

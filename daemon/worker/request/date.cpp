@@ -44,10 +44,10 @@ void DateField::add_to(http::ResponseHead& head) {
   head.fields.push_back({"Date", text_, http::Name::date});
 }
 
-// The offset between the two clocks is measured for each second, so a step of the system clock is followed.
+// The steady clock's offset to the system clock is remeasured for each new second, to follow clock steps.
 std::string_view Times::at(Instant moment) {
   using namespace std::chrono;
-  constexpr std::size_t to_millis = 20;  // "2025-01-02T03:04:05."
+  constexpr std::size_t to_millis = 20;  // the length of "2025-01-02T03:04:05."
   if (second_ == never || moment < second_ || moment >= second_ + seconds(1)) {
     const auto wall = floor<Millis>(system_clock::now() + (moment - Clock::now()));
     second_ = moment - wall.time_since_epoch() % seconds(1);

@@ -20,7 +20,7 @@ class DateField {
   std::string text_;
 };
 
-// Formats instants as wall-clock times. Caches the text, as most fall into the same second as the last one.
+// Formats instants as wall-clock times. The text is cached, as consecutive instants mostly share a second.
 class Times {
  public:
   // RFC 3339: "2025-01-02T03:04:05.678Z". The view is valid until the next call.
@@ -31,7 +31,7 @@ class Times {
   TimeText text_{};
 };
 
-// "Sun, 06 Nov 1994 08:49:37 GMT"
+// Formats the time in the form "Sun, 06 Nov 1994 08:49:37 GMT".
 [[nodiscard]] std::string http_date(WallTime);
 
 }  // namespace ringside::worker

@@ -37,7 +37,7 @@ std::string_view next_word(std::string_view& text) noexcept {
   return word;
 }
 
-// Returns the HTTP version at the entry node.
+// Parses Ringside-Passport into `metadata`. Returns the HTTP version that the client used at the entry node.
 std::string_view read_metadata(std::string_view text, Metadata& metadata) {
   const auto hops = next_word(text);
   std::from_chars(hops.data(), hops.data() + hops.size(), metadata.hops);
@@ -301,7 +301,7 @@ void remove_fields(http::RequestHead& head, http::Name name) {
 void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, bool keep_forwarding,
                    Overrides* overrides) {
   metadata.clear();
-  if (from_peer) metadata.hops = 1;  // the minimum, because a peer has forwarded it
+  if (from_peer) metadata.hops = 1;  // the minimum, because a peer has forwarded the request
   std::string_view version;
   metadata.repeatable = http::is_idempotent(head.method);
   std::optional<Millis> grpc_timeout;
@@ -345,7 +345,7 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
         if (from_peer || overrides != nullptr) metadata.alarm = value;
         return true;
       case http::Name::ringside:
-        // Not accepted from clients of listen.ingress, because tickets are not secret.
+        // Ringside-Call-Chain is not accepted on listen.ingress, because the tickets in it are not secret.
         if ((from_peer || overrides != nullptr) && http::equals_ignore_case(name, "ringside-call-chain"))
           metadata.callers = value;
         if (from_peer) take_from_entry(name, value, metadata);
@@ -356,7 +356,7 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
                (!keep_forwarding && !from_peer && http::is_forwarding(known));
     }
   });
-  // The entry node omits Via if it would hold only that node's entry, so it is reconstructed here.
+  // The entry node omits a Via that would name only itself, so that Via is reconstructed here.
   if (metadata.hops == 1 && metadata.via.empty() && !version.empty())
     append_via(metadata.via, version, metadata.from);
   if (grpc_timeout && metadata.timeout == Millis::zero())
@@ -364,7 +364,7 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
 }
 
 void fit_head(http::RequestHead& head, std::size_t own) {
-  // uWSGI (4 KiB) counts its own variables, too, and each field as if its name were longer.
+  // The margin is for uWSGI, whose 4 KiB limit also counts its own variables and a prefix on each field name.
   constexpr std::size_t margin = 320, most_of_ours = 1024;
   constexpr std::size_t fields_max = 100 - 3;  // leaves room for Host, the framing and Connection
   constexpr std::array<std::string_view, 7> dispensable = {

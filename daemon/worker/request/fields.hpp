@@ -33,7 +33,7 @@ class OwnedHead {
 // The forwarding metadata that ringsides exchange about a request.
 struct Metadata {
   std::string from;          // name of the entry node
-  int hops = 0;              // number of ringsides that have forwarded it
+  int hops = 0;              // number of ringsides that have forwarded the request
   Millis timeout{};          // remainder of the caller's timeout; 0: not set
   std::string fault;         // error in the client's Ringside-Timeout; empty: none
   int retries = -1;          // retries that the caller allows; -1: not set
@@ -50,15 +50,15 @@ struct Metadata {
   config::ForwardCheck check = config::ForwardCheck::key;
   std::uint32_t ring = 0;                  // if `check` is `view`: the digest of the entry node's ring
   std::optional<routes::Session> session;  // where the session ids are, if the route has sessions
-  std::string node;        // name of the only member that may serve it; empty: the key's owner
+  std::string node;        // name of the only member that may serve the request; empty: the key's owner
   bool held = false;       // waits for events by design: a long poll or an event stream
   bool stays = false;      // the key stays on the member that uses it, even if the ring changes
-  bool to_holder = false;  // the sender believes that this member holds the staying key
+  bool to_holder = false;  // the sender believes that this member is the key's holder (keys/stay.hpp)
   bool visits = false;     // goes to the holder without prolonging the stay (keys/stay.hpp)
   bool of_state = false;   // a call for the key's state (/v1/state), not for the app
   std::string state_ttl;   // Ringside-State-TTL of a state call; empty: as configured
   std::string alarm;       // Ringside-Alarm of a state call; empty: unchanged
-  std::string callers;     // tickets of the requests in its call chain (keys::Access)
+  std::string callers;     // Ringside-Call-Chain: tickets of the requests that led to this one (keys::Access)
 
   void clear();  // keeps the memory
 };
@@ -109,7 +109,7 @@ void fit_head(http::RequestHead&, std::size_t own);
 // The response fields that matter for forwarding, as views into the response head.
 struct ReplyNotes {
   std::string_view content_type;
-  // Fields set by a ringside. state_fields.hpp reads those of an app.
+  // Values of the Ringside-* fields that another ringside has set. state_fields.hpp reads an app's fields.
   std::string_view served_by, hops, error, executed;
   bool has_request_id = false;
   std::string_view repeat{};  // Ringside-Repeat of a ringside
@@ -157,11 +157,11 @@ struct ForwardedStore {
   std::string addresses, elements;
 };
 
-// With `append`, keeps the received fields and adds this client to them. Otherwise changes nothing.
+// With ForwardedFields::append, adds this client to the received fields. Otherwise changes nothing.
 void append_forwarded(http::RequestHead&, const Client&, ForwardedStore& store);
 
-// With `replace`, take_metadata() has dropped the received fields, and the app learns only the client's
-// address and whether it used TLS. Both travel in the forwarding metadata until this call.
+// Adds new X-Forwarded-* fields for ForwardedFields::replace, where take_metadata() has dropped the received
+// ones. The client's address and use of TLS travel between ringsides in Metadata until this call.
 void put_forwarded(http::RequestHead&, std::string_view address, bool secured);
 
 // Whether the first proxy reports that its client used TLS, in X-Forwarded-Proto or in `proto` of the first

@@ -12,8 +12,8 @@ namespace {
 
 // A reference (RFC 3986 4.2) that does not depend on the path of the page that contains it.
 struct Link {
-  std::string_view scheme;     // "http:" or "https:"; empty: the page's
-  std::string_view authority;  // empty: the page's
+  std::string_view scheme;     // "http:" or "https:"; empty: same as the containing page
+  std::string_view authority;  // host and port; empty: same as the containing page
   std::string_view path;       // with query and fragment; begins with '/' unless there is an authority
 };
 

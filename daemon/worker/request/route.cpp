@@ -151,8 +151,8 @@ bool is_loopback(std::string_view host) {
   return host == "[::1]" || in_network(loopback, host);
 }
 
-// An IP address cannot be a foreign name for this node. The unspecified address is excluded: only attackers
-// use it.
+// Whether `host` is an IP address, which is safe because DNS rebinding needs a name. The unspecified address
+// is excluded: only attackers use it.
 bool is_address(std::string_view host) {
   static const Network all = *Network::parse("0.0.0.0/0");
   if (host.starts_with('[')) return host != "[::]";
@@ -178,7 +178,7 @@ WebGuard::WebGuard(const config::Config& config, const Address& listener, const 
     return;
   }
   port_ = std::to_string(listener.port);
-  any_address_ = listener.is_wildcard();  // any address of this machine, or one that is translated to it
+  any_address_ = listener.is_wildcard();  // any IP address may lead here, directly or through NAT
   add_name("127.0.0.1");                  // the most frequent name first
   add_name("localhost");
   add_name(config.node.name);
@@ -217,7 +217,7 @@ std::optional<api::Problem> WebGuard::refusal(const http::RequestHead& head) con
     }
   }
   const bool is_link =
-      head.method == "GET" && head.target == "/ui";  // the page has no data, and no site can frame it
+      head.method == "GET" && head.target == "/ui";  // safe to link to: has no data, cannot be framed
   if (!other_site || invited || is_link) return std::nullopt;
   return api::Problem{.code = api::Code::wrong_origin,
                       .detail =

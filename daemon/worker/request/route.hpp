@@ -40,7 +40,7 @@ class WebGuard {
 
   std::string_view scheme_;         // the scheme of the listener's own origin
   std::string port_;                // the listener's port; empty on a unix socket
-  std::vector<std::string> names_;  // accepted without a port and with the listener's port
+  std::vector<std::string> names_;  // host names accepted with the listener's port or without a port
   std::vector<std::string> exact_;  // name:port, as in security.api_hosts
   std::vector<std::string> origins_;
   bool any_host_ = false;

@@ -263,8 +263,8 @@ void RingpopServerRequest::send_reply_end(const http::Trailers&) {  // /proxy/re
   if (over_cap_)
     return fail_executed("towards a ringpop-node a reply has at most " +
                          std::to_string(limits::proxy_body_bytes) + " bytes");
-  // ringside's own response may take the place of the app's. ringpop-node repeats every call that returns
-  // code 1, whatever its method. So that code is used only if the request surely reached no app.
+  // The response may be an error of ringside instead of the app's response. ringpop-node retries every call
+  // that returns TChannel code 1, whatever its method. So it is used only if surely no app got the request.
   const auto* row = refused_.empty() ? nullptr : api::find_row(refused_);
   if (row == nullptr || row->executed_maybe)
     return answer({ok, ringpop::encode(reply_), std::move(reply_body_)});
@@ -274,7 +274,7 @@ void RingpopServerRequest::send_reply_end(const http::Trailers&) {  // /proxy/re
                             std::string(row->title) + ". " + std::string(row->remedy)));
 }
 
-// The app has received the request. The error is sent as a normal response, so that it is not repeated.
+// The app has received the request. The error is sent as a normal response, so the caller does not retry.
 void RingpopServerRequest::fail_executed(const std::string& detail) {
   const auto& view = *server_.context_.view;
   const api::Response response =

@@ -44,7 +44,7 @@ class RingpopClientStream final : public Upstream, public net::Deletable {
   std::uint64_t id_;
   std::string address_;
   std::string body_;
-  std::size_t held_ = 0;  // body bytes, buffered or in flight
+  std::size_t held_ = 0;  // request body bytes that this call has added to RingpopClient::held_bytes_
   bool over_cap_ = false;
   bool replying_ = false;
   ringpop::ProxyResponse reply_;
@@ -56,7 +56,7 @@ class RingpopClient {
  public:
   explicit RingpopClient(Context& context) : context_(context) {}
 
-  // Starts the exchange's current attempt at that ringpop-node.
+  // Starts the exchange's current attempt at the ringpop-node at `address`. `end`: there is no body.
   void start(HttpExchange&, std::string_view address, bool end);
   void on_view();  // ends the calls in flight at members that have been declared dead
 

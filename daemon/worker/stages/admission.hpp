@@ -1,8 +1,8 @@
 // Decides whether a request is served at all, and counts it for the worker's limits and for a drain.
 //
 //   in flight  from the request head to the end of the response, or to one second after the response head
-//   stream     a response that lasts beyond that second, a held request, or one that waits long for its key's turn;
-//              if there are too many streams, it stays in flight
+//   stream     a response that lasts beyond that second, a held request, or a request that waits long for its
+//              key's turn; if there are too many streams, the request still counts as in flight
 //   waiting    for an owner or for the app. It is neither of the above; Context::waiting_limit bounds it
 #pragma once
 
@@ -69,7 +69,7 @@ class AdmissionStage final : public Stage, RingWaiter {
     context_.metrics.streams.add((count == Count::stream) - (before == Count::stream));
   }
 
-  // Returns false at forward.in_flight. A held request (long poll) is mostly idle, so it counts as a stream.
+  // Returns false if forward.in_flight is reached. A held request is mostly idle, so it counts as a stream.
   [[nodiscard]] bool admit() {
     if (request_.metadata.held && become_stream()) return true;
     if (context_.metrics.in_flight.value() >= context_.config.forward.in_flight) return false;
@@ -86,7 +86,7 @@ class AdmissionStage final : public Stage, RingWaiter {
     return true;
   }
 
-  // The response to this node's own request has no reader, so it must not become a stream that could last forever.
+  // The response to this node's own request has no reader, so it must not become an unlimited stream.
   Next lasts_long() {
     const Instant now = Clock::now();
     if (request_.is_own() && now >= forwarding_.deadline()) return act(forward::Abort{});

@@ -1,5 +1,6 @@
-// Says where the request's key is served (keys/placement.hpp), and keeps a key that stays at this node while the
-// request is at its app. It also learns from other members' responses: who holds the key, and who refuses it.
+// Decides where the request's key is served (keys/placement.hpp). A key with `stay` is kept at this node
+// while the request is at the app. Other members' responses tell this stage who holds the key, and who
+// refuses it.
 #pragma once
 
 #include "daemon/key_service/lease.hpp"
@@ -12,14 +13,14 @@ class AffinityStage final : public Stage {
  public:
   explicit AffinityStage(HttpExchange& exchange) : Stage(exchange), stay_(*context_.key_service) {}
 
-  // Whether the request runs here as at the key's holder, although another member has since won the key.
+  // Whether the request began here while this node held the key, and another member has since won the key.
   [[nodiscard]] bool has_lost_key() const { return stay_.use() == keys::StayUse::request && !is_held_here(); }
 
   Next on_start() override {
     if (request_.from_member && request_.here_only) ignore_name_of_host();
     if (!request_.metadata.to_holder || forwarding_.routing().is_ours(exchange_.facts().cluster))
       return Next::go;
-    if (is_held_here()) use_stay(&keys::Stay::forget);  // a record that names another holder remains valid
+    if (is_held_here()) use_stay(&keys::Stay::forget);  // only this node's own stay, not another holder's
     return answer({api::Code::not_owner, "the key is not in use at " + context_.view->name + " any more"});
   }
 
@@ -28,7 +29,7 @@ class AffinityStage final : public Stage {
     const bool app_is_up = context_.view->app.state == api::AppState::up;
     const PlaceWish wish{.is_exclusive = request_.stays() || request_.keeps_state(context_),
                          .by_holder = stay_use(),
-                         .may_stand_in = !metadata.to_holder,  // a stand-in holds no key
+                         .may_stand_in = !metadata.to_holder,  // a stand-in (empty ring) is no holder
                          .is_of_handler = metadata.of_state || (!metadata.callers.empty() && app_is_up)};
     const keys::Place place =
         place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);
@@ -40,8 +41,8 @@ class AffinityStage final : public Stage {
     if (!forwarding_.at_app()) {
       on_end();
     } else if (!stay_.use() && !forwarding_.has_response()) {
-      // A visit lasts until its response ends, so that a tunnel or a stream never remains at a former holder.
-      // A read of /v1/state changes nothing, so the stay may end during it.
+      // A visit (keys::StayUse) keeps the key here until its response ends, so that no tunnel or stream is
+      // left at a former holder. A read of /v1/state changes nothing, so the stay may end during the read.
       const auto use = stay_use();
       if (use && !(request_.metadata.of_state && request_.is_read())) stay_.acquire(request_.key, *use);
       count_as_session();
@@ -96,8 +97,8 @@ class AffinityStage final : public Stage {
       context_.all_metrics.sessions.touch(forwarding_.routing().key_hash(), Clock::now());
   }
 
-  // The sender names a host only for members of earlier versions (IncomingRequest::goes_to_host). This node places
-  // the key itself, because it may have handed the key over since.
+  // Ignores a Ringside-Node that the sender added only for older ringsides (IncomingRequest::goes_to_host).
+  // This node places the key itself, because it may have handed the key over since.
   void ignore_name_of_host() {
     if (request_.metadata.session || context_.adapter == nullptr || !context_.adapter->place(request_.key))
       return;
@@ -120,8 +121,8 @@ class AffinityStage final : public Stage {
     // The member no longer serves its sessions or held keys. A member that is only overloaded keeps them.
     const bool has_stopped = is_not_owner || code == Code::app_down || code == Code::unknown_node;
 
-    // These refusals by the relaying member of a detour say nothing about the session's host. The client gets
-    // its other refusals, such as `overloaded`.
+    // These refusals by the relaying member of a detour say nothing about the session's host, so the request
+    // is retried. The relaying member's other refusals, such as `overloaded`, go to the client.
     if (is_detour && of_session && served_by != request_.session_host &&
         (has_stopped || code == Code::peer_unreachable || code == Code::circuit_open))
       return retry(forward::Outcome::not_executed);

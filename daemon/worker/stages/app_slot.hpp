@@ -9,7 +9,7 @@
 
 namespace ringside::worker {
 
-// Whether the action takes the request away from this node's app, so that it must give back what it has there.
+// Whether the action takes the request away from this node's app. Its turn and slot must then be released.
 [[nodiscard]] inline bool leaves_app(const forward::Action& action) {
   return std::holds_alternative<forward::SendToPeer>(action) ||
          std::holds_alternative<forward::Wait>(action) || std::holds_alternative<forward::AwaitApp>(action);
@@ -123,7 +123,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     return Next::stop;
   }
 
-  // A retry keeps its app slot, unless it may wait for its key's turn: the turn's holder may need that slot.
+  // A retry keeps its app slot, unless it may wait for its key's turn: the request ahead may need that slot.
   Next on_action(const forward::Action& action) override {
     const bool needs_turn = std::holds_alternative<forward::SendToApp>(action) && request_.has_key() &&
                             context_.key_service->gives_turns();

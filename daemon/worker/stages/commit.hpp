@@ -1,8 +1,9 @@
 // The end of a turn. The change in the app's response is committed, and the response is held back until the store has
 // everything that the request has seen and changed.
 //
-// Usually the head is enough for the commit. The whole response is gathered first if a repeat needs it (replay.hpp),
-// or if its gRPC status is still to come. One that turns out to be too large or a stream is committed at that point.
+// Usually the head is enough for the commit. The whole response is gathered (buffered) first if it is stored
+// for repeats (replay.hpp), or if its gRPC status is still to come. If the response turns out to be too large
+// or a stream, the gathering stops and the change is committed at once.
 #pragma once
 
 #include "daemon/worker/stages/state.hpp"
@@ -11,7 +12,7 @@ namespace ringside::worker {
 
 class CommitStage final : public Stage {
  public:
-  // Makes the response that is stored for repeats. It may turn Replayable::yes into another value.
+  // Makes the response that is stored for repeats. If it cannot be replayed, sets Replayable to the reason.
   using Record = std::function<keys::StoredResponsePtr(WholeResponse&, Replayable&)>;
 
   CommitStage(HttpExchange& exchange, GateStage& gate, StateStage& state, Record record)
@@ -102,7 +103,7 @@ class CommitStage final : public Stage {
   struct Held : WholeResponse {
     bool is_bodyless = false;
     bool is_broken = false;
-    std::string_view repeat{};  // Response::repeat
+    std::string_view repeat{};  // the Ringside-Repeat value to send; empty: none
     [[nodiscard]] bool has_ended() const { return is_bodyless || trailers; }
   };
 
@@ -137,7 +138,8 @@ class CommitStage final : public Stage {
     return time_gathering();
   }
 
-  // The response to an alarm is never treated as a stream, because only its status says whether the alarm ends.
+  // Sets the time after which the gathered response counts as a stream. The response to an alarm has no such
+  // limit, because only its status says whether the alarm ends.
   Next time_gathering() {
     if (request_.alarm) return Next::stop;
     const Instant now = Clock::now();
@@ -150,9 +152,9 @@ class CommitStage final : public Stage {
     return Next::stop;
   }
 
-  // HTTP/2 may end the request stream in a separate frame. The app can respond before that frame, once it has a
-  // unary call's message or all Content-Length bytes. A repeat is recognised by the whole body, so this waits
-  // for its end.
+  // HTTP/2 may end the request stream in a separate frame. The app can respond before that frame, once it has
+  // a unary call's message or all Content-Length bytes. A repeat is recognised by the whole request body, so
+  // the commit waits for the end of that body.
   Next gathered_all() {
     const auto& framing = request_.http().framing;
     const bool has_all =
@@ -166,7 +168,7 @@ class CommitStage final : public Stage {
     gate_.turn.lasts_for_body = false;
     timer_.cancel();
     http::ResponseHead& head = held_->head.get();
-    // An Idempotency-Key does not change what a response means: only gRPC has state in its trailers.
+    // Only gRPC may have state in its trailers, even if a response was gathered for an Idempotency-Key.
     const bool takes_trailers = held_->trailers && is_grpc(head.fields);
     http::Trailers trailers = takes_trailers ? held_->trailers->get() : http::Trailers();
     const bool failed = is_failure(head, replayable == Replayable::yes ? &trailers : nullptr);
@@ -194,7 +196,7 @@ class CommitStage final : public Stage {
     const keys::Committed committed =
         gate_.commit(change, [this](const keys::Settled& settled) { on_settled(settled); });
     if (committed == keys::Committed::changed) run_again();
-    // A conflict with the request's own call is not retried, because it would probably recur.
+    // A conflict with a call made by the request's own handler is not retried: it would probably recur.
     if (committed == keys::Committed::changed_by_own_call)
       answer({.code = api::Code::state_changed,
               .detail = "the response sets the value, which a call of the same request has changed",
@@ -208,13 +210,13 @@ class CommitStage final : public Stage {
 
   void on_settled(const keys::Settled& settled) {
     using Result = keys::CommitResult;
-    // If an unsure commit has succeeded, another attempt finds the stored response.
+    // Retrying an `unsure` commit is safe here: if it was stored, the next attempt replays its response.
     if (settled.result == Result::refused || (settled.result == Result::unsure && gate_.turn.repeat))
       return run_again();
     if (settled.result != Result::stored)
       return exchange_.answer(not_committed(context_, request_.key, settled));
     pass_on();
-    exchange_.attempt().more_reply();  // not in pass_on(), whose other callers may be inside the Upstream
+    exchange_.attempt().more_reply();  // not in pass_on(), which may run inside an Upstream callback
   }
 
   void pass_on() {

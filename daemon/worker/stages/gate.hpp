@@ -1,5 +1,5 @@
-// The turn of the request's key, on the node whose app serves it. The request waits for its body if that is
-// small, for its turn and for the value. The turn ends with the app's response (commit.hpp), with the app's
+// Takes the key's turn, on the node whose app serves the request. The request waits for its body (if small),
+// then for the turn and the key's value. The turn ends with the app's response (commit.hpp), with the app's
 // connection, or with forward.timeout. It does not end when the client leaves (decisions/0078).
 #pragma once
 
@@ -22,7 +22,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
     int length_factor = 1;           // the turn may last this many times forward.timeout
 
     std::optional<keys::Seen> seen{};  // the key's state when the turn began; nullopt: there is no store
-    keys::RepeatId repeat{};           // zero: the response is not stored
+    keys::RepeatId repeat{};           // identifies repeats of the request; zero: the response is not stored
     bool lasts_for_body = false;       // the turn ends with the end of the response, not with its head
   };
 
@@ -87,7 +87,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
       timer_.after(std::max(request_.response_time(context_), context_.config.forward.timeout));
   }
 
-  // Resumes from the timer, not at once: the Downstream must not be asked for more while it delivers a piece.
+  // Resumes the request from the timer: the Downstream must not be asked for more while it delivers a piece.
   Next on_body(std::string_view) override {
     if (!forwarding_.is<forward::AwaitingBody>() || !body_is_ready(Clock::now())) return Next::go;
     if (exchange_.request_body().room() == 0)
@@ -167,7 +167,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
     return Next::stop;
   }
 
-  // If all calls of a chain share one ticket, a running call adds no wait path, so it is not watched.
+  // A running call whose chain shares one ticket adds nothing to deadlock detection, so it is not watched.
   void begin_turn(keys::Seen&& seen) {
     if (context_.store != nullptr) turn.seen = std::move(seen);
     if (turn.chain_ticket != 0) return waits_.stop_watching();
@@ -194,8 +194,8 @@ class GateStage final : public Stage, keys::Lease::Listener {
   }
 
   // Whether the turn can begin although the body is incomplete. A large body is awaited only until the buffer
-  // is full, and the app may refuse it before it is sent (Expect). A gRPC stream may wait for the response
-  // after its first message, or before it.
+  // is full, and not at all with Expect, so that the app can refuse it unsent. The client of a gRPC stream
+  // may wait for the response after its first message, or even before sending one.
   [[nodiscard]] bool body_is_ready(Instant now) const {
     const RequestBody& body = exchange_.request_body();
     if (request_.metadata.held || body.room() == 0) return true;
@@ -237,7 +237,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
   }
 
   WaitsStage& waits_;
-  std::uint64_t ticket_ = 0;  // keys::Access::ticket
+  std::uint64_t ticket_ = 0;  // identifies this request in call chains (keys::Access::ticket)
   std::string chain_;         // the value of Ringside-Call-Chain
   Instant sent_at_{};         // when the request was sent to the app
   net::Timer timer_;          // times the wait for the request body, before or during the turn

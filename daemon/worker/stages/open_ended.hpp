@@ -1,5 +1,5 @@
-// Requests without an end of their own: tunnels, event streams and long polls. They end when their key moves. The
-// client reconnects and reaches the new owner. This stage also ends any response early when this node has to leave.
+// Ends tunnels, event streams and long polls when their key moves, as they have no end of their own. The
+// client reconnects to the new owner. This stage also ends any response early when this node has to leave.
 #pragma once
 
 #include "daemon/worker/request/grpc.hpp"
@@ -25,7 +25,7 @@ class OpenEndedStage final : public Stage {
     const forward::Peer owner = facts.cluster.owner;
     const bool has_owner = !owner.address.empty();
     if (!has_lost_key && has_owner && owner.address == forwarding_.routing().owner_address()) return;
-    // Without an owner the app goes on serving the key, unless this is the last member, and it leaves.
+    // If the key has no owner, the app goes on serving it, unless this node drains as the last member.
     if (!has_owner && context_.view->drain.state == api::DrainState::none) return;
 
     if (forwarding_.is<forward::Tunnel>())
@@ -86,7 +86,7 @@ class OpenEndedStage final : public Stage {
  private:
   // How this node may end a response that is not complete.
   enum class Ending : std::uint8_t {
-    abort,        // abort it, so that the client does not take it for complete
+    abort,        // abort the response, so that the client does not take it for complete
     anywhere,     // an event stream: its client drops a partial event and reconnects
     grpc_status,  // a gRPC call: it ends with an error status in the trailers
   };

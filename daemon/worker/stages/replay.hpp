@@ -1,12 +1,12 @@
-// Requests with an Idempotency-Key. The first one's response is stored with its change (commit.hpp), and a repeat
-// receives it instead of running. The app cannot check a repeat, so this stage compares its fingerprint.
+// Requests with an Idempotency-Key. The first response is stored with its change (commit.hpp), and a repeat
+// gets it without reaching the app. So this stage must check that the repeat's Fingerprint matches.
 #pragma once
 
 #include "daemon/worker/stages/commit.hpp"
 
 namespace ringside::worker {
 
-// While a repeat's body arrives, this stage acts as the Upstream and discards it; only the digest is needed.
+// While a repeat's body arrives, this stage acts as the Upstream. It keeps only the body's digest.
 class ReplayStage final : public Stage, Upstream {
  public:
   ReplayStage(HttpExchange& exchange, const GateStage& gate, CommitStage& commit)
@@ -62,9 +62,9 @@ class ReplayStage final : public Stage, Upstream {
   void on_end() override { fingerprint_.reset(); }
 
  private:
-  // Sends the stored response or a refusal, normally after the body: many clients read nothing until they
-  // have sent it. A gRPC stream without a stored body digest is served at once, as it may wait for the
-  // response.
+  // Sends the stored response or a refusal, normally after the request body has ended: many clients read
+  // nothing until then. A gRPC stream without a stored body digest is served at once, because its client may
+  // wait for the response before it ends the body.
   void replay() {
     auto response = parse_response(gate_.turn.seen->response->response);
     const bool has_digest = response && http::find(response->head.get().fields, Fingerprint::body_field);

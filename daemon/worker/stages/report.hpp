@@ -1,5 +1,5 @@
-// Replaces the Ringside-* fields of a response by those that tell the client how the request was routed, and rewrites
-// its links. A field of the app that no earlier stage has used is logged, so that none is ignored silently.
+// Replaces a response's Ringside-* fields with fields that say how the request was routed, and rewrites its
+// links. If no stage has used a Ringside-* field of the app, the field is logged, not ignored silently.
 #pragma once
 
 #include "daemon/obs/log.hpp"
@@ -12,14 +12,14 @@ namespace ringside::worker {
 // Logs a field of the app's response that has no effect. The key is not logged: it may be a session's secret.
 inline void warn_of_field(HttpExchange& exchange, std::string_view name, std::string_view cause) {
   const std::hash<std::string_view> hash;
-  const auto kind = cause.substr(0, cause.find(':'));  // sizes and times follow, which differ each time
+  const auto kind = cause.substr(0, cause.find(':'));  // omits sizes and times, which defeat the rate limit
   auto& paces = exchange.context().response_fields;
   if (!paces[(hash(name) ^ hash(kind)) % paces.size()].due(Clock::now())) return;
   obs::log(obs::Level::warn, "response_field_ignored",
            {{"field", name}, {"cause", cause}, {"request_id", exchange.request().metadata.request_id}});
 }
 
-// Removes the fields that would change the key's state. Unless `why_not` is empty, it is logged for each.
+// Removes the fields that would change the key's state. If `why_not` is set, logs each with that cause.
 inline void remove_state_fields(HttpExchange& exchange, std::vector<http::Field>& fields,
                                 std::string_view why_not) {
   std::erase_if(fields, [&](const http::Field& field) {

@@ -49,7 +49,7 @@ class SessionStage final : public Stage {
     const std::string_view host = response.served_by, mark = api::session_mark_of(*context_.view, host);
     if (mark.empty()) return;
     const auto& of_route = request_.route->rule.session;
-    // Another route may not have reached the session's host, so an id that is only echoed keeps its mark.
+    // The request was not routed by the sessions of other routes, so their ids keep their marks if echoed.
     for (const routes::Session& other : request_.sessions)
       if (!of_route || !routes::share_ids(other, *of_route))
         routes::add_marks(response.head, other, mark, response.values, request_.sent_ids);

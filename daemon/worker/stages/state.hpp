@@ -1,5 +1,5 @@
-// The key's state in header fields: it gives the value to the app, and reads the change from the app's response.
-// StateApiStage serves /v1/state instead.
+// StateStage gives the key's value to the app in header fields, and reads the change from the app's response.
+// For calls of /v1/state, StateApiStage runs instead.
 #pragma once
 
 #include "daemon/net/clock.hpp"
@@ -58,8 +58,8 @@ class StateStage final : public Stage {
     head.add("Ringside-State-Length", length_);
   }
 
-  // The app may refuse a head that the value has made too large. A 400 or 413 may have any cause, so it is passed on
-  // to the client and the note is only logged.
+  // The app may refuse a head that the key's value has made too large. A 431 becomes an error that says so. A
+  // 400 or 413 may have any cause, so it is passed on to the client, and the suspicion is only logged.
   Next on_response(Response& response) override {
     const int status = response.head.status;
     if (status != 431 && status != 400 && status != 413) return Next::go;

@@ -1,7 +1,7 @@
-// Tells the member that has forwarded a request what the request waits for, by interim responses (Ringside-Waits).
+// Uses interim responses (Ringside-Waits) to tell the forwarding member what a request waits for.
 //
-// Any such response says that the request waits long for its key. Requests for a few slow keys would otherwise exhaust
-// forward.in_flight and forward.in_flight_per_owner at that member, and so block all other keys.
+// Any such response says that the request waits long for its key. That member then stops counting it towards
+// forward.in_flight and forward.in_flight_per_owner, so that a few slow keys do not block all others.
 //
 // The field's value detects deadlocks (keys/deadlock.hpp). A call that an app sends while it serves another key's
 // request (Ringside-Call-Chain) may wait for that request. A queued call waits for the request that has its key. A
@@ -84,7 +84,7 @@ class WaitsStage final : public Stage {
     call_->next_check.after(call_->is_in_deadlock ? limits::deadlock_check : call_->pause);
   }
 
-  // A call that has just resumed may still be recorded as waiting, so two consecutive checks must find the deadlock.
+  // Two consecutive checks must find the deadlock: a call that has just resumed may still seem to wait.
   Next refuse_if_deadlocked(const keys::WaitPaths& paths) {
     const auto deadlock = keys::find_deadlock(paths, request_.metadata.callers);
     if (!std::exchange(call_->is_in_deadlock, deadlock.is_victim) || !deadlock.is_victim) return Next::go;

@@ -38,14 +38,14 @@ class Adapter {
  public:
   virtual ~Adapter() = default;
 
-  // Whether the key is the adapter's: it has no holder or state fields, and the adapter sends its timers.
+  // Whether the adapter owns the key. Such a key has no holder or state fields; the adapter sends its timers.
   [[nodiscard]] virtual bool owns(std::string_view key) const = 0;
   // Returns where the adapter's rules place the key; nullopt: it has no rule for this key.
   [[nodiscard]] virtual std::optional<keys::Place> place(std::string_view key) const = 0;
 
   [[nodiscard]] virtual std::unique_ptr<AdapterRequest> make_request(Downstream& client) = 0;
   [[nodiscard]] virtual AdapterStages make_stages(HttpExchange&, GateStage&) = 0;
-  virtual void deliver(Delivery&) = 0;              // a timer of one of its keys is due
+  virtual void deliver(Delivery&) = 0;              // a timer of one of the adapter's keys is due
   virtual void on_erase(std::string_view key) = 0;  // before the state of any key is erased
   virtual void on_view() = 0;
 };

@@ -18,7 +18,7 @@ void KeyCall::serve() {
   replying_ = false;
   start(owner_.request(), owner_.request_body().empty());
   if (is_active()) owner_.send_buffered_body();
-  // The body may exceed the buffer that is kept for another attempt.
+  // Accepting the attempt lets the client send more of the body than the retry buffer holds.
   if (is_active() && !owner_.body_finished()) owner_.accepted();
 }
 

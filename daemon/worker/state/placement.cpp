@@ -76,7 +76,7 @@ forward::Cluster cluster_of(const Context& context, const keys::Place& place, in
   const bool entry_joins = !cluster.joined && hops == 0;
   if (entry_joins || ((!cluster.joined || view.ring->servers().empty()) && expects_owner(view)))
     cluster.owner_until = context.owner_until;
-  if (!view.was_ready)  // the requests get their answer before the process exits
+  if (!view.was_ready)  // ends the wait before the process exits at join_deadline, so requests get an answer
     cluster.owner_until = std::min(cluster.owner_until, view.join_deadline - limits::wait_margin);
   return cluster;
 }

@@ -9,18 +9,18 @@
 
 namespace ringside::worker {
 
-// What a request asks of its key's place. By default it is the owner in the ring.
+// A request's options for placing its key. With the defaults, the key is placed at its ring owner.
 struct PlaceWish {
   bool is_exclusive = false;                 // the key has state or stays, so its handover is awaited
-  std::optional<keys::StayUse> by_holder{};  // how it uses the key's holder; nullopt: it ignores the holder
-  bool may_stand_in = false;                 // with an empty ring, this node may serve it while draining
-  bool is_of_handler = false;  // it may come from a handler of this node's app, which a drain waits for
+  std::optional<keys::StayUse> by_holder{};  // how the request uses a stay; nullopt: holders are ignored
+  bool may_stand_in = false;                 // with an empty ring, this node may serve while it drains
+  bool is_of_handler = false;  // the request may come from a handler of the local app, which a drain awaits
 };
 
 // `hash` is ring::fingerprint32(key).
 [[nodiscard]] keys::Place place_of(const Context&, std::string_view key, std::uint32_t hash, const PlaceWish&,
                                    Instant now);
-// Where the key's app runs now, with the adapter's rules. For timers, erasures and lookups.
+// Returns where the key is served now, including the adapter's rules. Used for timers, erasures and lookups.
 [[nodiscard]] keys::Place place_of(const Context&, std::string_view key);
 
 // What the routing of a request needs to know. `hops`: members that have forwarded it; 0 at the entry.

@@ -24,7 +24,7 @@ void RowEdit::run(bool reread) {
 }
 
 // The store validates a change, but not the decision to change nothing, and this member may have lost the key
-// without knowing it. That decision therefore requires a value that was read for it.
+// without knowing it. So that decision is made again on a value freshly read from the store.
 void RowEdit::on_granted(keys::Seen&& seen) {
   const auto change = edit_(seen);
   changes_ = change.has_value();

@@ -1,5 +1,5 @@
-// Reads or changes the row of a key for this node itself, and tries again after a concurrent change. It takes no
-// turn, because an app may ask for it during the key's turn. Needs state.store.
+// Reads or changes the row of a key for this node itself, and tries again after a concurrent change. An edit
+// takes no turn, because the app may request one while it has the key's turn. Needs state.store.
 #pragma once
 
 #include "daemon/key_service/lease.hpp"
@@ -13,8 +13,8 @@ class RowEdit final : keys::Lease::Listener {
   // Returns the change for the given state; nullopt: none. It is called again after a concurrent change of the key,
   // or if a Kind::change returned none for a state that was not freshly read. The last result is used.
   using Edit = std::function<std::optional<keys::Change>(const keys::Seen&)>;
-  // The version that was read or made; the store has it. Errors: store_unreachable and state_not_stored if nothing
-  // was changed, state_unconfirmed and state_changed if that is unknown.
+  // The stored version that was read or written, or an error. After store_unreachable and state_not_stored
+  // nothing has changed. After state_unconfirmed and state_changed the outcome is unknown.
   using End = Result<keys::Version, api::Problem>;
 
   explicit RowEdit(Context& context) : context_(context), lease_(*context.leases, *this) {}

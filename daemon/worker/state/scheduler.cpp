@@ -212,7 +212,7 @@ void Scheduler::send_alarm(Delivery& delivery) {
 }
 
 void Scheduler::alarm_ended(Delivery& delivery, const OwnResult& result) {
-  if (result.end == OwnResult::End::stale)  // the app has not received it
+  if (result.end == OwnResult::End::stale)  // the app has not received the alarm
     return stays_elsewhere(delivery.due.key) ? ask_holder(delivery) : delivery.finish();
   const bool failed = result.end == OwnResult::End::failed;
   (failed ? context_.metrics.alarms_failed : context_.metrics.alarms_sent).add();

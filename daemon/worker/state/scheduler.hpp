@@ -1,8 +1,9 @@
 // Sends the timers of this node's keys (keys/timers.hpp) to its app. One worker serves the whole node.
 //
-// The store has the alarms of all keys. Polls add those of this node's keys that are due soon. An alarm is a POST to
-// app.alarm_path, which waits for its turn and changes the state like any other request. Its response removes the
-// alarm or stores its next time. The adapter sends the timers of its own keys.
+// The store has the alarms of all keys. The scheduler polls it, and sets timers for this node's alarms that
+// are due soon. An alarm is a POST to app.alarm_path, which waits for its turn and changes the state like any
+// other request. Its response removes the alarm or stores its next time. The adapter sends the timers of its
+// own keys.
 //
 // The alarm of a held key is sent by its holder (keys/stay.hpp). The ring owner is not notified when a stay ends.
 // It therefore asks the holder when the alarm is due, and sends the alarm itself if the holder refuses.
@@ -22,12 +23,12 @@ struct OwnResult {
   enum class End : std::uint8_t {
     done,    // the app responded with a success status
     failed,  // any other outcome; `cause` says why
-    stale,   // it was cancelled, or the key has another owner
+    stale,   // the timer was cancelled or changed, or the key has another owner
   };
   End end = End::failed;
   std::string cause = "the response broke off";
   std::string_view remedy{};  // empty: none is known
-  bool was_not_run = false;   // it has failed, and the app has certainly not got it
+  bool was_not_run = false;   // the request failed, and certainly did not reach the app
   std::string field{};        // the value of the response's field that Delivery::send() has named
 };
 

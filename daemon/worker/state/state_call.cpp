@@ -39,7 +39,7 @@ Result<api::Query, std::string> query_of(std::string_view target) {
 
 }  // namespace
 
-// Erasure is a POST because earlier versions refuse it. They would ignore a parameter of a DELETE.
+// Erasure is a POST, which older ringsides refuse. With DELETE they would ignore the erase parameter.
 Result<StateCall::Method, api::Problem> StateCall::method_of(const http::RequestHead& head) {
   if (head.method == "GET") return Method::get;
   if (head.method == "HEAD") return Method::head;
@@ -68,7 +68,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
     return refuse({.code = Code::not_found,
                    .detail = "no state is kept (state.store is not set)",
                    .remedy = "Set state.store, or start the app with `ringside run --state`."});
-  // An adapter's request has another path. Taken for a call of /v1/state, it would replace or remove the value.
+  // Any other path is an adapter's request. Served as /v1/state, it would replace or remove the value.
   if (!head.target.starts_with("/v1/"))
     return refuse({.code = Code::not_found,
                    .detail = context_.view->name + " has no adapter for this request; nothing was changed",

@@ -24,7 +24,7 @@ namespace ringside::worker {
          name == http::Name::ringside_alarm;
 }
 
-// Views into the fields that were read.
+// The values of the state fields of one response, as views into the fields that were passed to read().
 struct StateFields {
   std::optional<std::string_view> value{}, ttl{}, alarm{};
   std::string_view conflict{};  // the name of a field that came twice with different values; empty: none
@@ -36,7 +36,7 @@ struct StateFields {
 // The reason why a response is refused. Nothing of such a response is stored.
 struct RefusedField {
   std::string_view name;
-  std::string cause;  // continues "NAME of the app's response ..."
+  std::string cause;  // completes the error message "<name> of the app's response ..."
   std::string_view remedy{};
 };
 
@@ -48,13 +48,13 @@ struct RefusedField {
 // that a handler set before it crashed. `trailers` is null while the response is incomplete.
 [[nodiscard]] bool is_failure(const http::ResponseHead&, const http::Trailers* trailers);
 
-// Whether a gRPC response must wait for its first message before it counts as a stream. A unary call may send
-// its head early and fail afterwards. So it waits if a commit would store something: the head's state fields,
-// or with `is_stored` the record that a request with an Idempotency-Key has run.
+// Whether a gRPC response is held until its first message before it counts as a stream. A unary call may send
+// its head early and fail afterwards, so the response is held if a commit would store something: the head's
+// state fields or, with `is_stored`, the record that a request with an Idempotency-Key has run.
 [[nodiscard]] bool awaits_first_message(const http::ResponseHead&, std::string_view body, bool is_stored);
 
-// The value of Ringside-Waits: `<ticket>=<key> <ticket>=<key>, ...`, a list of paths. Malformed parts are
-// skipped.
+// Write and parse Ringside-Waits, which serves deadlock detection. Each path is a chain of waiting requests:
+// `<ticket>=<key> <ticket>=<key>`. Commas separate the paths. The parser skips malformed parts.
 [[nodiscard]] std::string write_waits(const keys::WaitPaths&);
 [[nodiscard]] keys::WaitPaths parse_waits(std::string_view);
 

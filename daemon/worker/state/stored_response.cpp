@@ -28,12 +28,12 @@ keys::RepeatId digest_of(std::string_view text) {
 template <std::size_t size>
 using Names = std::array<std::string_view, size>;
 
-// Vendors keep inventing names for per-attempt fields, so these are matched as substrings.
+// Substrings that mark a field as changing with each attempt. Vendors keep inventing names for such fields.
 constexpr Names<21> parts_of_a_try = {
     "attempt",        "b3-",     "baggage",  "client-ip",  "correlation", "datadog", "deadline",
     "executioncount", "instana", "newrelic", "request-id", "requestid",   "retrie",  "retry",
     "span-id",        "spanid",  "sw8",      "telemetry",  "timeout",     "trace",   "viewer-address"};
-// These take precedence over the per-attempt names: x-retry-token is compared.
+// Substrings that mark a credential. They take precedence, so x-retry-token is part of the fingerprint.
 constexpr Names<24> parts_of_credentials = {
     "account", "auth",   "cert",    "claim", "cookie",  "credential", "customer", "group",
     "ident",   "jwt",    "key",     "login", "mail",    "owner",      "pass",     "principal",
@@ -176,7 +176,7 @@ std::optional<WholeResponse> parse_response(std::string_view bytes) {
   if (complete == nullptr) return std::nullopt;
   std::optional<WholeResponse> response({.head = OwnedReply(*complete->head)});
   const http::Framing framing = complete->head->framing;
-  // gRPC accepts a status in the head only if the head ends the response.
+  // An empty response gets no trailers: gRPC accepts a status in the head only if the head ends the stream.
   if (framing.kind == http::BodyKind::none || framing == http::Framing{http::BodyKind::length, 0})
     return response;
   http1::BodyReader body(framing, {.trailer_fields = size, .trailer = size});

@@ -21,9 +21,9 @@ namespace ringside::worker {
 // request ids, retry counters, timeouts and the path taken. Any other field may hold credentials.
 [[nodiscard]] bool changes_with_each_try(std::string_view field_name) noexcept;
 
-// Digests of what a repeat must share with the first request, besides its RepeatId. The app cannot check a
-// repeat, so the stored response contains both digests, in hex. The digests include the id, so the store does
-// not reveal which requests have the same sender.
+// Two digests, of the fields and of the body, that a repeat must share with the first request besides its
+// RepeatId. The app never sees a repeat, so ringside stores both in hex with the response and compares them.
+// Both are salted with the id, so the store does not reveal which requests have the same sender.
 class Fingerprint {
  public:
   static constexpr std::string_view credentials_field = "Ringside-Credentials", body_field = "Ringside-Body";
@@ -39,26 +39,26 @@ class Fingerprint {
   std::string credentials_;
   security::Sha256 body_;
   // Clients choose a new multipart boundary for each attempt (findings/openai-retry-changes-the-body.sh). So
-  // `mark_` replaces each delimiter (RFC 2046 5.1.1). Empty: the body has no parts.
+  // the digest gets `mark_` in place of each `delimiter_` (RFC 2046 5.1.1). Both empty: not multipart.
   std::string delimiter_, mark_;
-  std::string tail_;  // end of the body so far, where a delimiter may begin
+  std::string tail_;  // the body's last bytes, not yet hashed because a delimiter may begin in them
 };
 
 // Whether a repeat gets this response instead of running again. False if the response asks for credentials
 // (401, 403, 407) or for a retry (408, 425, 429, 5xx).
 [[nodiscard]] bool is_final(int status) noexcept;
 
-// A response that has arrived as a whole, and owns its bytes.
+// A buffered response that owns its bytes.
 struct WholeResponse {
   OwnedReply head;
   std::string body{};
-  std::optional<http::OwnedTrailers> trailers{};  // nullopt: it ends with its head, or has not ended
+  std::optional<http::OwnedTrailers> trailers{};  // nullopt: the response is only a head, or is incomplete
 };
 
 // Whether a response can be replayed. For one that cannot, only a head with the reason is stored.
 enum class Replayable : std::uint8_t { yes, too_large, stream };
 inline constexpr std::string_view repeat_field = "Ringside-Repeat";
-[[nodiscard]] std::string_view repeat_note(Replayable) noexcept;  // the value of that field; empty: none
+[[nodiscard]] std::string_view repeat_note(Replayable) noexcept;  // value of Ringside-Repeat; empty for `yes`
 
 // Serialises to an HTTP/1.1 message (RFC 9112) and parses it back. nullopt: the bytes are not a response.
 [[nodiscard]] std::string to_bytes(http::ResponseHead head, std::string_view body, const http::Trailers&);

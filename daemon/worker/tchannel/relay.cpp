@@ -141,8 +141,8 @@ TchannelSession& Relay::to_peer(const std::string& address, int hop) {
   return *link;
 }
 
-// Calls use the first connection until another one has far fewer calls. A burst of calls then needs only one
-// write, and so do its responses.
+// All calls use the first connection, so that a burst of calls needs only one write, as do its responses.
+// Another connection moves to the front when it has far fewer calls in flight.
 TchannelSession& Relay::to_app() {
   std::erase_if(to_app_, [](const TchannelSession* each) { return !each->takes_calls(); });
   const auto least = std::ranges::min_element(to_app_, {}, &TchannelSession::calls);

@@ -1,8 +1,8 @@
 // All TChannel connections of one worker: those accepted from clients and other ringsides, those dialled to
 // owners and to the app, and the tunnels of the control thread. RelayCall passes calls between them.
 //
-// Each member has one connection per hop count. It opens with the first call and closes when the member has
-// left. The app has a few connections; the one in use is the first in the list.
+// There is one connection to each member for each hop count. It opens with the first call and closes when the
+// member has left. There are a few connections to the app; new calls use the first in `to_app_`.
 #pragma once
 
 #include <functional>

@@ -27,8 +27,8 @@ std::string our_text(api::Code code, std::string_view detail) {
 }
 
 // Whether another ringside refused the call, before executing it, so that the owner must be looked up again.
-// The entry repeats the lookup: an intermediate node may already have the current ring, and would wait in
-// vain.
+// Normally the entry node repeats the lookup: an intermediate node may already have the current ring, and
+// would wait in vain for a ring change.
 bool asks_for_new_lookup(const tchannel::Error& error) {
   static constexpr std::array codes{api::Code::not_owner, api::Code::not_joined, api::Code::draining};
   return error.code == ErrorCode::declined && std::ranges::any_of(codes, [&](api::Code code) {
@@ -36,7 +36,7 @@ bool asks_for_new_lookup(const tchannel::Error& error) {
          });
 }
 
-// 4 (declined) and 3 (busy) mean to every TChannel client: not executed, may be tried elsewhere.
+// Maps an error to TChannel. Clients take 4 (declined) and 3 (busy) as: not executed, may be tried elsewhere.
 ErrorCode error_code(api::Code code) {
   switch (code) {
     case api::Code::overloaded: return ErrorCode::busy;
@@ -316,7 +316,7 @@ void RelayCall::lost(bool maybe_executed, const std::string& why) {
   act(request_.failed(facts(), outcome));
 }
 
-// --- the end
+// --- ending the call
 
 // Detaches this call from the connection of the current attempt.
 void RelayCall::release() {
@@ -361,7 +361,7 @@ bool IncomingCalls::take(const tchannel::FrameView& frame) {
 }
 
 bool IncomingCalls::begin(const tchannel::FrameView& frame) {
-  if (!connection_.has_room()) return false;  // the call may need space for an immediate error
+  if (!connection_.has_room()) return false;  // the output needs space in case the call is refused at once
   const auto head = tchannel::parse_request_head(frame.payload);
   if (!head) return broken(frame.id, "malformed call: " + net::text_of(head.error()));
   if (head->ttl_ms == 0) return broken(frame.id, "the ttl of a call must not be 0");

@@ -23,14 +23,14 @@
 
 namespace ringside::worker {
 
-// The interface of a connection for a call: it takes outgoing frames and is the source of incoming ones.
+// A connection as a RelayCall sees it: the call appends outgoing frames, and resumes paused reading.
 class FrameSink {
  public:
   virtual std::string& out() = 0;  // append whole frames, then wants_flush()
   virtual void wants_flush() = 0;
-  // Whether another frame may be appended. After a false result, resume() signals free space.
+  // Whether another frame may be appended. After false, the senders get resume() when there is space again.
   virtual bool has_room() = 0;
-  virtual void resume() = 0;  // there may be space now for the frames that this connection held back
+  virtual void resume() = 0;  // retries the received frames that were held back for lack of space
   virtual void break_off(std::uint32_t id, const std::string& why) = 0;  // the other side broke the protocol
 
   template <class Message>
@@ -38,7 +38,7 @@ class FrameSink {
     tchannel::write(out(), id, message);
     wants_flush();
   }
-  void relay(std::uint32_t id, std::string_view frame) {  // a frame of another connection, with a new id
+  void relay(std::uint32_t id, std::string_view frame) {  // sends another connection's frame under `id`
     tchannel::write_with_id(out(), frame, id);
     wants_flush();
   }
@@ -61,7 +61,7 @@ class RelayCall final : public RingWaiter, public net::Deletable {
   [[nodiscard]] bool takes(std::size_t bytes);  // false: hold the frame back until resume()
   void request_frame(std::string_view frame, bool more);
   void cancelled(std::string_view frame, const std::string& why);
-  void abandon();        // the connection is gone
+  void abandon();        // the caller's connection is gone
   void resume_callee();  // the caller's connection has space for the response
 
   // --- from the connection of the current attempt
@@ -100,12 +100,12 @@ class RelayCall final : public RingWaiter, public net::Deletable {
   tchannel::Tracing tracing_;
   forward::Request request_;
   std::string last_failure_;
-  std::string delayed_to_;  // the address that a delayed attempt is for
+  std::string delayed_to_;  // the target address of an attempt that an injected fault delays (/v1/faults)
 
   TchannelSession* callee_ = nullptr;  // the connection of the current attempt
   std::uint32_t callee_id_ = 0;
   bool sent_ = false;            // frames were written to `callee_`
-  bool counted_at_app_ = false;  // counted in app_open, which a drain waits for
+  bool counted_at_app_ = false;  // the call is counted in metrics.app_open; a drain waits for such calls
 
   std::string kept_;  // the frames of the request so far, while `keeping_`
   bool keeping_ = true;

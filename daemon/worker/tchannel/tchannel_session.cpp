@@ -80,7 +80,7 @@ void TchannelSession::on_broken_off(const net::CallFailure& failure) {
 void TchannelSession::on_closed(const net::CallFailure& failure) {
   watch_.end();
   incoming_.drop_all();
-  on_closed_(*this);  // first: a call that is tried again must not find this connection
+  on_closed_(*this);  // before fail_calls(): a call that is retried must not find this connection
   fail_calls(failure);
 }
 
@@ -108,7 +108,7 @@ void TchannelSession::set_liveness(Liveness liveness) {
   if (liveness == Liveness::dead && connection_.in_handshake())
     return connection_.close({Errc::connection_lost, why_given_up(is_stale())});
   if (liveness == Liveness::dead && unused())
-    return give_up();  // it may still hold calls that have timed out
+    return give_up();  // resets the connection: timed-out calls may still be waiting to be sent
   watch_.set_liveness(liveness);
 }
 

@@ -35,7 +35,7 @@ class TchannelSession final : public net::TchannelEvents,
   };
   using OnClosed = std::function<void(TchannelSession&)>;
 
-  TchannelSession(Context&, Side, OnClosed);  // closes at most once; its owner then destroys it
+  TchannelSession(Context&, Side, OnClosed);  // OnClosed is called at most once, to destroy the session
 
   void accept(net::Stream::Released accepted) { connection_.adopt(std::move(accepted)); }
   void accept(net::Stream&& accepted) { connection_.adopt(std::move(accepted)); }  // after its TLS handshake
@@ -100,7 +100,7 @@ class TchannelSession final : public net::TchannelEvents,
   OnClosed on_closed_;
   int hop_ = 0;            // the hop count that this side announces when it dials
   std::string target_;     // the address that was dialled
-  std::string member_;     // the name of the member that had it then; empty: unknown
+  std::string member_;     // the name of the member at `target_` when it was dialled; empty: unknown
   bool was_full_ = false;  // has_room() has returned false
   std::string_view origin_ = context_.self_address;
   net::TchannelConnection connection_;

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::size_t reply_buffer_max = limits::head_bytes + limits::read_ahead_bytes;
 
-// Keep-Alive: timeout=5, max=100 (RFC 2068 19.7.1.1), in seconds.
+// Returns the timeout, in seconds, of a field like "Keep-Alive: timeout=5, max=100" (RFC 2068 19.7.1.1).
 std::optional<std::chrono::seconds> announced_timeout(const std::vector<http::Field>& fields) {
   constexpr std::string_view parameter = "timeout=";
   auto list = http::find(fields, http::Name::keep_alive);
@@ -83,7 +83,7 @@ void AppPool::discard(AppConnection& connection) {
   count();
 }
 
-// The connection that has been idle longest is the least likely to be used again.
+// If a claim is open, closes the connection that has been idle longest: it is the least likely to be reused.
 void AppPool::spare_one() {
   if (!idle_.empty() && room_->take_claim()) idle_.front()->close();
 }
@@ -94,7 +94,7 @@ void AppPool::served_again(std::optional<Instant> asked_at) {
 }
 
 void AppPool::served_new(std::optional<Instant> claimed_at, int trial) {
-  if (!claimed_at && !room_->any_idle()) return;  // no kept connection could have delayed it
+  if (!claimed_at && !room_->any_idle()) return;  // no kept connection could have delayed this request
   std::optional<Duration> waited;
   if (claimed_at) waited = room_->take_claim() ? Duration::max() : Clock::now() - *claimed_at;
   if (keep_alive_.served_beside(waited, trial)) pause();
@@ -180,7 +180,7 @@ void AppConnection::send_body(std::string_view data) {
   if (request_ == Request::gathered) {
     gathered_.append(data);
     if (exchange()->body_finished() || exchange()->body_room() > 0) return;
-    send_gathered();  // the client may send no more until the app has the head
+    send_gathered();  // stop gathering: the exchange takes no more body until the app has the head
   } else {
     append_body(data);
   }
@@ -245,8 +245,8 @@ void AppConnection::cancel() {
   close();                                        // nobody awaits the rest of the reply
 }
 
-// The connection is not kept, because the request has not ended. A failure of the write is reported later,
-// not in this call.
+// Half-closes the connection in the next flush(), so a write error is reported later, not in this call. The
+// connection is not reused, because the request is incomplete.
 bool AppConnection::break_off_body() {
   breaks_off_ = true;
   wants_flush();
@@ -340,7 +340,7 @@ bool AppConnection::read_head() {
     if (phase_ != Phase::closed) stream_->consume(complete.length);
     return exchange() != nullptr;
   }
-  // An app sends this to an idle connection, not in reply to this request (RFC 9110 15.5.9).
+  // The app sent this 408 to close the idle connection, not in reply to this request (RFC 9110 15.5.9).
   if (head.status == 408 && kept_ && !head.keep_alive) return spoilt("the app closed the connection");
   answered_.persistent = head.keep_alive && !last_;
   answered_.bounded = head.framing.kind != http::BodyKind::none;
@@ -442,7 +442,7 @@ void AppConnection::finished() {
   part();
 }
 
-// Starts the idle timeout. The timer is not reset for each request: on expiry it checks if there was one.
+// Starts the idle timeout. Requests do not reset the timer: on expiry, `rested_` shows whether any came.
 void AppConnection::rest(Duration idle_time) {
   phase_ = Phase::idle;
   idle_time_ = idle_time;
@@ -472,7 +472,7 @@ void AppConnection::out_of_time() {
         send_gathered();
         return wants_flush();
       }
-      if (kept_) return;  // the timer was set while it was idle
+      if (kept_) return;  // a reused connection: this is its leftover idle timer
       pool_.claim_room(since_.claimed.has_value());
       since_.claimed = Clock::now();
       return timer_.after(pool_.patience());

@@ -24,13 +24,13 @@
 
 namespace ringside::worker {
 
-// Manages the app's capacity for connections ("room"). An app may use a process or thread for each
-// connection. Then a kept connection without a request blocks another one in the accept queue, perhaps of
-// another worker. So a request that waits on a new connection claims room from all workers: an idle
-// connection is closed at once, or else the next one whose response is complete.
+// Manages the app's capacity for connections ("room"). If the app has a process or thread per connection, an
+// idle kept connection can leave a new one, perhaps another worker's, stuck in the accept queue. So a request
+// that waits on a new connection makes a "claim" to all workers: an idle connection is closed at once, or
+// else the next connection whose response is complete.
 //
 // Shared by all workers, without a lock. With app.max_concurrency the app has room for that many connections.
-// Otherwise the room is unknown, and a request claims some after it has waited (forward/keep_alive).
+// Otherwise the capacity is unknown, and a request makes a claim after it has waited (forward/keep_alive).
 class AppRoom {
  public:
   // `connections_max`: how many the app accepts; 0: unknown.
@@ -71,8 +71,8 @@ class AppRoom {
 
   [[nodiscard]] bool claimed() const noexcept { return claims_.load(std::memory_order_relaxed) > 0; }
 
-  // Takes one claim and returns true if there is one. The caller then closes a connection, or withdraws its
-  // own claim.
+  // Removes one open claim; returns false if there is none. A worker calls this before it closes a connection
+  // to satisfy a claim, or to withdraw its own claim.
   [[nodiscard]] bool take_claim() noexcept {
     int claims = claims_.load(std::memory_order_relaxed);
     while (claims > 0)
@@ -128,8 +128,8 @@ class AppPool {
   [[nodiscard]] bool measures() { return ++measured_ % limits::app_measured == 0; }
   [[nodiscard]] Duration patience() const { return keep_alive_.patience(); }
   [[nodiscard]] int trial() const { return keep_alive_.trial(); }
-  void served_again(std::optional<Instant> asked_at);  // on a kept connection; nullopt: not timed
-  // A request was served over a new connection. nullopt: it made no claim (AppRoom::claim).
+  void served_again(std::optional<Instant> asked_at);  // a kept connection got a response; nullopt: not timed
+  // A new connection got a response. `claimed_at`: when its request called AppRoom::claim; nullopt: never.
   void served_new(std::optional<Instant> claimed_at, int trial);
   void found_spoilt();  // a request found a kept connection unusable
   void claim_room(bool again) {
@@ -149,20 +149,20 @@ class AppPool {
   std::vector<AppConnection*> idle_;
   std::uint64_t requests_ = 0;  // number of started requests
   unsigned measured_ = 0;
-  int moves_ = 0;  // how often the app has moved; a connection belongs to one address
+  int moves_ = 0;  // counts changes of the app's address; connections from before a change are not kept
 };
 
 // One HTTP/1.1 connection to the app; one request at a time.
 //
-// Many apps read only as much of a body as Content-Length says. So if the client has not sent a length, the
-// head waits a little for the end of the body, which gives the length (limits::app_body_time, or as many
-// bytes as can be repeated). Only a longer body is sent in chunks.
+// Many apps read only as much of a body as Content-Length says. So if the client has sent no length, the head
+// is held back until the body ends and its length is known. The wait ends after limits::app_body_time, or
+// when the body fills the buffer for retries. Only then is the body sent in chunks.
 class AppConnection final : public Upstream,
                             public net::StreamEvents,
                             public net::Flushable,
                             public net::Deletable {
  public:
-  // `moves`: how often the app had moved when this was created (AppPool).
+  // `moves`: how often the app's address has changed so far (AppPool::moves_).
   AppConnection(Context&, AppPool&, int moves);
   ~AppConnection() override;
 
@@ -248,19 +248,19 @@ class AppConnection final : public Upstream,
   bool last_ = false;
   bool chunked_request_ = false;
   bool request_ended_ = false;
-  bool breaks_off_ = false;  // the next flush() ends the output
+  bool breaks_off_ = false;  // the request body is cut short: the next flush() half-closes the connection
   bool reply_over_ = false;  // for a tunnel: the app has ended its side
   int interim_ = 0;
   forward::Answered answered_;
 
-  // One timer for four waits: the idle timeout; the wait for the body's length; the wait of a new connection
-  // before it has an idle one closed (AppRoom::claim); and the wait for the app to close (`parting`).
+  // One timer for four waits: the idle timeout; the wait for the body's length; a new connection's wait for
+  // its response before it calls AppRoom::claim; and the wait for the app to close (`parting`).
   net::Timer timer_;
   Duration idle_time_{};
-  int trial_ = 0;        // see KeepAlive::trial
-  bool rested_ = false;  // idle since the timer was last set
+  int trial_ = 0;        // KeepAlive::trial() when the head was sent on a new connection
+  bool rested_ = false;  // no request has used the connection since the idle timer last expired
   struct {
-    std::optional<Instant> asked;    // start of a measured request
+    std::optional<Instant> asked;    // when the request began, if its response time is sampled
     std::optional<Instant> claimed;  // when AppRoom::claim was called for this connection
   } since_;
 };

@@ -44,8 +44,8 @@ class AppSlots {
     return false;
   }
 
-  // Registers a worker whose requests wait: it gets one of the next slots. Returns true if it has a slot
-  // now.
+  // Registers a worker whose requests wait, so that it gets one of the next slots that are given back.
+  // Returns true if a slot was free and has been taken for the worker.
   [[nodiscard]] bool wait(std::size_t worker) noexcept {
     workers_[worker].waits.store(true);
     return take();  // a slot may have become free before the registration
@@ -63,7 +63,7 @@ class AppSlots {
         return false;
       }
       free_.fetch_add(1);
-    } while (somebody_waits() && take());  // a worker that registered since the loop may have missed it
+    } while (somebody_waits() && take());  // a worker that has just registered may have missed the free slot
     return false;
   }
 
@@ -119,7 +119,7 @@ class AppQueue final : public net::Flushable {
   void flush() override;  // gives returned slots to the head of the queue
 
  private:
-  static constexpr std::size_t keys = 8192;  // a power of two
+  static constexpr std::size_t keys = 8192;  // number of per-key counters; a power of two
 
   void give_slot(Request&);
   void unlink(Request&);

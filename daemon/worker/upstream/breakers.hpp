@@ -19,12 +19,12 @@ class Breakers {
 
   struct Answer {
     Verdict verdict = Verdict::send;
-    std::string_view by_way_of{};  // with Verdict::detour; valid until the next view
+    std::string_view by_way_of{};  // for Verdict::detour: the relay's address; valid until the next view
   };
 
   explicit Breakers(Context&);
 
-  // Decides about a request for the member at `address`. `may_go_round`: another member may forward it.
+  // Decides whether to send a request to the member at `address`. `may_go_round`: a detour is allowed.
   [[nodiscard]] Answer ask(std::string_view address, bool may_go_round) {
     return troubled_.empty() ? Answer{} : ask_troubled(address, may_go_round);
   }
@@ -44,7 +44,7 @@ class Breakers {
     forward::Breaker breaker;
   };
   [[nodiscard]] Answer ask_troubled(std::string_view address, bool may_go_round);
-  [[nodiscard]] std::string_view way_round(std::string_view address);  // empty if there is none
+  [[nodiscard]] std::string_view way_round(std::string_view address);  // a relay's address; empty: none
   [[nodiscard]] Entry* find(std::string_view address);
   void remove(std::string_view address);
   [[nodiscard]] std::int64_t incarnation_of(std::string_view address) const;  // 0 if not reachable

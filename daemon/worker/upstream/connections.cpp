@@ -47,11 +47,11 @@ void Connections::to_app(HttpExchange& exchange, bool is_resent) {
 }
 
 // The request goes to the owner, or to a member that relays it because only this node cannot reach the owner.
-// If connections to the owner have failed repeatedly, it waits for another owner or is refused.
+// If connections to the owner have failed repeatedly, the request waits for another owner or is refused.
 void Connections::to_member(HttpExchange& exchange, std::string_view owner_address) {
   const IncomingRequest& request = exchange.request();
   const auto& config = context_.config.forward;
-  // A relaying member of an earlier version would pass a request for an actor's host on to the ring owner.
+  // No detour to an actor's host: a relay of an earlier version would send the request to the ring owner.
   const bool may_go_round = (request.node.empty() || !request.session_host.empty()) &&
                             !request.goes_to_host && request.metadata.hops + 2 <= config.max_hops;
   const auto way = breakers.ask(owner_address, may_go_round);

@@ -1,5 +1,5 @@
-// The connections of one worker to this node's app and to other members. It gives each attempt to one of
-// them.
+// The connections of one worker to this node's app and to other members. This class chooses the connection
+// for each attempt of a request.
 #pragma once
 
 #include "daemon/worker/ringpop/proxy_req.hpp"

@@ -188,8 +188,8 @@ bool Http2Link::start(HttpExchange& exchange, bool end) {
   return true;
 }
 
-// Upgrades begin in flush(), not in start(): the peer may be known not to allow them, and then the exchange
-// fails.
+// Starts the queued upgrade requests once the peer's SETTINGS are known. This runs in flush(), because a
+// request fails if the peer allows no upgrades, and an exchange must not fail inside start().
 void Http2Link::start_waiting() {
   const auto takes = session_.takes_upgrades();
   if (!takes) return;
@@ -229,7 +229,7 @@ void Http2Link::flush() {
 }
 
 void Http2Link::write() {
-  if (stream_->backlog() > 0) stream_->flush();  // the rest of a long piece
+  if (stream_->backlog() > 0) stream_->flush();  // first write what send_body() has left in the buffer
   while (!closed_ && session_.wants_write() && stream_->backlog() == 0) {
     session_.take_output(stream_->out(), limits::link_buffer_bytes);
     if (stream_->out().empty()) break;
@@ -284,7 +284,7 @@ void Http2Link::on_piped(net::Pipe& pipe) {
 
 void Http2Link::on_eof() {
   if (to_ == To::peer && !greeted_) return not_opened(Errc::connection_lost);
-  flush();  // reports a protocol error in the last bytes, which is the better reason
+  flush();  // reports a protocol error in the last bytes, which explains more than the close does
   lost(name() + " closed the connection");
 }
 void Http2Link::on_drained() {
@@ -301,9 +301,9 @@ std::vector<std::unique_ptr<LinkStream>> Http2Link::take_all() {
   return all;
 }
 
-// Also called if a member of another cluster was found at the address: it has executed nothing. A connection
-// that fails counts as one failure of the peer, however many requests were on it. For an app it counts as
-// none: an app refuses at once, and its health decides about later requests.
+// Fails all requests as not executed: the link did not open, or a member of another cluster has the address.
+// The peer's circuit breaker counts one failure, however many requests were on the link. The app has no
+// breaker: it refuses connections at once, and its health decides about later requests.
 void Http2Link::not_opened(boost::system::error_code error) {
   const std::string why = error.message();
   if (to_ == To::peer) {
@@ -390,8 +390,8 @@ void Http2Link::interim(LinkStream& stream) {
   stream.detach().answer({api::Code::app_error, name() + " sent too many interim replies"});
 }
 
-// The reply is complete. If the request is not, nobody will complete it: without a reset the stream would
-// stay open forever.
+// Called when the reply is complete. Resets the stream if the request is still incomplete: nobody will send
+// the rest, so the stream would stay open forever.
 void Http2Link::end_early(http2::StreamId id, bool request_ended) {
   if (request_ended) return;
   session_.reset(id, http2::Code::no_error);
@@ -429,7 +429,7 @@ void Http2Link::on_close(http2::StreamId id, http2::Code code, bool unprocessed)
   streams_.erase(found);
   if (exchange == nullptr) return;
   if (replying) return exchange->reply_broken();
-  // A ringside sends this if its app's reply broke off after the head: the app has received the request.
+  // A peer resets with internal_error if its app's reply broke off after the head: the app got the request.
   if (to_ == To::peer && code == http2::Code::internal_error)
     return exchange->answer({api::Code::app_error, "the app's reply broke off at the owner"});
   const std::string why = foreign_

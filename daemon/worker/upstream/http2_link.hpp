@@ -3,11 +3,11 @@
 //
 // A link to a ringside is open when the other end has sent its first bytes. No request is sent before that.
 // So requests to a process that hangs or is ending can be sent elsewhere. While requests wait for responses,
-// PeerWatch checks whether the other end is alive. A silent one gets no new requests.
+// PeerWatch checks whether the other end is alive. A silent link gets no new requests.
 //
-// Ringsides and apps differ. A ringside sends an interim 100 when it has accepted a request; an app is
-// assumed to execute it once the kernel has its head. A stream that a ringside refuses waits for the ring to
-// change; one that the app refuses is tried again on another connection.
+// Links to ringsides and to apps differ. A ringside sends an interim 100 when it has accepted a request; an
+// app is assumed to execute a request once the kernel has its head. A request that a ringside refuses waits
+// for the ring to change. A request that the app refuses is retried on another connection.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -32,7 +32,7 @@ namespace ringside::worker {
 
 class Http2Link;
 
-// One request on the connection. After the end of its attempt it waits for the end of the stream.
+// One request on the link. The object outlives the request's attempt until the HTTP/2 stream has closed.
 class LinkStream final : public Upstream {
  public:
   explicit LinkStream(Http2Link& link) : link_(link) {}
@@ -55,7 +55,7 @@ class LinkStream final : public Upstream {
   bool upgraded_ = false;       // the stream is a tunnel, open until both sides have ended it
   bool reply_over_ = false;     // for a tunnel: only the other side has ended it
   bool unanswered_ = true;      // counted in Http2Link::unanswered_
-  bool held_ = false;           // counted in Http2Link::held_: a long poll, or waits for its key
+  bool held_ = false;           // counted in Http2Link::held_: a long poll, or a request queued for its key
   int interim_ = 0;
   StreamWindow window_{StreamWindow::Grows::no};
 };
@@ -85,14 +85,14 @@ class Http2Link final : public net::StreamEvents,
   [[nodiscard]] bool unused() const { return streams_.empty() && waiting_.empty(); }
   // The number of streams without a response head, excluding long polls and those that wait for their key.
   [[nodiscard]] int unanswered() const { return unanswered_ - held_; }
-  // Whether nothing was received since the first unanswered stream was sent. A probe soon shows whether the
-  // other end is busy or gone.
+  // Whether nothing was received since the first unanswered stream was sent. If so, an open link sends a
+  // PING, which soon shows whether the other end is busy or gone.
   [[nodiscard]] bool doubtful();
   [[nodiscard]] const std::string& target() const { return target_; }
   [[nodiscard]] bool is_stale() const { return context_.is_stale(origin_, target_, member_); }
   void set_liveness(Liveness);
-  // Resets the connection if the member is dead or silent. After a normal close the kernel goes on sending, so a
-  // request could arrive when the network is back, and undo a later change.
+  // Closes the link, with a TCP reset if the member is dead or silent. After a normal close the kernel goes
+  // on sending, so a request could arrive when the network is back, and undo a later change.
   void close(Liveness = Liveness::alive);
 
   void on_bytes() override;
@@ -141,7 +141,7 @@ class Http2Link final : public net::StreamEvents,
   Context& context_;
   To to_;
   std::string target_;
-  std::string member_;  // the name of the member that is expected there; empty: any
+  std::string member_;  // the name of the member that is expected at `target_`; empty: any
   std::string_view origin_ = context_.self_address;
   OnClosed on_closed_;
   http2::Session session_;
@@ -162,7 +162,7 @@ class Http2Link final : public net::StreamEvents,
   int unheard_ = 0;          // streams begun since the other end last sent something
   bool going_away_ = false;  // the other side accepts no new streams
   bool retired_ = false;     // no new streams are started
-  bool foreign_ = false;     // another member answers, or one of another cluster
+  bool foreign_ = false;     // the other end is not `member_`, or belongs to another cluster
   bool closed_ = false;
 };
 
@@ -176,8 +176,8 @@ class PeerLinks {
   // Starts the exchange's current attempt at the server with that address. No attempt begins if the server is
   // not responding, or (`full`) if it already has forward.in_flight_per_owner requests.
   void start(HttpExchange&, std::string_view address, bool end, bool& full);
-  // Call after a new view: closes links that are no longer needed, and ends the requests at silent members
-  // that have been declared dead, and those on silent links that are stale.
+  // Call after a new view. Closes links that are no longer needed. Fails the requests on a silent link if its
+  // member has been declared dead, or if the link is stale (Context::is_stale).
   void on_view();
   void retire_plain();  // retires the links without TLS; new requests open new links
 

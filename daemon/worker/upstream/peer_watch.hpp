@@ -1,8 +1,9 @@
-// Checks whether the member at the other end of an open link is alive (forward/pulse.hpp). It does so while a
-// response is awaited, and on any link in use whose Liveness is not `alive`. The requests on a link end only when
-// the member is silent and the other members have declared it dead: either sign alone may be wrong. A member that
-// has left, such as a draining one, is never declared dead. Its requests end after limits::left_silence. A stale
-// link needs only to be silent. Used on a worker thread.
+// Checks whether the member at the other end of an open link is alive (forward/pulse.hpp). Checks run while a
+// response is awaited, and on any link in use whose Liveness is not `alive`. The link's requests fail only
+// when the member is silent and gossip has declared it dead, because either sign alone may be wrong. There
+// are two exceptions. A member that has left, such as a draining one, is never declared dead, so its requests
+// fail after limits::left_silence. On a stale link (Context::is_stale), silence alone is enough. Used on a
+// worker thread.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +18,7 @@ namespace ringside::worker {
 // What gossip says about the other end of a link.
 enum class Liveness : std::uint8_t {
   alive,
-  unresponsive,  // it has left the ring, and has not answered its last ping
+  unresponsive,  // the member has left the ring, and has not answered its last ping
   dead,          // declared dead, or not a member; or the link is stale (Context::is_stale)
 };
 
@@ -39,8 +40,8 @@ class PeerWatch {
    public:
     [[nodiscard]] virtual bool awaits_answer() const = 0;
     [[nodiscard]] virtual bool in_use() const = 0;  // also true while a response is still arriving
-    virtual void ask() = 0;                         // requests a sign of life
-    virtual void give_up() = 0;                     // ends all its requests, and the link
+    virtual void ask() = 0;                         // sends a ping
+    virtual void give_up() = 0;                     // closes the link and fails all its requests
 
    protected:
     ~Link() = default;
@@ -52,7 +53,7 @@ class PeerWatch {
     pulse_.heard();
     silent_for_ = {};
   }
-  // A response is awaited from now on; the link is open.
+  // Starts the checks. Call when the link is open and a response is awaited.
   void begin() {
     if (!timer_.pending()) timer_.after(limits::pulse_time);
   }
@@ -67,9 +68,9 @@ class PeerWatch {
 
   [[nodiscard]] Liveness liveness() const { return liveness_; }
   [[nodiscard]] bool silent() const { return pulse_.silent(); }
-  // Whether the kernel may still hold requests that could not be delivered, so that the link must end with a reset.
+  // Whether the kernel may still hold undelivered requests. If so, the link must end with a TCP reset.
   [[nodiscard]] bool may_be_cut_off() const { return silent() || liveness_ == Liveness::dead; }
-  // Requests a sign of life at once, unless one is already awaited.
+  // Sends a ping at once, unless an earlier ping is still unanswered.
   void doubt() {
     if (pulse_.doubt()) link_.ask();
   }

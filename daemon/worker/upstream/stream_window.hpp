@@ -2,10 +2,10 @@
 // of RFC 9113 5.2).
 //
 // Unread bytes and bytes that may still come never exceed the window. The window is small at first, so that a
-// reader that stops holds little memory. But a sender that has used it up must wait for a WINDOW_UPDATE. On a
-// busy machine that takes two turns of the scheduler, and a long body would stall for a fifth of its transfer
-// time. So a stream gets the larger window when more bytes have passed than the kernel's buffers can hide,
-// and the reader has taken them all: then the reader keeps up.
+// stalled reader holds little memory. But a sender that has used up the window must wait for a WINDOW_UPDATE.
+// On a busy machine that takes two rounds of the kernel's scheduler, and a long body would stall for a fifth
+// of its transfer time. So the window grows once the reader has shown that it keeps up: it has taken all
+// bytes so far, and these are more than socket buffers could have absorbed.
 //
 // A plain value, used only on the thread of its stream.
 #pragma once
@@ -31,7 +31,7 @@ class StreamWindow {
     passed_ += bytes;
   }
   // `behind`: how many received bytes the reader has not taken. Returns how many more bytes the sender may
-  // send now; the caller must tell it.
+  // send now; the caller must grant them with Session::consume().
   [[nodiscard]] std::size_t give_back(std::size_t behind) {
     if (grows_ == Grows::yes && behind == 0 && passed_ >= limits::stream_window_grows_after) {
       grows_ = Grows::no;
@@ -46,7 +46,7 @@ class StreamWindow {
  private:
   Grows grows_;
   std::int64_t window_ = limits::stream_window_bytes;
-  std::int64_t ahead_ = limits::stream_window_bytes;  // how many bytes the sender has been allowed to send
+  std::int64_t ahead_ = limits::stream_window_bytes;  // bytes that the sender may still send
   std::uint64_t passed_ = 0;
 };
 
