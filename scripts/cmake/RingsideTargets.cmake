@@ -108,8 +108,11 @@ function(ringside_test name)
     return()
   endif()
   add_executable(${name} ${sources})
-  # As above, folder by folder: each test file has a namespace of its own, named like the file.
+  # As above, files are compiled together: each test file has a namespace of its own, named like the file.
   set_target_properties(${name} PROPERTIES UNITY_BUILD ${RINGSIDE_UNITY} UNITY_BUILD_MODE GROUP)
+  if(RINGSIDE_UNITY_ACROSS_FOLDERS) # this mode ignores the groups by folder below
+    set_target_properties(${name} PROPERTIES UNITY_BUILD_MODE BATCH UNITY_BUILD_BATCH_SIZE 28)
+  endif()
   foreach(source ${sources})
     cmake_path(GET source PARENT_PATH folder)
     cmake_path(RELATIVE_PATH folder BASE_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})

@@ -9,6 +9,7 @@ add_library(
   second_reader.cpp tchannel.cpp websocket.cpp)
 if(RINGSIDE_UNITY_ACROSS_FOLDERS)
   target_link_libraries(fuzz_targets PUBLIC ringside_worker)
+  target_compile_options(fuzz_targets PRIVATE -O0 -U_FORTIFY_SOURCE) # this build only plays the corpora
 else()
   target_sources(fuzz_targets PRIVATE ${CMAKE_SOURCE_DIR}/daemon/worker/request/route.cpp
     ${CMAKE_SOURCE_DIR}/daemon/worker/request/client.cpp)
