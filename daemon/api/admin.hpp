@@ -19,7 +19,7 @@
 
 namespace ringside::api {
 
-// A change of the cluster's keys (keyring.hpp).
+// A command that lists or changes the cluster keys, the secrets that members share (keyring.hpp).
 struct KeyringVerb {
   enum class Kind : std::uint8_t {
     list,
@@ -39,7 +39,7 @@ struct SelfPatch {
   std::optional<int> weight{};
 };
 
-// An app that registers itself. Omitted settings keep their configured values.
+// The body of PUT /v1/app, by which an app registers. Omitted settings keep their configured values.
 struct AppEntry {
   std::string id{};
   std::vector<std::pair<std::string, std::string>> settings{};  // option name ("app.address") and value text
@@ -89,7 +89,7 @@ class Admin {
   [[nodiscard]] virtual Response change_self(const SelfPatch&) = 0;
   [[nodiscard]] virtual Response register_app(const AppEntry&) = 0;
   [[nodiscard]] virtual Response unregister_app() = 0;
-  // Injects a test fault for `peer` (an address, or * for all other peers). nullopt removes the fault.
+  // Injects a test fault towards `peer`: an address, or * for every peer without its own. nullopt clears it.
   [[nodiscard]] virtual Response set_fault(const std::string& peer, const std::optional<Fault>&) = 0;
 
  protected:

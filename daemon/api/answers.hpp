@@ -24,7 +24,7 @@ namespace ringside::api {
 [[nodiscard]] Response healed_answer(std::span<const std::string> reached);
 
 struct JoinedPeer {
-  std::string peer;   // an address, or the seed that did not resolve
+  std::string peer;   // the peer's address; the seed as written if it did not resolve
   std::string error;  // why the join failed; empty: the peer is a reachable member
 };
 // The response to POST /v1/join: a row for each peer, or 503 if no peer was reached.
@@ -39,12 +39,12 @@ struct AskedMember {
 // Extracts the checksum from a Ringpop response to /admin/stats.
 [[nodiscard]] std::optional<std::uint32_t> membership_checksum_in(std::string_view stats);
 
-// GET /v1/owners/{key} asks each member for the owner of a key. It uses /admin/lookup, as Ringpop's tools do,
-// so that Ringpop nodes respond too. Returns the body of that call, or nullopt if the key is not UTF-8 and
-// JSON cannot hold it.
+// Returns the body of the /admin/lookup call by which GET /v1/owners/{key} asks each member for the owner.
+// Ringpop's tools use the same endpoint, so Ringpop nodes respond too. Returns nullopt if the key is not
+// UTF-8, because JSON cannot hold such a key.
 [[nodiscard]] std::optional<std::string> owners_question(std::string_view key);
 struct ToldOwner {
-  std::string name, address;          // of the member that was asked
+  std::string name, address;          // identify the member that was asked, not the owner
   std::optional<std::string> answer;  // its response body, which may be an error; nullopt: no response
 };
 // Reports whether the responding members agree, with a row for each. Owner names come from the view.

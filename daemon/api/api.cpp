@@ -52,7 +52,7 @@ Response ready_page(const Call& call) {
   return reasons.empty() ? no_content() : not_ready(view, reasons);
 }
 
-// Whether the app can send requests through this node. A leaving node still forwards its own app's requests.
+// Reports whether the app can send requests through this node: true after joining, even during a drain.
 Response outbound_page(const Call& call) {
   const View& view = call.context.view;
   return view.phase == Phase::joining ? not_ready(view, {phase_reason(view)}) : no_content();
@@ -126,7 +126,7 @@ Response command(const Call&) {
 
 using Page = Response (*)(const Call&);
 struct Route {
-  std::string_view path;  // if it ends in '/', it matches every path below; else only itself
+  std::string_view path;  // a path that ends in '/' matches as a prefix; any other must match exactly
   Page get = nullptr;
   Page post = nullptr;
   Page erase = nullptr;  // the handler for DELETE
@@ -137,7 +137,7 @@ struct Route {
   bool takes_secrets = false;  // the body of a POST contains a secret
   bool telemetry = false;      // also served on listen.telemetry
   bool dev = false;            // requires --dev; otherwise the response is 403
-  bool polled = false;         // GET returns Ringside-Index, and with ?index= waits for it to change
+  bool polled = false;         // long polls: GET with ?index= waits until Ringside-Index changes
 };
 constexpr Route routes[] = {
     {.path = "/v1/lookup/", .get = lookup_page, .polled = true},

@@ -55,7 +55,7 @@ struct Response {
   std::string body{};
   std::vector<std::pair<std::string, std::string>> headers{};  // besides Content-Type and Content-Length
   Later later = Later::no;
-  Later full = Later::no;                         // for metrics: the kind of request rejected at its limit
+  Later full = Later::no;                         // for metrics: which limit rejected this request, if any
   Millis wait{};                                  // with Later::poll: the longest time to wait
   std::optional<Subscription> subscription = {};  // with Later::stream: produces the body
   obs::Level log_level{};                         // with Later::logs: the lowest level to send
@@ -69,11 +69,11 @@ struct Context {
   const obs::Metrics& metrics;
   WallTime now;
   bool waited = false;                              // the long poll timed out: return the current state
-  bool polls_full = false;                          // the limit of long polls is reached
-  bool streams_full = false;                        // the limit of subscriptions is reached
+  bool polls_full = false;                          // this worker has reached limits::long_polls
+  bool streams_full = false;                        // this worker has reached limits::event_streams
   const Stats* stats = nullptr;                     // gathered from all workers for GET /v1/stats
-  bool logs_full = false;                           // the limit of log readers is reached
-  std::string (*recent_log)(obs::Level) = nullptr;  // the last lines of the log; null: there are none
+  bool logs_full = false;                           // this worker has reached limits::log_streams
+  std::string (*recent_log)(obs::Level) = nullptr;  // returns the last log lines; null: none are available
   // Returns the name of the member that serves the key (keys/placement.hpp); empty: there is none.
   std::function<std::string(std::string_view key)> served_by{};
 };
@@ -83,15 +83,15 @@ struct Context {
 // like GET, body included: the caller sends only its length. A 204 has neither content type nor body.
 Response handle(const Context&, const Request&);
 
-// The role that a request needs, from the route table. An unknown path needs `read`, so that the response is
-// 404.
+// The role that a request needs, from the route table. An unknown path needs only `read`, so that a client
+// with that role gets 404 rather than 403.
 Role role_needed(std::string_view method, std::string_view path) noexcept;
 
 // Whether this page is on listen.telemetry as well: health and metrics, without a token.
 bool is_telemetry(std::string_view path) noexcept;
 
-// Whether the request's body is a secret. Such a request is accepted only from this machine, so that it
-// cannot be read in transit.
+// Whether the request's body is a secret. Such a request is accepted only from this machine, so that the
+// secret cannot be read on the network.
 bool takes_secrets(std::string_view method, std::string_view path) noexcept;
 
 // This node's drain progress: the response to GET /v1/drain and to the commands that change it.
@@ -106,7 +106,7 @@ Response render(const Problem&);
 
 // proto/openapi.yaml as JSON, embedded at build time.
 std::string_view openapi_json() noexcept;
-// page.html, and its Content-Security-Policy, which names the digests of its script and its style.
+// The page of GET /ui (page.html), and a Content-Security-Policy that allows its script and style by digest.
 std::string_view ui_html() noexcept;
 std::string_view ui_policy() noexcept;
 

@@ -71,7 +71,7 @@ using Add = std::function<void(EventType, Json)>;
 
 // Adds an event for each changed member. Walks both member lists in step: they are sorted by address.
 void member_events(const View& before, const View& after, const Add& add) {
-  // Reports a member that is missing from `after`, unless it was a tombstone and so is reported already.
+  // Reports a member that is missing from `after`. Skips a tombstone, whose removal was reported earlier.
   const auto forgotten = [&](const MemberView& member) {
     if (shown_status(member) == Status::tombstone) return;
     Json body = member_event_json(member);

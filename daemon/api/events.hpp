@@ -2,7 +2,7 @@
 // in a log. A log is immutable, and each view holds the log of the events up to that view. The state at one
 // event number, plus all later events, gives the current state.
 //
-// Created on the control thread; any thread may read it.
+// Logs are created on the control thread; any thread may read them.
 #pragma once
 
 #include <cstddef>
@@ -40,7 +40,7 @@ using EventPtr = std::shared_ptr<const Event>;
 
 class EventLog {
  public:
-  // Returns a copy with the events appended. Drops the oldest (limits::events_kept, events_kept_bytes).
+  // Returns a copy with the events added, less the oldest beyond limits::events_kept or events_kept_bytes.
   [[nodiscard]] std::shared_ptr<const EventLog> with(std::vector<News>) const;
 
   [[nodiscard]] std::uint64_t last() const noexcept { return last_; }              // newest number; 0: none

@@ -15,7 +15,8 @@ namespace ringside::api {
 
 using Json = nlohmann::ordered_json;
 
-// Escapes three characters that JSON allows in strings but some clients treat as line ends (findings/).
+// Escapes three characters that JSON allows in strings but clients such as httpx take for line ends (see
+// findings/httpx-lines-end-in-strings.sh).
 [[nodiscard]] inline std::string escape_line_ends(std::string json) {
   for (const auto& [character, escaped] : {std::pair<std::string_view, std::string_view>{"\u2028", "\\u2028"},
                                            {"\u2029", "\\u2029"},
@@ -30,7 +31,7 @@ template <class AnyJson>
 [[nodiscard]] std::string dump(const AnyJson& json) {
   return escape_line_ends(json.dump(-1, ' ', false, AnyJson::error_handler_t::replace));
 }
-[[nodiscard]] inline std::string dump(const Json& json) {  // accepts a braced list
+[[nodiscard]] inline std::string dump(const Json& json) {  // the template cannot take a braced list
   return dump<Json>(json);
 }
 
@@ -61,7 +62,7 @@ inline void put_key(Json& json, std::string_view key) {
 // recursively, with at least one stack frame per level. Deeper input is therefore rejected before parsing.
 inline constexpr std::size_t json_depth_max = 16;
 
-// Counts brackets outside of strings. Invalid JSON is left for the parser to reject.
+// Whether brackets outside of strings nest deeper than json_depth_max. The parser checks all other syntax.
 [[nodiscard]] constexpr bool nests_too_deep(std::string_view json) noexcept {
   std::size_t depth = 0;
   bool in_text = false;

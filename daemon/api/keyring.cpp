@@ -36,7 +36,7 @@ Response keyring_page(const Call&) {
   return by_control(&Admin::change_keyring, KeyringVerb{});
 }
 
-// Errors never quote the body: it may hold a key.
+// Error messages never quote the request's body, which may hold a secret cluster key.
 Response install_key(const Call& call) {
   if (auto refusal = oversized(call, "one key, or its id")) return *refusal;
   auto key = only_text(parse_json(call.request.body), "key");

@@ -20,10 +20,10 @@ struct MemberKeys {
   std::vector<std::string> ids{};  // ids of the member's keys; the first is for outgoing connections
   std::string reason{};            // why `ids` is empty, in one sentence; empty on success
   bool ringside = true;            // false: the member is a Ringpop node, which has no keys
-  bool left = false;               // the member has left but may rejoin, so it is listed if it responds
+  bool left = false;               // the member has left but may rejoin; its row is dropped if asking fails
 };
 
-// Reasons to reject a change, each a line that begins with a member's name; empty: the change is allowed. The
+// Reasons to reject a change, one line each, naming the member at fault if any; empty: it is allowed. The
 // rules keep all members connected. A key may be used only when every member has it. It may be removed only
 // when no member dials with it and every member has the keys that the others dial with.
 [[nodiscard]] std::vector<std::string> objections(const KeyringVerb&, std::span<const MemberKeys>);

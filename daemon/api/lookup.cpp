@@ -28,7 +28,7 @@ std::optional<Response> not_serving(const View& view, std::string_view key) {
   if (view.phase == Phase::joining)
     return problem(Code::not_joined,
                    view.phase_reason.empty() ? "no join round has ended yet" : view.phase_reason, key);
-  if (!view.was_ready) return problem(Code::draining, view.phase_reason, key);  // drains, but never joined
+  if (!view.was_ready) return problem(Code::draining, view.phase_reason, key);  // drain began before join
   if (view.ring->servers().empty())
     return problem(Code::no_owner,
                    "no member is in the ring, of " + std::to_string(view.members.size()) + " known", key);
@@ -59,7 +59,7 @@ Json point_json(const ring::Snapshot& ring, std::size_t position) {
   return {{"position", position}, {"hash", hex32(point.hash)}, {"member", ring.server(point.server).name}};
 }
 
-// The key's point with up to two points before and two after it.
+// Lists the ring point at `position`, which owns the key, and up to two neighbours on each side.
 Json around_json(const ring::Snapshot& ring, std::size_t position) {
   const std::size_t count = ring.points().size();
   const std::size_t shown = std::min<std::size_t>(count, 5);
@@ -84,7 +84,7 @@ Json walk_json(const ring::Snapshot& ring, std::size_t position, std::size_t ser
   return walk;
 }
 
-// Members that own nothing, and why.
+// Lists the members that are not in the ring. Each one's status and app state show the reason.
 Json absent_json(const View& view) {
   Json absent = Json::array();
   for (const auto& member : view.members) {
@@ -118,7 +118,7 @@ Json explain_json(const View& view, std::uint32_t hash, std::size_t n) {
 // The valid key that the path or the query names. The error is the response to send.
 Result<std::string, Response> key_in(const Call& call) {
   std::optional<std::string> key;
-  // A path that ends with '/' has an empty key in it.
+  // "/v1/lookup/" names an empty key in the path, so ?key= is read only without the trailing '/'.
   const bool is_in_query = call.rest.empty() && !call.request.path.ends_with('/');
   if (is_in_query) {
     key = call.query.get("key");
@@ -218,7 +218,7 @@ Response lookup_page(const Call& call) {
   return json_answer(call.context, body);
 }
 
-// Asks each member for the owner.
+// GET /v1/owners/{key}: asks each member who owns the key, to show whether they agree.
 Response owners_page(const Call& call) {
   const auto key = key_in(call);
   if (!key) return key.error();

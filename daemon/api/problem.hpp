@@ -61,7 +61,7 @@ enum class Code : std::uint8_t {
 
 struct CodeRow {
   Code code;
-  std::string_view name;  // "not_owner"; also the Ringside-Error header
+  std::string_view name;  // the code as text, such as "not_owner"; also sent in Ringside-Error
   int status;
   std::string_view title;
   std::string_view remedy;  // what the caller or operator can do, one sentence

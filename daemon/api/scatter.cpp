@@ -91,7 +91,7 @@ ErrorText read_keys(const Json& value, bool percent, Scatter& scatter) {
   return "";
 }
 
-// Targets the members whose app is up, even if damped off the ring. `label`, if given, must match too.
+// Targets every member whose app is up, even a damped member. With `label`, only those that have that label.
 ErrorText read_members(const Json* label, const View& view, Scatter& scatter) {
   const std::string wanted = label != nullptr && label->is_string() ? label->get<std::string>() : "";
   if (label != nullptr && wanted.find('=') == wanted.npos) return R"(label is NAME=VALUE, such as "zone=eu")";

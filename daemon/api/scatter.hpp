@@ -20,7 +20,7 @@ struct Scatter {
   Millis timeout = limits::scatter_time;
   std::size_t min_coverage = 0;      // the minimum number of apps that must respond
   bool by_key = false;               // `targets` are keys; otherwise names of members
-  std::vector<std::string> targets;  // each selects one app; asked in this order
+  std::vector<std::string> targets;  // keys or member names, one for each app call, in the order of the calls
 };
 
 // Parses the body of POST /v1/scatter. The error is one sentence, which names the field.
@@ -32,7 +32,8 @@ struct Asked {
   std::string_view member, key;
 };
 
-// Whether a body is text rather than base64. With no type, `first_bytes` decide; they may end mid-character.
+// Whether to show a body as text, not base64. Without a type, `first_bytes` decide; they may end
+// in the middle of a character.
 [[nodiscard]] bool is_text(std::string_view content_type, std::string_view first_bytes);
 
 // Writes the line for one response. The body arrives in pieces of any length.
@@ -51,10 +52,10 @@ class AnswerLine {
   void write(std::string_view, std::string& out) const;
 
   Form form_;
-  std::string held_;  // an incomplete character, or an incomplete three-byte base64 group
+  std::string held_;  // trailing bytes that await the next piece: a partial character or base64 group
 };
 
-// The line for an app that did not respond. `code`: ringside's error code. `problem`: its JSON body, if any.
+// The line for an app that did not respond. `code`, `problem`: ringside's error code and JSON body, if any.
 [[nodiscard]] std::string failure_line(const Asked&, std::string_view code, std::string_view problem);
 
 [[nodiscard]] std::string coverage(std::size_t answered, std::size_t asked);  // returns text like "47/50"

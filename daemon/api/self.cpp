@@ -43,8 +43,8 @@ std::string read_weight(const Json& weight, SelfPatch& patch) {
   return "";
 }
 
-// --- the body of PUT /v1/app. Its fields are configuration options under other names, and their values are
-// validated by the same code.
+// --- the body of PUT /v1/app. Its fields stand for options ("address" for app.address), so the configuration
+// parser validates their values later. Here only their JSON types are checked.
 
 enum class Is { text, number, flag };
 struct Field {

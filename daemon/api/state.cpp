@@ -153,7 +153,7 @@ Response members_page(const Call& call) {
                                     {"members", std::move(members)}});
 }
 
-// A name may appear twice while its member moves to another address. The one in the ring is preferred.
+// A member that changes its address is briefly listed twice by name. The entry in the ring is preferred.
 Result<const MemberView*, Response> member_in_path(const View& view, std::string_view raw) {
   const auto name = http::percent_decode(raw);
   if (!name) return problem(Code::bad_request, "in the path, a % stands without two hex digits");

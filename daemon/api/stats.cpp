@@ -40,7 +40,7 @@ Json keys_json(const View& view, const Stats& stats) {
     Json key;
     put_key(key, hot.key);
     key["bytes"] = hot.bytes;
-    // Only a prefix of a long key is kept, which does not determine the owner.
+    // A long key is stored truncated, so its owner cannot be computed.
     const auto owner = hot.bytes > hot.key.size() ? std::nullopt : view.ring->owner(hot.key);
     key["owner"] = owner ? Json(view.ring->server(*owner).name) : Json();
     key["share"] = share(hot.count, stats.counted);

@@ -1,5 +1,5 @@
 // The data of GET /v1/stats: requests per owner, and hot keys. Each worker counts separately; the counts are
-// summed on request. Also the report of GET /v1/cluster, which includes them.
+// summed on request. Also each member's report for GET /v1/cluster, which includes the hot keys.
 #pragma once
 
 #include <cstdint>
@@ -40,7 +40,7 @@ struct Reported {
   std::string address;
   std::optional<std::string> report{};  // the member's report() JSON; nullopt: no response
 };
-// Lists all members of the view. `reports` covers those that were queried.
+// The response to GET /v1/cluster: all members of the view. `reports` has an entry for each member asked.
 [[nodiscard]] Response cluster_answer(const View&, std::span<const Reported> reports);
 
 }  // namespace ringside::api

@@ -10,8 +10,8 @@ namespace ringside::api {
 namespace {
 
 constexpr std::string_view reason_start = "start";         // the client sent no event id
-constexpr std::string_view reason_unknown = "unknown_id";  // this process has no such event
-constexpr std::string_view reason_too_old = "too_old";     // the event is no longer in the log
+constexpr std::string_view reason_unknown = "unknown_id";  // this process never issued the client's event id
+constexpr std::string_view reason_too_old = "too_old";     // the client's next event has left the log
 
 std::string event_text(const std::string& id, std::string_view type, const std::string& data) {
   return "id: " + id + "\nevent: " + std::string(type) + "\ndata: " + data + "\n\n";

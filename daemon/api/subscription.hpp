@@ -24,12 +24,12 @@ class Subscription {
 
   struct Piece {
     std::string text;    // complete events; empty: nothing to send now
-    bool reset = false;  // includes the full state, because events were missed
+    bool reset = false;  // `text` begins with the full state, because the subscriber missed events
   };
   // Returns the next output. Adds no more events once the output has `room` bytes.
   [[nodiscard]] Piece next(const View&, WallTime now, std::size_t room);
-  // The keepalive for an idle stream. It carries the id of the last event, even a filtered one, so that a
-  // reconnecting subscriber is not treated as having missed it.
+  // The keepalive for an idle stream. It carries the id of the last event handled, even if the filter hid
+  // that event, so that a subscriber that reconnects is not treated as having missed events.
   [[nodiscard]] std::string comment(const View&) const;
 
  private:
@@ -39,16 +39,16 @@ class Subscription {
 };
 
 // Selects the next post for one webhook (events.webhooks): first the full state, then each matching event in
-// order, repeated until it is accepted. The queue is the event log itself and has its capacity. A webhook
-// that falls further behind receives the full state again. Has no clock or connection.
+// order. A post is repeated until it is accepted. The event log serves as the queue: a webhook whose next
+// event has left the log receives the full state again. This class has no clock or connection.
 class WebhookQueue {
  public:
   explicit WebhookQueue(EventFilter filter) : filter_(filter) {}
 
   struct Post {
-    std::string id;         // "{boot id}-{number}"
-    std::string_view type;  // "ring-changed", or "reset"
-    std::string body;       // {"id","type","node","data"}
+    std::string id;         // the event's id: "{boot id}-{number}"
+    std::string_view type;  // the event's type, such as "ring-changed"; "reset" for the full state
+    std::string body;       // the JSON to post: {"id","type","node","data"}
     bool missed = false;    // this is a "reset" post, because unsent events were dropped from the log
   };
   // Returns nullopt if the webhook is up to date. Returns the same event until done() is called.

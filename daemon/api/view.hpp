@@ -34,7 +34,7 @@ enum class Phase : std::uint8_t {
 // The progress of this node's drain (control/drain.hpp).
 enum class DrainState : std::uint8_t {
   none,
-  preparing,   // the app is notified that it will lose its keys; it keeps them until it responds
+  preparing,   // the app is told that its keys will move; they stay here until the app responds
   announcing,  // the other members are being notified; requests are served as before
   finishing,   // out of the ring; requests in flight at the app complete
   drained,     // no requests are in flight at the app
@@ -59,12 +59,13 @@ struct AppView {
   WallTime since{};
   std::string reason;    // why the last probe failed; empty when up
   bool required = true;  // the node leaves the ring while the app is down
-  // Counts state changes and passed probes after a refused request. Workers wait for a new count to retry.
+  // Rises when `state` changes, and when a probe passes after the app refused a request. A worker that
+  // queues requests for the app retries them once this number has changed and the app is up.
   std::uint64_t answers = 0;
 };
 [[nodiscard]] std::string_view to_string(AppState) noexcept;
 
-// The state of a member's app. Known if the member is in the ring, damped, or out for lack of a working app.
+// The state of a member's app. Off the ring it is `unknown`, unless the member left for damping or its app.
 enum class MemberApp : std::uint8_t { unknown, up, down, none };
 [[nodiscard]] std::string_view to_string(MemberApp) noexcept;
 
@@ -81,7 +82,7 @@ struct MemberView {
   bool damped = false;        // temporarily out of the ring because it flapped
   bool unreachable = false;   // out of the ring: it reports that nobody can connect to its address
   int weight = 1;             // multiplies its number of ring points
-  std::string app_life{};     // a token that changes with each restart of its app; empty: unknown
+  std::string app_life{};     // changes with each restart of the member's app; empty: unknown
   std::string version{};      // ringside version from the handshake; empty: no contact yet, or not a ringside
   std::string actor_types{};  // its app's actor types, in a format that only the adapter reads
   friend bool operator==(const MemberView&, const MemberView&) = default;
@@ -91,10 +92,10 @@ struct Measured {
   std::optional<Duration> rtt{};  // smoothed round-trip time of this node's direct pings
   int damp_score = 0;             // rises when this node sees the member return to the ring (flapping)
 };
-// The status shown to users. A member that left the ring for lack of an app is alive; gossip says `leave`.
+// The status shown to users. A member that left only for its app or damping is `alive`, not gossip's `leave`.
 [[nodiscard]] ringpop::Status shown_status(const MemberView&) noexcept;
 
-// A mark in the id of a session (routes/session.hpp) and the member that it names.
+// A mark is the part of a session id that says which member has the session (routes/session.hpp).
 struct SessionMark {
   std::string mark;
   std::string name;
@@ -104,7 +105,7 @@ struct SessionMark {
 
 // A problem that an operator should fix, but that this node tolerates for now.
 struct Warning {
-  std::string code;    // "ringpop_node_peer"; the same as in the log
+  std::string code;    // names the problem as the log does, such as "ringpop_node_peer"
   std::string detail;  // what is wrong, what it means, what to do
   friend bool operator==(const Warning&, const Warning&) = default;
 };
@@ -127,9 +128,9 @@ struct Process {
   int points = 100;
   int local_health_max = 0;  // upper bound of View::local_health; 0: local health is not tracked
   std::vector<std::string> api_listeners;
-  std::string io = "epoll";  // or "uring": the effective value of net.io
+  std::string io = "epoll";  // the effective value of net.io: "epoll" or "uring"
   WallTime started{};
-  Instant join_deadline = never;  // the process exits then, unless it has joined (join.timeout)
+  Instant join_deadline = never;  // when the process exits if it has still not joined (join.timeout)
   std::int64_t pid = 0;
   bool dev = false;             // accepts fault injection commands
   routes::Callbacks callbacks;  // paths of the app that only ringside calls
@@ -140,9 +141,9 @@ struct View : Process {
   std::string ring_version;  // "{boot_id}-{version of the ring}": the header Ringside-Version
   // Since when this node has owned each of its ranges; never null.
   ring::TenurePtr tenure = std::make_shared<const ring::Tenure>();
-  // When a server last joined the ring or this node last refuted its death, on the clock of `tenure`. Other
-  // nodes may have served this node's keys before then, so state cached earlier is stale. 0: this node cannot
-  // reach a majority of the members, which may have reassigned its keys.
+  // State cached before this time (on the clock of `tenure`) is stale: other nodes may have served this
+  // node's keys. It advances when a server joins the ring or this node refutes its death. 0: this node cannot
+  // reach a majority of the members, so its keys may have been reassigned.
   std::int64_t alone_since = 0;
   std::vector<MemberView> members;                        // sorted by address, self included
   std::map<std::string, Measured, std::less<>> measured;  // measurements of each member, by address
@@ -151,11 +152,11 @@ struct View : Process {
   // members reported their held keys, or null if there is none yet. Later rings follow. The list is empty
   // unless a route has `stay` or state.store is set.
   std::vector<ring::SnapshotPtr> holder_rings;
-  int local_health = 0;  // Lifeguard's score of this node; 0 is healthy
+  int local_health = 0;  // how slow this node itself seems (swim/local_health.hpp); 0 is healthy
   std::uint32_t membership_checksum = 0;
   // Rises with every visible change of the view. It also rises across restarts, unless the clock is set back.
   std::uint64_t index = 1;
-  std::shared_ptr<const EventLog> events;  // recent events, up to those that led to this view
+  std::shared_ptr<const EventLog> events;  // recent events; the newest are those that led to this view
   Phase phase = Phase::joining;
   bool was_ready = false;  // the phase has been `ready` at some time since the process started
   AppView app;
@@ -175,7 +176,7 @@ struct View : Process {
   std::shared_ptr<const ShownConfig> settings;  // null until settings are published
   std::shared_ptr<const routes::Rules> routes;  // the routes of listen.ingress; null until published
   std::string phase_reason;  // why not ready, one sentence with the remedy; empty when ready
-  // A sentence with the remedy, if this node left the ring because a live member has its name; else empty.
+  // Set if this node left the ring because a live member has the same name: a sentence with the remedy.
   std::string name_conflict;
   std::vector<Warning> warnings;
   std::string cluster_app;  // app.id of the cluster's members; empty: not known yet
@@ -186,11 +187,11 @@ using ViewPtr = std::shared_ptr<const View>;
 // The id by which clients may address this node's app; empty: none.
 [[nodiscard]] std::string_view app_id_of(const View&) noexcept;
 
-// The mark for new session ids of that member's app; empty: it has none.
+// The mark that new session ids get at the member `name`; empty: that member has no mark.
 [[nodiscard]] std::string_view session_mark_of(const View&, std::string_view name) noexcept;
 
-// The member with that name or address, or null. A name may appear twice while its member moves to another
-// address. The one in the ring is preferred.
+// The member with that name or address, or null. A member that changes its address is briefly listed twice by
+// name. The entry in the ring is preferred.
 [[nodiscard]] const MemberView* find_member(const View&, std::string_view name) noexcept;
 // The member at that address, or null. Uses a binary search.
 [[nodiscard]] const MemberView* member_at(const View&, std::string_view address) noexcept;

@@ -113,7 +113,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
                                                        [this](const std::string& error) { end(error); });
   }
 
-  // The store's threads call the control plane and the workers, so they must stop before those are destroyed.
+  // Stops the threads first: the store's threads call the control plane and workers, which are freed next.
   ~Agent() { stop_threads(); }
 
   // Opens the data folder, the secrets, the store and the listeners. The error is one sentence.
@@ -360,7 +360,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
       add_stats_of(index + 1, std::move(sum), std::move(answer));
     });
   }
-  // Calls `done` on the control thread once every worker has processed everything posted to it before.
+  // Calls `done` on the control thread once all workers from `index` on have run the tasks posted so far.
   void after_all_workers(std::size_t index, std::function<void()> done) {
     if (index == workers_.size()) return boost::asio::post(io_, std::move(done));
     workers_[index]->after_all(
@@ -380,7 +380,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   }
 
   // A second SIGTERM has no effect, because drain.timeout already limits the time to leave. A second SIGINT
-  // (Ctrl-C) ends the wait.
+  // (Ctrl-C) stops waiting for requests in flight.
   void leave(int signal_number) {
     const bool again = signal_number == SIGINT && std::exchange(interrupted_, true);
     const char* const event = std::exchange(told_to_leave_, true) ? "still_leaving" : "told_to_leave";

@@ -1,5 +1,5 @@
 // This member's private folder, node.data_dir. It is created if missing and locked, so that two daemons never
-// write to the same one (a cloned volume, a copied unit). Main thread.
+// share a folder, as after cloning a volume or copying a systemd unit. Used on the main thread.
 #pragma once
 
 #include <string>

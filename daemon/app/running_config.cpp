@@ -18,7 +18,7 @@ namespace {
 
 using obs::Level;
 
-// Sets the log level. `log_change` runs under the more verbose of the old and new levels, so either shows it.
+// Sets the log level. Calls `log_change` under the more verbose of both levels, so that its lines appear.
 void change_level(Level level, const auto& log_change) {
   obs::set_log_level(std::min(level, obs::log_level()));
   log_change();
@@ -36,7 +36,7 @@ std::vector<std::string> lines(std::span<const config::Problem> problems) {
 }
 
 // Returns an error if `wanted` changes ring.points or node.weight to a value that the Ringpop node `peer`
-// does not support; else empty. This catches the value before a restart applies it. Unchanged values pass.
+// does not support; else empty. A reload thus rejects it before a restart applies it. Unchanged values pass.
 std::string check_ringpop_members(const config::Config& present, const config::Config& wanted,
                                   const std::string& peer) {
   const bool points =

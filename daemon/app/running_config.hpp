@@ -39,7 +39,7 @@ class RunningConfig final : public api::Configuration {
     config::Environment environment;
     config::FileReader read_file;
   };
-  // The node name defaults to the host name.
+  // If `at_start` has no node.name, the host name is used.
   RunningConfig(boost::asio::io_context&, Sources, config::Loaded at_start, ConfigUser&);
 
   // Reads the secrets at startup; blocks. The error is one sentence.

@@ -38,7 +38,7 @@ Result<std::optional<security::StoredKeyring>, std::string> read_stored(const co
   return Stored(std::move(*stored));
 }
 
-// Reads the keys in security.cluster_key_file. A stored keyring derived from those keys takes priority.
+// Reads security.cluster_key_file. The keyring in node.data_dir wins unless that file's keys changed since.
 Result<TlsPtr, std::string> read_keys(const config::Config& config, Secrets& into) {
   const auto& file = config.security.cluster_key_file;
   const auto text = security::read_secret_file(file);
@@ -59,7 +59,7 @@ Result<TlsPtr, std::string> read_keys(const config::Config& config, Secrets& int
   return security::Tls::with_keys(into.keyring->keys());
 }
 
-// Reads a certificate and its key. `option` is the prefix of their options.
+// Reads a certificate and its key. `option`, such as "listen.tls", begins the option names in errors.
 Result<security::CertificateFiles, std::string> read_certificate(const std::string& option,
                                                                  const std::string& cert_file,
                                                                  const std::string& key_file) {
@@ -75,7 +75,7 @@ Result<security::CertificateFiles, std::string> read_certificate(const std::stri
                                     .key_file = key_file};
 }
 
-// Records the certificate's expiry. Warns if at most notice_days remain, so that it is renewed in time.
+// Keeps the earliest certificate expiry in `into`. Warns notice_days ahead, to allow renewal in time.
 void check_expiry(const security::CertificateFiles& files, Secrets& into) {
   const auto end = security::end_of_certificate(files.cert);
   if (!end) return;

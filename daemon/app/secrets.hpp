@@ -21,7 +21,7 @@ struct Secrets {
   security::PeerSecurity peers;
   std::optional<security::Keyring> keyring;  // nullopt: members use plaintext or certificates
   std::vector<std::string> file_ids;         // ids of the keys in security.cluster_key_file
-  std::string outdated;                      // path of a stored keyring that is no longer valid; empty: none
+  std::string outdated;                      // path of a keyring that the key file replaced; empty: none
   security::TlsPtr clients;                  // TLS context for clients; null: no listener offers TLS
   std::int64_t certificates_end = 0;         // earliest certificate expiry, in seconds since 1970; 0: none
   security::TokensPtr tokens;                // null: API clients need no token
@@ -34,8 +34,8 @@ struct Secrets {
 // Deletes the keyring file that Secrets::outdated names. Call it once the given secrets are in force.
 void forget_outdated(Secrets&);
 
-// Returns the secrets with one change to the keyring, after writing it to disk. The error is one sentence and
-// means that nothing was changed.
+// Applies one change to the keyring, writes the keyring to disk, and returns the new secrets. The error is
+// one sentence and means that nothing was changed.
 [[nodiscard]] Result<Secrets, std::string> change_keyring(const config::Config&, const Secrets&,
                                                           const api::KeyringVerb&);
 

@@ -41,7 +41,7 @@ void ServiceManager::status(std::string_view text) {
   notify(line);
 }
 
-// Best effort: errors are ignored. Nobody may be listening, and a full socket means that systemd is busy.
+// Errors are ignored: the socket may have no listener, or be full because systemd is busy.
 void ServiceManager::notify(const std::string& words) const {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;

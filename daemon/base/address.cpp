@@ -22,7 +22,7 @@ Result<std::uint16_t, std::string> parse_port(std::string_view text) {
 }  // namespace
 
 bool Address::is_loopback() const {
-  const bool is_numeric = host.find_first_not_of("0123456789.") == host.npos;  // a name may begin with 127.
+  const bool is_numeric = host.find_first_not_of("0123456789.") == host.npos;  // excludes "127.example.com"
   return is_unix() || host == "localhost" || host == "::1" || (is_numeric && host.starts_with("127."));
 }
 

@@ -1,5 +1,5 @@
-// Identifies a cluster by its name and that of the app (options `cluster`, `app.id`). Two services that both
-// use the default name of the cluster differ in app.id.
+// Identifies a cluster by the options `cluster` and `app.id`. The app's id is included to tell apart two
+// services that both keep the default cluster name.
 #pragma once
 
 #include <string>
@@ -8,10 +8,10 @@
 namespace ringside {
 
 struct ClusterId {
-  std::string cluster;  // in each field, empty means unknown
+  std::string cluster;  // the cluster's name; here and in the other fields, empty means unknown
   std::string app;
-  // The name of the accepting member; set only on connections that carry requests. The dialling side sends
-  // the name that it expects at the address (decision 0081).
+  // The name of the member that accepts the connection; set only on connections that carry requests. The
+  // dialling side sends the name that it expects at the address (decision 0081).
   std::string member{};
   friend bool operator==(const ClusterId&, const ClusterId&) = default;
 };

@@ -5,7 +5,7 @@
 namespace ringside {
 namespace {
 
-// The warning about Boost's base class does not apply: a category is never destroyed through its base.
+// Boost's base class has no virtual destructor. That is safe: a category is never destroyed through its base.
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wnon-virtual-dtor"
 class Category final : public boost::system::error_category {

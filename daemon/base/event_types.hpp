@@ -24,8 +24,8 @@ enum class EventType : std::uint8_t {
   app_up,
   app_down,
   draining,            // this node has started to drain
-  partition_detected,  // this node considers most members gone
-  partition_healed,    // the members that were considered gone have returned
+  partition_detected,  // most other members, and at least two, are faulty in this node's view
+  partition_healed,    // the condition of partition_detected no longer holds
 };
 inline constexpr std::size_t event_types = 14;
 [[nodiscard]] std::string_view to_string(EventType) noexcept;  // returns a name such as "member-join"

@@ -19,8 +19,8 @@ struct Fault {
   friend bool operator==(const Fault&, const Fault&) = default;
 };
 
-// The time at which an affected attempt continues or fails. If packets are dropped, a connection fails after
-// limits::peer_connect_time.
+// When an attempt under this fault continues (after `delay`) or fails (with `drop`). The failure comes after
+// limits::peer_connect_time, as if the connection had timed out.
 [[nodiscard]] inline Instant noticed_at(const Fault& fault, Instant now) noexcept {
   return now + (fault.drop ? Duration(limits::peer_connect_time) : Duration(fault.delay));
 }

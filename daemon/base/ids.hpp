@@ -15,6 +15,6 @@ struct Id {
 using CallId = Id<struct CallTag>;                     // an outgoing call of the SWIM core
 using ReplyId = Id<struct ReplyTag>;                   // an incoming call that waits for its answer
 using TicketId = Id<struct TicketTag>;                 // a SWIM command that completes later, such as a heal
-using MemberId = Id<struct MemberTag, std::uint32_t>;  // index, valid within one ring snapshot only
+using MemberId = Id<struct MemberTag, std::uint32_t>;  // a server's index, valid in one ring snapshot only
 
 }  // namespace ringside

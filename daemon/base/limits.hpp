@@ -1,4 +1,4 @@
-// Every cap in the system, in one table. Each has a clear refusal and a test that reaches it.
+// Every cap in the system, in one table. Exceeding a cap causes a clear refusal, and a test reaches each cap.
 #pragma once
 
 #include <chrono>
@@ -20,7 +20,7 @@ inline constexpr std::size_t trailer_fields = 20;
 inline constexpr std::size_t trailer_bytes = 4 * 1024;
 inline constexpr std::size_t h2_trailer_bytes = 16 * 1024;  // larger than in HTTP/1, for gRPC status details
 inline constexpr int interim_replies = 100;
-inline constexpr auto continue_time = 1s;  // wait for the app's 100 Continue; then ringside sends its own
+inline constexpr auto continue_time = 1s;  // ringside sends 100 Continue if the app has not by then
 inline constexpr auto head_time = 10s;
 inline constexpr auto idle_time = 60s;
 inline constexpr auto body_grace = 20s;                    // body_bytes_a_second applies after this time
@@ -53,34 +53,34 @@ inline constexpr std::size_t route_key_parts = 16;     // most texts and variabl
 
 // Forwarding
 inline constexpr std::size_t waiting = 8192;  // most requests waiting for an owner or the app, per worker
-inline constexpr std::size_t waiting_bytes = 64 * 1024 * 1024;  // most bytes that waiting requests hold
-inline constexpr auto wait_margin = 100ms;  // waits end this long before the deadline, to report the reason
+inline constexpr std::size_t waiting_bytes = 64 * 1024 * 1024;  // memory of waiting requests, per worker
+inline constexpr auto wait_margin = 100ms;  // a wait ends this long before the deadline, to report its cause
 // How long requests wait for an owner after this node has started or the ring has become empty.
 inline constexpr auto owner_expected = 30s;
-// Requests in flight to a member that has left are ended once it has been silent this long.
+// Requests in flight to a member that has left are ended once that member has been silent this long.
 inline constexpr auto left_silence = 5s;
-inline constexpr auto pulse_time = 500ms;  // interval of the check that a member answers on a link
-// If an owner is alive in gossip but unreachable for this long, requests to it go through another member.
+inline constexpr auto pulse_time = 500ms;  // interval of liveness checks on a connection to a member
+// If gossip says an owner is alive but this node cannot reach it this long, requests go via another member.
 inline constexpr auto detour_time = 2s;
 inline constexpr auto greeting_time = 2s;     // longest wait for a member's first bytes on a new link
 inline constexpr auto owned_lately = 10s;     // a key's former owner may serve it this long after a move
 inline constexpr std::size_t past_rings = 8;  // earlier rings that are kept to apply owned_lately
-// Most ownership times that a ring::Tenure stores, besides one for each range of hashes.
+// A ring::Tenure splits owned ranges by when each part was gained. Beyond this many extra parts, they merge.
 inline constexpr std::size_t tenures = 16 * 1024;
 inline constexpr std::size_t stream_window_bytes = 256 * 1024;  // buffer of one stream, each way
-// A stream's window between ringsides grows to this size after stream_window_grows_after bytes.
+// The flow-control window between ringsides, once a stream has carried stream_window_grows_after bytes.
 inline constexpr std::size_t stream_window_most_bytes = 1024 * 1024;
 inline constexpr std::uint64_t stream_window_grows_after = 16 * 1024 * 1024;  // more than socket buffers hold
 inline constexpr std::size_t replay_bytes = 64 * 1024;  // most bytes of a request body kept for a retry
 inline constexpr auto stream_grace = 1s;                // a response is a stream this long after its head
 inline constexpr std::size_t via_same = 8;  // a request whose Via names this node this often is in a loop
 inline constexpr std::size_t api_body_bytes = 1024 * 1024;  // largest API body; it is buffered whole
-inline constexpr std::size_t read_ahead_bytes = 32 * 1024;  // input buffer size beyond head_bytes
+inline constexpr std::size_t read_ahead_bytes = 32 * 1024;  // an input buffer holds head_bytes plus this
 // Pieces of a body of at least this size are sent without a copy, if possible.
 inline constexpr std::size_t long_piece_bytes = 8 * 1024;
 inline constexpr std::uint32_t link_frame_bytes = 256 * 1024;  // largest DATA frame between ringsides
 inline constexpr std::size_t link_buffer_bytes = 256 * 1024;   // buffer of a peer link, each way
-// Finished streams that one connection pools for reuse. A link carries the requests of many clients.
+// Most finished streams that a connection keeps for reuse. A peer link keeps more: it serves many clients.
 inline constexpr std::size_t link_streams_kept = 256;
 inline constexpr std::size_t client_streams_kept = 64;
 inline constexpr std::size_t client_connections = 16384;
@@ -89,16 +89,16 @@ inline constexpr std::size_t uring_buffers = 256;  // a power of two
 inline constexpr std::size_t uring_buffer_bytes = 1024;
 // A socket that delivers more than this at once is read directly instead of through io_uring.
 inline constexpr std::size_t uring_message_bytes = 8 * 1024;
-inline constexpr int uring_short_reads = 16;  // io_uring resumes after this many small reads in a row
+inline constexpr int uring_short_reads = 16;  // small direct reads in a row until io_uring is used again
 inline constexpr std::size_t app_connections_idle = 256;  // most idle connections to the app, per worker
 inline constexpr auto app_idle_time = 1s;       // a connection to the app is closed after this idle time
 inline constexpr auto app_parting_time = 10ms;  // time for the app to close a connection when asked to
-// How long a request waits for the end of its body, so that the app gets a Content-Length.
+// Longest wait for the end of a request body of unknown length, so that the app can get a Content-Length.
 inline constexpr auto app_body_time = 100ms;
-// An idle connection may block a single-threaded app. It is closed if the first response on a new connection
-// takes this much longer than usual.
+// An idle connection may block a single-threaded app. So an idle connection is closed if the first response
+// on a new connection takes this much longer than usual.
 inline constexpr auto app_room_time = 10ms;
-inline constexpr auto app_room_time_max = 1s;  // longest wait for that first response, even for a slow app
+inline constexpr auto app_room_time_max = 1s;  // upper bound of the wait before an idle connection is closed
 // Reuse of connections to the app is suspended for this long after idle connections have delayed requests.
 inline constexpr auto app_reuse_pause = 60s;
 inline constexpr unsigned app_measured = 16;  // one in this many responses on reused connections is timed
@@ -122,7 +122,7 @@ inline constexpr std::size_t tchannel_in_flight = 1024;  // most unanswered call
 // Most bytes of frames that are buffered between the control thread and a worker, each way.
 inline constexpr std::size_t tchannel_foreign_bytes = 1024 * 1024;
 inline constexpr std::size_t tchannel_write_bytes = 16 * 1024 * 1024;  // send queue of one connection
-inline constexpr std::size_t tchannel_app_bytes = 8 * 1024 * 1024;     // most app bytes in that queue
+inline constexpr std::size_t tchannel_app_bytes = 8 * 1024 * 1024;     // that queue's limit for app frames
 inline constexpr std::size_t relay_calls = 4096;  // most open calls on a relayed connection, each way
 inline constexpr std::size_t relay_queue_bytes = 256 * 1024;  // senders pause at this send queue size
 inline constexpr auto relay_stall_time = 10s;  // a peer that reads nothing this long is disconnected
@@ -130,7 +130,7 @@ inline constexpr std::size_t relay_app_connections = 4;  // most TChannel connec
 inline constexpr std::size_t relay_app_calls = 64;       // calls per app connection before another is opened
 inline constexpr std::size_t tchannel_tool_bytes = 64 * 1024;  // largest request body of a Ringpop tool
 inline constexpr auto tchannel_init_time = 5s;
-inline constexpr auto tchannel_drain_time = 10s;    // time for open calls to end after a drain notice
+inline constexpr auto tchannel_drain_time = 10s;    // time for open calls to end on a draining connection
 inline constexpr auto tchannel_farewell_time = 1s;  // time to send the last frame before the close
 
 // The app's health
@@ -150,7 +150,7 @@ inline constexpr std::size_t app_causes_told = 8;      // most distinct causes l
 // Membership
 inline constexpr std::size_t members = 4096;
 inline constexpr std::size_t inquests = 64;          // most members checked at once after broken connections
-inline constexpr std::size_t gossip_sources = 1024;  // most senders tracked by the quota for new members
+inline constexpr std::size_t gossip_sources = 1024;  // most senders that swim::NewcomerQuota tracks
 inline constexpr std::size_t newcomer_pings = 16;    // most concurrent pings to members known only by gossip
 inline constexpr std::size_t full_syncs = 5;
 inline constexpr std::size_t peer_connections = 1024;
@@ -171,7 +171,7 @@ inline constexpr auto own_address_trial = 3s;  // wait before an unreachable nod
 inline constexpr auto first_member_time = 5s;  // time to wait for a seed before starting a new cluster
 inline constexpr auto seed_look_up_time = 5s;
 inline constexpr std::size_t seed_look_ups = 32;  // most concurrent look-ups, each on a helper thread
-inline constexpr auto late_address_time = 1s;     // extra wait once each seed look-up has a first result
+inline constexpr auto late_address_time = 1s;     // wait for more addresses once each seed has a result
 
 // Host names of the app and of webhooks (net/host_watch.hpp)
 inline constexpr auto host_look_up_time = 5s;
@@ -196,7 +196,7 @@ inline constexpr std::size_t secret_file_bytes = 64 * 1024;
 inline constexpr auto secret_pipe_time = 5s;        // longest wait for a secret that is read from a pipe
 inline constexpr std::size_t cluster_keys = 8;      // most cluster keys accepted at the same time
 inline constexpr std::size_t keyring_asks = 32;     // most members asked at once for their cluster keys
-inline constexpr auto keyring_ask_time = 2s;        // time for each member to answer
+inline constexpr auto keyring_ask_time = 2s;        // time for each member to answer a keyring call
 inline constexpr auto tls_handshake_time = 5s;      // timeout of a handshake with a peer, dialled or accepted
 inline constexpr std::size_t tls_handshakes = 256;  // most incoming handshakes of peers at once, per worker
 // Most TLS records under one traffic key: a third of the limit in RFC 8446 5.5.
@@ -228,7 +228,7 @@ inline constexpr std::size_t long_polls = 1024;    // most waiting long polls, p
 inline constexpr auto long_poll_time = 30s;        // timeout of a long poll without ?wait=
 inline constexpr auto long_poll_time_max = 10min;  // a longer ?wait= is reduced to this
 inline constexpr std::size_t webhooks = 8;
-// Most events queued for one webhook. Beyond that, it gets the whole state instead (a reset).
+// Most events queued for one webhook. A webhook that is further behind gets the whole state (a reset).
 inline constexpr std::size_t webhook_queue = 1024;
 inline constexpr auto webhook_time = 5s;      // time for a webhook to respond
 inline constexpr auto webhook_pause = 100ms;  // first retry delay; doubles up to webhook_pause_max
@@ -261,11 +261,11 @@ inline constexpr auto keys_in_use_time = 250ms;
 inline constexpr auto keys_doubted_time = 60s;
 inline constexpr auto keys_doubted_pause = 100ms;  // poll interval during keys_doubted_time
 inline constexpr auto keys_in_use_pause = 5ms;     // poll interval during keys_in_use_time
-inline constexpr auto holders_ask_pause = 50ms;    // delay before a member with another ring is asked again
+inline constexpr auto holders_ask_pause = 50ms;    // retry delay if a member asked for keys has another ring
 // Slots in the table of active sessions. It takes 1 MiB, and exists only with session routes.
 inline constexpr std::size_t session_slots = std::size_t{1} << 17;
 
-// API. The next two limits bound the response of POST /v1/lookup (keys times owners entries) at 8 MiB.
+// API. Most keys, and most owners per key, in POST /v1/lookup. Together they bound the response at 8 MiB.
 inline constexpr std::size_t lookup_keys = 10'000;
 inline constexpr std::size_t lookup_many_owners = 8;
 inline constexpr std::size_t plan_changes = 256;  // most members added and removed in one ring plan
@@ -280,24 +280,24 @@ inline constexpr auto scatter_read_time = 60s;       // additional time for the 
 inline constexpr std::size_t scatter_keys = 10'000;  // most keys in one call
 inline constexpr std::size_t scatter_fields = 50;    // most header fields to send to the apps
 inline constexpr std::size_t scatter_head_bytes = 12 * 1024;  // most bytes of those fields and the path
-inline constexpr std::size_t scatter_at_once = 64;  // most app calls in flight or with an unsent response
+inline constexpr std::size_t scatter_at_once = 64;  // most app calls per scatter that run or await delivery
 inline constexpr std::size_t scatter_piece_bytes = 32 * 1024;  // most bytes of a body in one write
 // Most bytes of responses that are held back until min_coverage is reached.
 inline constexpr std::size_t scatter_kept_bytes = std::size_t{16} << 20;
 
-// Calls among keys that wait for each other
+// Deadlock detection: apps that serve different keys may call each other and wait in a cycle
 inline constexpr auto deadlock_check = 5ms;  // delay of the first check, and check interval in a deadlock
 inline constexpr auto deadlock_check_usual = 20ms;  // the check interval doubles up to this
-inline constexpr auto deadlock_check_longest = 1s;  // longest interval after deadlock_changes / 2 updates
+inline constexpr auto deadlock_check_longest = 1s;  // interval cap once half of deadlock_changes is used
 // Most Ringside-Waits updates that a call sends to the caller's node. Must be below interim_replies.
 inline constexpr int deadlock_changes = 80;
 inline constexpr std::size_t deadlock_key_bytes = 64;      // most bytes of a key named in a deadlock
 inline constexpr std::size_t deadlock_paths_bytes = 2048;  // Ringside-Waits stops growing at this size
 
 // Turns: the requests of one key run one after another
-// A request that has waited this long for its key counts only against that key's limit.
+// After this long a wait for its key, a request counts only against the key's limit, not the shared ones.
 inline constexpr auto queued_grace = 100ms;
-// An upload may outlast its turn until another request waits for the key. This is the interval of that check.
+// An upload may outlast its turn's time while no request waits for the key. Waiters are checked this often.
 inline constexpr auto upload_check_pause = 250ms;
 // How long to wait for the end of a gRPC request after its first message, to recognize a unary call.
 inline constexpr auto grpc_end_time = 10ms;
@@ -332,7 +332,7 @@ inline constexpr std::size_t alarms_slow = 448;
 inline constexpr auto alarm_poll = 1s;   // interval at which the store is polled for alarms
 inline constexpr auto alarm_ahead = 2s;  // a poll fetches alarms due within this time
 inline constexpr int alarm_page = 1000;  // most alarms per poll, and per page of GET /v1/alarms
-// A sweep of the store pauses while this many fetched alarms have not been tried yet.
+// A sweep (a scan of stored alarms, oldest first) pauses while this many alarms await their first attempt.
 inline constexpr std::size_t alarms_untried = 20'000;
 
 // Actors

@@ -6,7 +6,7 @@
 
 namespace ringside {
 
-using Clock = std::chrono::steady_clock;  // the layers below net/ use its types, but never read it
+using Clock = std::chrono::steady_clock;  // the cores use its types, but never call now()
 using Instant = Clock::time_point;
 using Duration = Clock::duration;
 using Millis = std::chrono::milliseconds;

@@ -1,4 +1,4 @@
-// Checks for UTF-8, which JSON, the log and tables require.
+// Checks whether text is valid UTF-8, as required in JSON, in the log and in printed tables.
 #pragma once
 
 #include <string_view>

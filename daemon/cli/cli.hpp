@@ -1,4 +1,4 @@
-// The command line: the definition of a command and its environment. Commands make blocking requests to a
+// The command line: the types that define a command and its environment. Commands make blocking requests to a
 // running node's HTTP API on the calling thread. Exit codes are fixed, so that scripts can rely on them.
 #pragma once
 
@@ -99,8 +99,8 @@ struct Command {
   std::string_view text{};
   Common common = Common::node;
   bool settings = false;     // also takes every flag of `agent`
-  bool starts = false;       // takes a command after --
-  std::string_view topic{};  // heading in the list of commands; empty: that of the previous command
+  bool starts = false;       // starts a program, whose command line follows --
+  std::string_view topic{};  // starts a new heading in the list of commands; empty: no new heading
 
   [[nodiscard]] std::string_view name() const {
     return text.substr(0, text.find_first_of(" \n"));
@@ -115,7 +115,7 @@ struct Command {
 // Throws Stop if an argument is missing, unknown or malformed.
 [[nodiscard]] Arguments parse_arguments(const Command&, std::span<const char* const> args);
 
-[[nodiscard]] std::span<const Command> commands();  // all but the developer tools
+[[nodiscard]] std::span<const Command> commands();  // all commands except the developer tools
 
 struct Handlers {
   // Runs `ringside agent ARGUMENTS...`. Receives the arguments after the command name.

@@ -42,7 +42,7 @@ std::string render_plan(const Json& json) {
          percent(json.at("moved").at("fraction").get<double>(), 2) + " of the keys would move\n";
 }
 
-// Parses "d", "d:WEIGHT", "host:port" or "host:port:WEIGHT". A number above limits::plan_weight is a port.
+// Parses --add: NAME or host:port, with an optional :WEIGHT. A number above limits::plan_weight is a port.
 Json joining_member(const std::string& text) {
   const auto colon = text.rfind(':');
   if (colon == text.npos) return {{"name", text}, {"weight", 1}};
@@ -63,7 +63,7 @@ std::string evenness(const std::vector<double>& shares) {
          percent(std::sqrt(squares / static_cast<double>(shares.size())) / mean, 2) + "\n";
 }
 
-// Counts keys by owner. `keys` has one key per line. Each request carries as many as the API permits.
+// Counts keys by owner. `keys` has one key per line. They are looked up in batches within the API's limits.
 std::map<std::string, std::uint64_t> count_keys(const Context& cli, std::istream& keys) {
   std::map<std::string, std::uint64_t> counts;
   Json batch = Json::array();
@@ -168,7 +168,7 @@ void lookup(const Context& cli) {
   const std::string key = http::percent_encode(cli.words[0]);
   const auto wanted = static_cast<std::size_t>(cli.number("--owners", 1, 1));
   if (!cli.has("--all-nodes")) {
-    // The human-readable output also shows the next owner.
+    // Asks for at least two owners for text output, which also shows who would take over the key.
     const auto asked = wants_text(cli) ? std::max<std::size_t>(wanted, 2) : wanted;
     const std::string explain = cli.has("--explain") ? "&explain=true" : "";
     show(cli, {"/v1/lookup?key=" + key + "&n=" + std::to_string(asked) + explain}, "",

@@ -1,5 +1,5 @@
 // validate, config: check or print the configuration of `ringside agent`, without a daemon.
-// route: which route of the ingress listener matches a request, its key and the owner. Reads the settings as
+// route: shows which ingress route matches a request, the request's key and the owner. Reads the settings as
 // `ringside agent` does and decides as the workers do (routes::decide); a daemon is asked only for the owner.
 #include <algorithm>
 
@@ -30,7 +30,7 @@ std::vector<std::string> notes(const config::Config& config) {
 
 using Kind = routes::Decision::Kind;
 
-// Builds the request that listen.ingress would receive. Sets `authority` if the URL or Host names one.
+// Builds the request that listen.ingress would receive. Sets `authority` from the Host header or the URL.
 HttpRequest read_request(const Context& cli, std::string& authority) {
   std::string url = cli.rest[1];
   if (const auto scheme = url.find("://"); scheme != url.npos && !url.starts_with('/')) {
@@ -123,7 +123,7 @@ Json explain_request(const http::RequestHead& head, const config::Config& config
   return out;
 }
 
-// Adds the owner of the key to `out`, or the reason why it is unknown.
+// Adds the key's owner to `out`, or the reason why the owner is unknown.
 void add_owner(const Endpoint& api, const std::string& key, Json& out) {
   const auto response = attempt([&] { return fetch(api, {"/v1/lookup?key=" + http::percent_encode(key)}); });
   const Json body = response ? Json::parse(response->body, nullptr, false) : Json();

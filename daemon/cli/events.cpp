@@ -53,7 +53,7 @@ std::string describe_event(std::string_view type, const Json& data) {
   return "";
 }
 
-// Parses server-sent events (the part of WHATWG HTML 9.2.6 that ringside uses) and prints them on arrival.
+// Parses server-sent events and prints each on arrival. Covers only what ringside uses of WHATWG HTML 9.2.6.
 struct EventPrinter {
   struct Event {
     std::string id{}, type{}, data{};

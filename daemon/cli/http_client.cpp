@@ -84,10 +84,10 @@ HttpResponse Connection::ask(const HttpRequest& request, const Sink& sink) {
   if (!at_.token.empty()) head.fields.insert(head.fields.begin(), {"Ringside-Token", at_.token});
   std::string bytes;
   http1::write(bytes, head);
-  // A server may respond and close before it has read a body that it refuses. That response is still valid.
+  // A send error is not fatal: a server that refuses a body may respond and close before reading all of it.
   const Error error = send(bytes + request.body.value_or(""));
   if (error == Errc::timed_out) throw incomplete(error);
-  if (!error && !tls_) (void)wait_for(POLLIN);  // saves a read that would find nothing
+  if (!error && !tls_) (void)wait_for(POLLIN);  // avoids a recv() before the response has arrived
   HttpResponse response = read_head(request.method == "HEAD");
   keep_alive_ = keep_alive_ && request.keep_alive;
   const auto gather = [&](std::string_view piece) { response.body += piece; };
@@ -96,7 +96,7 @@ HttpResponse Connection::ask(const HttpRequest& request, const Sink& sink) {
   return response;
 }
 
-// Connects like the daemon: it tries all addresses of the host, and a slow one does not delay the others.
+// Connects as the daemon does: tries all of the host's addresses. A slow address does not delay the others.
 sys::error_code Connection::dial() {
   const auto addresses = net::find_addresses(at_.address, deadline_ - Clock::now());
   Error error = Errc::timed_out;
@@ -117,7 +117,7 @@ sys::error_code Connection::dial() {
 sys::error_code Connection::handshake() {
   tls_ = at_.tls->dial_server(at_.address.host);
   for (;;) {
-    if (const Error error = send({})) return error;  // also sends the alert if the certificate is rejected
+    if (const Error error = send({})) return error;  // sends pending TLS output, including a failure alert
     if (tls_->state() == TlsState::open) return {};
     if (tls_->state() == TlsState::failed) return tls_->error();
     if (const Error error = receive())

@@ -1,5 +1,5 @@
 // The HTTP client of the command line: one connection, blocking, with a deadline for each step. The bytes are
-// read and written by proto/http1. The requests to a node's API are built on it.
+// read and written by proto/http1. Also declares the helpers that call a node's API with this client.
 #pragma once
 
 #include <functional>
@@ -27,7 +27,7 @@ struct Endpoint {
 using Fields = std::vector<std::pair<std::string, std::string>>;
 
 struct HttpRequest {
-  // Any method but GET has a body: `json`, or an empty one if that is null.
+  // With any method but GET, the request has a body: `json`, or an empty body if `json` is null.
   HttpRequest(std::string path, std::string verb = "GET", const Json& json = {});
   [[nodiscard]] http::RequestHead head(std::string_view authority) const;  // views into *this and `authority`
 
@@ -47,7 +47,7 @@ struct HttpResponse {
 
 // Receives the body piece by piece, as it arrives.
 struct Sink {
-  std::function<bool(const HttpResponse&)> head{};  // gets the head; false: buffer the body in the response
+  std::function<bool(const HttpResponse&)> head{};  // gets the head; false: body goes to HttpResponse::body
   std::function<void(std::string_view)> body{};
   std::function<bool()> over{};  // polled after each piece and at `end`; true: stop reading the body
   Instant end = never;
@@ -59,7 +59,7 @@ struct Sink {
 class Connection {
  public:
   Connection(Endpoint at, Millis timeout);  // connects at once; throws Stop on failure
-  // The timeout runs from now to the response head, and again for each piece of the body.
+  // Sets the time allowed from now until the response head. Each piece of the body then gets the same time.
   void set_timeout(Millis timeout);
   [[nodiscard]] HttpResponse ask(const HttpRequest&, const Sink& = {});
   [[nodiscard]] bool is_open() const { return keep_alive_; }  // the connection can take another request
@@ -71,7 +71,7 @@ class Connection {
   [[nodiscard]] Error wait_for(short events) const;
   Error send(std::string_view);
   Error receive();  // reads from the socket into tls_ or input_
-  Error read();     // appends to input_; eof at the end of the stream
+  Error read();     // appends plaintext to input_; returns eof at the end of the stream
   HttpResponse read_head(bool to_head);
   void read_body(const Sink&);
   [[nodiscard]] std::string why_unreachable(const Error&) const;
@@ -98,7 +98,7 @@ HttpResponse fetch(const Endpoint&, const HttpRequest&, Millis timeout = ask_tim
 // Builds the endpoint for the address `text`. With https://, the server's certificate must be signed by
 // --ca-file, else RINGSIDE_CA_FILE, else by an authority that this machine trusts. Throws Stop.
 [[nodiscard]] Endpoint api_endpoint(const Context&, std::string_view text, const std::string& error_prefix);
-// Returns the API endpoint: --addr, else RINGSIDE_ADDR, else 127.0.0.1:7600. Throws Stop if it is malformed.
+// Returns the API endpoint: --addr, else RINGSIDE_ADDR, else 127.0.0.1:7600. A bad address throws Stop.
 [[nodiscard]] Endpoint api_address(const Context&);
 // Loads the token from --token-file, else from RINGSIDE_API_TOKEN_FILE. A file without a token causes a Stop
 // if the flag named the file, and only a warning if the variable did.
@@ -115,13 +115,13 @@ Json show(const Context&, const HttpRequest&, std::string_view rows,
 // Returns `data` itself, the file's content for @FILE, or standard input for @-. Throws Stop on a read error.
 [[nodiscard]] std::string read_data(const Terminal&, const std::string& data);
 
-// The values of -H, "Name: value", as names and values. Throws Stop if one is malformed.
+// Parses each -H "Name: value" flag into a name and a value. Throws Stop if a flag is malformed.
 [[nodiscard]] Fields header_flags(const Arguments&);
 
 // Formats an API problem as one line: "no_owner: the ring is empty. Start ...". Other responses are described
 // by their status.
 [[nodiscard]] std::string problem_text(const HttpResponse&);
-// Returns the error of a failed fetch(): the Stop that it threw, or one with the response's problem_text().
+// Returns the error of a failed fetch(): the Stop that fetch() threw, or a new Stop with problem_text().
 [[nodiscard]] Stop failure_of(const Result<HttpResponse, Stop>&);
 
 }  // namespace ringside::cli

@@ -1,4 +1,4 @@
-// status, wait: show the state of a node. labels, weight, reload, log-level: change it.
+// status, wait: show the state of a node. labels, weight, reload, log-level: change a node's settings.
 // drain, leave: a node leaves the ring without losing a request, and its progress is shown.
 #include <algorithm>
 #include <utility>
@@ -14,15 +14,15 @@ namespace ringside::cli {
 namespace {
 
 constexpr Millis poll_interval{100};
-// A healthy node on a busy machine can take this long to respond, so a shorter timeout shows no fault.
+// A healthy but busy node can take this long to respond, so a poll that times out sooner proves no fault.
 constexpr Millis slow_poll{1000};
 constexpr Millis drain_poll_interval{200};
-constexpr Millis stable_time{3'000};  // 15 gossip periods by default: enough to reach every member
+constexpr Millis stable_time{3'000};  // 15 default gossip periods, so a change can reach all members
 
-// Returns why a condition does not hold; empty: it holds. Throws Stop if the node gives no usable response.
+// Returns why a condition is not met, or "" if it is met. Throws Stop if the node gives no usable response.
 using Condition = std::function<std::string(const Endpoint&, Millis timeout)>;
 
-// Checks a condition that the node evaluates itself. It responds with 204, or with 503 and reasons.
+// Checks a condition that the node itself evaluates at `path`: 204 means met, and a 503 lists the reasons.
 std::string check_health(const std::string& path, const Endpoint& at, Millis timeout) {
   const auto response = fetch(at, {path}, timeout);
   if (response.status == 204) return "";
@@ -101,7 +101,7 @@ void get_labels(const Context& cli) {
   cli.out << labels.at(key).get<std::string>() << "\n";
 }
 
-// Reports whether the members that responded agree. Empty for a cluster of one member.
+// Returns a report on whether the responding members have equal checksums; "" for a one-member cluster.
 std::string agreement_of(const Json& cluster) {
   if (cluster.at("asked") == 1) return {};
   Json answered = Json::array();

@@ -98,7 +98,7 @@ std::string plural(std::uint64_t count, const std::string& what) {
 
 void take_lines(std::string& buffer, std::string_view piece,
                 const std::function<void(std::string_view)>& line) {
-  const std::size_t known = buffer.size();  // these bytes have no newline and are not searched again
+  const std::size_t known = buffer.size();  // the buffered bytes have no newline, so the search skips them
   buffer += piece;
   std::size_t begin = 0;
   for (auto end = buffer.find('\n', known); end != buffer.npos; end = buffer.find('\n', begin)) {

@@ -21,7 +21,7 @@ inline constexpr std::array<std::string_view, 3> output_formats{"table", "json",
 
 [[nodiscard]] bool wants_text(const Arguments&);
 
-// Prints a JSON document in the format of -o: the result of `text`, or JSON. `rows` names the list that
+// Prints `text()` for -o table, and the JSON `document` otherwise. `rows` names the document's list that
 // jsonl prints line by line; empty: the whole document is one line. Throws if the list is missing.
 void print(const Context&, const std::string& document, std::string_view rows,
            const std::function<std::string()>& text);
@@ -61,9 +61,9 @@ void take_lines(std::string& buffer, std::string_view piece,
 class Progress {
  public:
   explicit Progress(const Terminal& terminal) : terminal_(terminal) {}
-  // Shows `text` and `aside` (the remaining time). A new `aside` alone does not count as a change.
+  // Shows `text` and `aside` (the remaining time). Without a terminal, prints only if `text` has changed.
   void show(const std::string& text, std::string_view aside);
-  void done(const std::string& text);  // prints the final line; if empty, only ends the terminal's line
+  void done(const std::string& text);  // prints `text` as the final line; "" only ends the progress line
 
  private:
   void overwrite(const std::string& line);

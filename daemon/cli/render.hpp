@@ -8,7 +8,7 @@
 
 namespace ringside::cli {
 
-// `members` is an array. `wide`: with measurements, version and incarnation of each member.
+// Renders the array `members` as a table. `wide` adds version, RTT, flaps, weight and incarnation.
 [[nodiscard]] std::string render_members(const Json& members, bool wide = false);
 // Shows `wanted` owners of a key. If `wanted` is 1, also shows the next owner, if the JSON has it.
 [[nodiscard]] std::string render_lookup(const Json& lookup, std::size_t wanted);

@@ -36,7 +36,7 @@ class Runner {
   // app, 126 or 127 if the app could not be started, or 125 if the daemon failed.
   int supervise() {
     const run::Descriptor signals = run::take_signals(supervised_signals);
-    // Orphans of the app become children of this process, so that they end with the app and are collected.
+    // Adopts the app's orphaned processes, so that this process can end them with the app and reap them.
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
     step(&run::Supervisor::start);
     while (!code_) wait(signals);
@@ -70,8 +70,8 @@ class Runner {
     if (app_end_) end_of_app();
   }
 
-  // The app has ended when all processes of its group have: a shell that gets SIGTERM does not wait for the
-  // program that it runs. Processes that have not been told to end are killed.
+  // Called once the app's first process has ended. Waits for the rest of its group, because a shell that gets
+  // SIGTERM does not wait for its child. If the app was not told to exit, the rest of the group is killed.
   void end_of_app() {
     if (!run::group_lives(app_)) return app_is_gone();
     if (!app_stopping_) kill_app();
@@ -133,7 +133,7 @@ class Runner {
   pid_t daemon_ = 0, app_ = 0;
   bool app_stopping_ = false;  // the app was told to exit
   bool app_killed_ = false;
-  std::optional<run::End> app_end_;  // how the app's first process ended, while others of its group still run
+  std::optional<run::End> app_end_;  // exit status of the app's first process, kept until its group ends
   // End of the wait for a killed app's process group. The wait is limited because a dead process stays in the
   // group until its parent reaps it, and the parent may be another process.
   Instant group_deadline_ = never;
@@ -141,7 +141,7 @@ class Runner {
 };
 
 // Returns the app id, and the group name by which this machine's instances find each other. Both are `app_id`
-// or, if it is empty, the current folder's name. The group name then also has a hash of the folder's path.
+// if that is set. Otherwise both are the current folder's name, and the group name adds a hash of the path.
 std::pair<std::string, std::string> app_id_and_group(const std::string& app_id) {
   if (!app_id.empty()) return {app_id, app_id};
   std::error_code ignored;

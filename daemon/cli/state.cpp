@@ -18,7 +18,7 @@ void expect_words(const Context& cli, std::size_t count, const std::string& form
   if (cli.words.size() != count + 1) throw Stop(usage, "usage: ringside state " + form);
 }
 
-// Returns the request for the key on the command line. Throws Stop unless `count` words follow the verb.
+// Builds a GET of the state of the KEY argument. Throws Stop unless `count` words follow the subcommand.
 HttpRequest request_for_key(const Context& cli, std::size_t count, const std::string& form) {
   expect_words(cli, count, form);
   if (cli.words[1].empty()) throw Stop(usage, "the key is empty");
@@ -58,7 +58,7 @@ void remove_value(const Context& cli) {
   ask_owner(cli, request);
 }
 
-// Prints the array `field` of all pages of a list, beginning at `path`.
+// Fetches all pages of the list at `path`, and prints the entries of each page's array `field`.
 void list_all(const Context& cli, std::string path, const char* field, const std::vector<Column>& columns) {
   Json all = Json::array();
   while (!path.empty()) {
@@ -92,7 +92,7 @@ struct Copy {
     }
   }
 
-  // For each row of `listed` and the same key's row in `other`, `changes` adds writes, which go to `to`.
+  // Calls `changes` with each row of `listed` and the key's row in `other`. Applies its writes to `to`.
   void for_each_page(store::Store& listed, store::Store& other, auto changes) {
     for (Rows rows = must(listed.list("", "", page, now)); !rows.empty();
          rows = must(listed.list("", rows.back().key, page, now))) {
@@ -106,7 +106,7 @@ struct Copy {
     }
   }
 
-  // Copies a row. If the target has the key, the new version exceeds both, so former owners' writes fail.
+  // Copies a row. An overwrite gets a version above that of both rows, so former owners' writes fail.
   void add(const store::Listed& source, const keys::Row& there, std::vector<keys::Write>& writes) {
     if (has_state(there, now) && !replaces)
       throw Stop(failed,

@@ -20,10 +20,10 @@ T must(store::Answer<T> answer) {
 // `where` has the syntax of state.store. Both functions throw Stop on error.
 void check_store_name(const std::string& where);
 [[nodiscard]] std::unique_ptr<store::Store> open_store(const std::string& where);
-[[nodiscard]] bool has_state(const keys::Row&, WallTime now);  // whether it has a value or an alarm
+[[nodiscard]] bool has_state(const keys::Row&, WallTime now);  // the row has a value or an alarm
 // Throws Stop with the cause unless every row is stored.
 void write_all(store::Store& to, std::span<const keys::Write>, WallTime now);
 
-Run import_state;  // defined in cli.cpp, which knows whether this binary has the adapter
+Run import_state;  // `ringside state import`; in cli.cpp, which knows whether the adapter is built in
 
 }  // namespace ringside::cli

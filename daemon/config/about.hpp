@@ -11,14 +11,14 @@
 
 namespace ringside::config {
 
-// Returns a hash, in 16 hex digits, of the settings that members should agree on (see Option::is_shared),
-// whatever their source. Not resistant to deliberate collisions.
+// Returns a hash, in 16 hex digits, of the settings that members should agree on (see Option::is_shared).
+// The source of a value (file, variable, flag) has no effect. Not resistant to deliberate collisions.
 [[nodiscard]] std::string digest(const Config&);
 
-// Names of features and their state: "on", "off", or a value of the option.
+// Returns each feature's name and state: "on", "off", or a mode such as "certs".
 [[nodiscard]] std::vector<std::pair<std::string, std::string>> features(const Config&);
 
-// Returns the app's callbacks; a reload does not change them. The callback of routes::actors_folder comes
+// Returns the app paths that only ringside calls; a reload does not change them. routes::actors_folder comes
 // last, so any other callback that matches a request takes precedence.
 [[nodiscard]] routes::Callbacks callbacks_of(const Config&);
 

@@ -1,5 +1,5 @@
 // Finds options that are valid individually but conflict with each other. A conflict is reported at the
-// source that was read later, and names the other option with its origin.
+// option whose source was read later (file, environment, flags), and names the other option and its origin.
 #include <algorithm>
 
 #include "daemon/base/address.hpp"
@@ -57,7 +57,7 @@ class ClashFinder {
         return problem(one.path, one.value + " and " + other.value + " are the same socket", "leave one out");
       clash(one, other, "one port cannot serve both", "choose another port for one of them");
     };
-    // A request that the daemon sends to itself would never end.
+    // app.address must not be a listener of the daemon, or requests would be forwarded in an endless loop.
     const auto check_app = [&](const Setting& listener) {
       if (same_socket(app.value, listener.value))
         clash(app, listener, "the daemon would forward to itself", "app.address is where the app listens");
@@ -150,7 +150,7 @@ class ClashFinder {
               "name the load balancers in ingress.trusted");
   }
 
-  // Reports routes whose own path is a callback, because they could serve no request.
+  // Reports routes for a callback, a path that only ringside may call. Such routes could serve no request.
   void callbacks() {
     for (const routes::Callback& callback : callbacks_of(config_)) {
       for (std::size_t i = 0; i < config_.routes.size(); ++i) {

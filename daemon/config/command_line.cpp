@@ -20,7 +20,7 @@ const Flag* find_flag(std::span<const Flag> flags, const std::string& name) {
   return found == flags.end() ? nullptr : &*found;
 }
 
-// Describes the flags for Boost. Every value is optional, because Boost would stop at a missing value.
+// Describes the flags for Boost. Values are declared optional, or Boost would throw at the first missing one.
 po::options_description description_of(std::span<const Flag> flags) {
   po::options_description description;
   for (const Flag& flag : flags) {
@@ -33,7 +33,7 @@ po::options_description description_of(std::span<const Flag> flags) {
   return description;
 }
 
-// Takes two forms from the front of `rest` that the library does not accept: an empty value (--data=), and a
+// Consumes a flag at the front of `rest` if Boost would refuse its value: an empty value (--data=), or a
 // value that begins with a dash (--workers -1).
 std::vector<po::option> take_unusual_value(std::span<const Flag> flags, std::vector<std::string>& rest) {
   const std::string& word = rest.front();
@@ -82,7 +82,7 @@ Result<CommandLine, std::string> parse_command_line(std::span<const Flag> flags,
 }
 
 std::string suggest_flag(std::span<const Flag> flags, const std::string& unknown) {
-  std::vector<std::string> names;  // without the dashes, which would make all names similar
+  std::vector<std::string> names;  // without "--", because a common prefix makes all names look similar
   for (const Flag& flag : flags) names.push_back(flag.name.substr(2));
   const std::string near = unknown.starts_with("--") ? closest(unknown.substr(2), names) : "";
   return near.empty() ? "" : "did you mean --" + near + "?";

@@ -38,25 +38,25 @@ enum class LogLevel : std::uint8_t { trace, debug, info, warn, error };
 // An HTTP receiver of events.
 struct Webhook {
   std::string url;                 // https://..., http://... on this machine, or /path at the app
-  std::vector<std::string> types;  // "ring-*"; empty: all
-  std::string secret_file;         // empty: requests are not signed
-  std::string ca_file;             // authorities for https; empty: those of this host
+  std::vector<std::string> types;  // patterns of the event types to send, e.g. "ring-*"; empty: all
+  std::string secret_file;         // file with the secret that signs requests; empty: unsigned
+  std::string ca_file;             // CA certificates that verify an https receiver; empty: this host's CAs
   friend bool operator==(const Webhook&, const Webhook&) = default;
 };
 
 struct GossipSettings : swim::Settings {
-  GossipProfile profile = GossipProfile::ringside;  // a preset for the settings that have no option
+  GossipProfile profile = GossipProfile::ringside;  // preset for gossip settings that have no own option
 };
 
 // The app beside this node. Everything but the limits can also be registered at run time (PUT /v1/app).
 struct AppSettings {
-  std::string id;       // name for Ringside-App; empty: none
+  std::string id;       // the app's name, which requests give in the header Ringside-App; empty: none
   std::string address;  // host:port or unix:/path; empty: this node has no app and owns no key
   AppProtocol protocol = AppProtocol::http1;
   Millis connect_timeout{500};
-  int max_concurrency = 0;            // concurrent requests at the app; 0: no limit
+  int max_concurrency = 0;            // most concurrent requests at the app, from all workers; 0: no limit
   int queue = 128;                    // most requests per worker that wait because of max_concurrency
-  int key_concurrency = 0;            // concurrent requests per key; 0: one with state.store, else no limit
+  int key_concurrency = 0;            // most concurrent requests per key; 0: 1 with state.store, else any
   std::string alarm_path = "/alarm";  // path of the POST that delivers an alarm
   Millis grace{5000};                 // time for an app to restart before its keys move
   struct Health {
@@ -67,7 +67,7 @@ struct AppSettings {
     Millis timeout{1000};
     int fail = 3;
     int pass = 1;
-    bool required = true;  // this node is in the ring only while the app is up
+    bool required = true;  // true: this node is in the ring only while the app is up
     friend bool operator==(const Health&, const Health&) = default;
   } health;
   friend bool operator==(const AppSettings&, const AppSettings&) = default;
@@ -85,7 +85,7 @@ struct Config {
   struct {
     std::string name;                                         // empty: the host name
     std::vector<std::pair<std::string, std::string>> labels;  // sorted by key
-    std::string data_dir;                                     // empty: nothing survives a restart
+    std::string data_dir;                                     // for data kept across restarts; empty: none
     int weight = 1;                                           // multiplies ring.points
   } node;
   struct {
@@ -96,7 +96,7 @@ struct Config {
     std::vector<std::string> telemetry;              // written like `api`; health pages and metrics only
     std::vector<std::string> dapr;                   // written like `api`; Dapr's actor API, HTTP and gRPC
     struct {
-      std::string cert;  // PEM files; for all https:// addresses
+      std::string cert;  // `cert` and `key` are the paths of the PEM files for all https:// addresses
       std::string key;
     } tls;
   } listen;
@@ -106,7 +106,7 @@ struct Config {
     Millis refresh{30'000};          // how often seeds are looked up again
     bool alone = false;              // serve although no seed has answered
     int min_members = 1;             // serve only once the ring has had this many members
-    Millis timeout{0};               // exit if no seed has answered by then; 0: never
+    Millis timeout{0};               // exit if this node has not joined this long after startup; 0: never
   } join;
   GossipSettings gossip;
   struct {
@@ -118,7 +118,7 @@ struct Config {
   struct {
     std::vector<std::string> hosts;                        // accepted host names; empty: any
     ForwardedFields forwarded = ForwardedFields::replace;  // handling of X-Forwarded-* and Forwarded
-    std::vector<std::string> trusted;                      // networks of trusted proxies, or unix
+    std::vector<std::string> trusted;                      // networks of trusted proxies, or the word "unix"
     bool proxy_protocol = false;                           // trusted proxies send a PROXY protocol header
   } ingress;
   std::vector<routes::Rule> routes;  // for requests on listen.ingress; the first match wins
@@ -126,39 +126,39 @@ struct Config {
     Millis timeout{60'000};       // longest wait for the response head
     Millis idle_timeout{60'000};  // longest pause between two pieces of a body
     int max_hops = 2;
-    ForwardCheck check = ForwardCheck::key;       // what a member verifies of a request forwarded to it
-    WithoutKey without_key = WithoutKey::refuse;  // handling of a TChannel call without `sk`
+    ForwardCheck check = ForwardCheck::key;       // what the receiver of a forwarded request verifies
+    WithoutKey without_key = WithoutKey::refuse;  // handles TChannel calls without the key header `sk`
     UpgradeOnMove upgrade_on_move = UpgradeOnMove::close;
     struct {
       int max = 2;
       Percent budget{20};        // most retries, as a share of a worker's requests in ten seconds
       Millis backoff{25};        // delay before the first retry, jittered to 50-100%; 0: none
-      Millis backoff_max{1000};  // the delay doubles up to this
-      std::int64_t buffer = limits::replay_bytes;  // body bytes kept until the request is accepted
+      Millis backoff_max{1000};  // upper limit of the delay, which doubles with each retry
+      std::int64_t buffer = limits::replay_bytes;  // body bytes kept for retry until a request is accepted
     } retry;
     struct {
-      int failures = 5;   // consecutive failures that open the breaker; 0: never opens
+      int failures = 5;   // consecutive failed connections to a member that open its breaker; 0: never
       Millis open{1000};  // time between two probes while the breaker is open
     } breaker;
-    int in_flight = 1024;                            // active requests, per worker
+    int in_flight = 1024;                            // most active requests per worker
     int in_flight_per_owner = 256;                   // requests without a response head, per owner and worker
     int queue_per_key = 64;                          // unanswered requests at the owner, per key and worker
     Millis queue_wait{50};                           // longest wait for a free app.max_concurrency slot
-    int streams = 10'000;                            // replies that last longer than a second, per worker
-    std::int64_t body_max = std::int64_t{64} << 30;  // bytes
+    int streams = 10'000;                            // most responses lasting over a second, per worker
+    std::int64_t body_max = std::int64_t{64} << 30;  // maximum size of a request body, in bytes
   } forward;
   struct {
     std::string store;                   // file, file:/path or postgres://...; empty: no state is kept
     Millis fsync{1000};                  // interval of syncs of a file store; 0: before each response
-    std::int64_t memory = 64 << 20;      // bytes of values that are kept in memory
-    std::int64_t value_max = 1 << 20;    // bytes of one value
+    std::int64_t memory = 64 << 20;      // total bytes of values that may be cached in memory
+    std::int64_t value_max = 1 << 20;    // maximum size of one value, in bytes
     Millis ttl{0};                       // lifetime of an unchanged value; 0: unlimited
-    Millis answer_ttl{24 * 3'600'000};   // lifetime of a stored response; 0: responses are not stored
-    std::int64_t answer_max = 64 << 10;  // bytes of one stored response
+    Millis answer_ttl{24 * 3'600'000};   // lifetime of a response stored by Idempotency-Key; 0: store none
+    std::int64_t answer_max = 64 << 10;  // maximum size of one stored response, in bytes
     bool only = false;                   // true: app requests have no side effects besides their key's state
   } state;
   struct {
-    std::vector<std::pair<std::string, std::string>> apps;  // id and listen.dapr of other apps
+    std::vector<std::pair<std::string, std::string>> apps;  // other apps: app.id -> listen.dapr address
   } dapr;
   struct {
     bool enforce_checksum = true;
@@ -167,31 +167,31 @@ struct Config {
   struct {
     NetIo io = NetIo::automatic;
   } net;
-  int workers = 0;   // 0: one per core
+  int workers = 0;   // number of worker threads; 0: one per core
   bool dev = false;  // enables fault injection (/v1/faults)
   struct {
-    Millis timeout{30'000};    // time for active requests to end
+    Millis timeout{30'000};    // longest wait for active requests to end; then they are aborted
     Millis notice{1'000};      // minimum time of full service after this node announces that it leaves
     std::string app_path;      // path of a POST that tells the app which keys it loses; empty: none
-    Millis app_timeout{5000};  // time for the app to answer that POST; keys move afterwards
+    Millis app_timeout{5000};  // longest wait for the response to app_path; then the keys move
     bool app_first = false;    // a leaving node waits until its app has ended
     GoodbyeStatus status = GoodbyeStatus::leave;
   } drain;
   struct {
-    std::vector<std::string> api_hosts;    // more names[:port] that listen.api accepts; *: any
+    std::vector<std::string> api_hosts;    // additional Host values, name[:port], for listen.api; *: any
     std::vector<std::string> api_origins;  // origins of web pages that may use listen.api
     std::string cluster_key_file;          // keys that all members share; empty: none
     struct {
       TlsMode mode = TlsMode::automatic;
       PlainPeers plain = PlainPeers::refuse;  // whether members may connect without TLS
-      std::string ca;                         // PEM files, with mode certs
+      std::string ca;                         // `ca`, `cert`, `key`: paths of PEM files for mode certs
       std::string cert;
       std::string key;
     } tls;
     std::vector<std::string> allow_cidrs;  // networks that listen.peer accepts; empty: any
-    std::string api_token_file;            // empty: none
-    std::string app_token_file;            // token that is sent to the app; empty: none
-    bool insecure = false;                 // allow open listeners without key, certificate or token
+    std::string api_token_file;            // file with the tokens that listen.api requires; empty: none
+    std::string app_token_file;            // file with the token that is sent to the app; empty: none
+    bool insecure = false;                 // allow non-loopback listeners without key, certificate or token
   } security;
   struct {
     std::vector<Webhook> webhooks;
@@ -202,17 +202,17 @@ struct Config {
       LogFormat format = LogFormat::text;
     } log;
     struct {
-      std::string file;  // lines are appended to it; "-": standard output; empty: none
+      std::string file;  // path of the log, opened for appending; "-": standard output; empty: no log
       AccessLogFormat format = AccessLogFormat::json;
       Percent sample{100};  // share of requests that are logged, chosen at random
     } access_log;
-    bool metrics = true;         // GET /metrics
-    bool server_timing = false;  // replies contain the time that each node took
+    bool metrics = true;         // whether GET /metrics is served
+    bool server_timing = false;  // adds Server-Timing to responses, with the time that each node took
     Traceparent traceparent = Traceparent::pass;
     struct {
       std::string address;  // host:port of a StatsD server; empty: none
-      std::string file;     // file that gets the statistics instead of a server
-      std::string prefix;   // empty: ringpop.<address, with _ for . and :>
+      std::string file;     // path of a file for the statistics, as an alternative to `address`
+      std::string prefix;   // start of each statistic's name; empty: ringpop.<address, with _ for . and :>
     } statsd;
   } observability;
 };

@@ -95,7 +95,7 @@ class FileParser {
     if (!value.IsSequence() && !value.IsScalar())
       return refuse(value.Mark(), path, "expected a list", "e.g. [a, b]");
     std::vector<YAML::Node> nodes(value.begin(), value.end());
-    if (value.IsScalar() && !value.Scalar().empty()) nodes.push_back(value);  // a single value
+    if (value.IsScalar() && !value.Scalar().empty()) nodes.push_back(value);  // a scalar: a list of one
     List list;
     const std::size_t problems = findings_.problems.size();
     for (const auto& node : nodes) {
@@ -129,7 +129,7 @@ class FileParser {
     for (const Problem& problem : found.error()) report(problem);
   }
 
-  // Checks one entry alone, so that the error has its position. load.cpp checks the whole value.
+  // Checks one entry of a list or map, so that an error points at the entry. load.cpp checks the whole value.
   static std::string check_entry(const Option& option, const Raw& value) {
     Config scratch;
     return assign(option, scratch, value).value_or("");

@@ -63,7 +63,7 @@ constexpr std::array<std::string_view, 3> other_variables = {"RINGSIDE_ADDR", "R
 //   RINGSIDE_SERVICE_HOST=10.0.0.1, RINGSIDE_SERVICE_PORT=7600, RINGSIDE_SERVICE_PORT_<port's name>=7600
 //   RINGSIDE_PORT=tcp://10.0.0.1:7600, RINGSIDE_PORT_7600_TCP=tcp://10.0.0.1:7600
 //   RINGSIDE_PORT_7600_TCP_PROTO=tcp, RINGSIDE_PORT_7600_TCP_PORT=7600, RINGSIDE_PORT_7600_TCP_ADDR=10.0.0.1
-// The Service's name may be longer and hold any of these words itself.
+// Matches substrings, because a Service's name may extend `ringside`, even with words such as PORT or TCP.
 bool is_service_link(std::string_view name, std::string_view value) {
   if (name.find("_SERVICE_HOST") != name.npos || name.find("_SERVICE_PORT") != name.npos) return true;
   if (name.ends_with("_PORT") && value.find("://") != value.npos) return true;
@@ -78,7 +78,7 @@ bool is_service_link(std::string_view name, std::string_view value) {
 
 Problem unknown_variable(const std::string& name) {
   if (const auto removed = removed_option(name)) return *removed;
-  std::vector<std::string> known;  // without the prefix, which would make all names similar
+  std::vector<std::string> known;  // without RINGSIDE_, because a common prefix makes all names look similar
   for (const auto& option : options()) known.push_back(variable_of(option.path).substr(prefix.size()));
   const auto near = closest(name.substr(prefix.size()), known);
   const std::string suggestion =

@@ -49,7 +49,7 @@ bool is_reported_before(const Problem& a, const Problem& b) {
   return std::tuple(a.line == 0, a.line, a.column) < std::tuple(b.line == 0, b.line, b.column);
 }
 
-// Applies gossip.profile. The settings that it changes have no option, so no user's value is overridden.
+// Applies gossip.profile. It changes only settings that users cannot set, so it overrides no user's value.
 void apply_profile(GossipSettings& gossip) {
   if (gossip.profile != GossipProfile::ringpop) return;
   swim::use_ringpop_messages(gossip);
@@ -126,7 +126,7 @@ Result<std::string> read_file(const std::string& path) {
   std::array<char, 4096> piece{};
   while (const auto read = std::fread(piece.data(), 1, piece.size(), file.get()))
     text.append(piece.data(), read);
-  if (std::ferror(file.get()) != 0) return system_error();  // a folder can be opened, but not read
+  if (std::ferror(file.get()) != 0) return system_error();  // e.g. a folder: it opens, but reads fail
   return text;
 }
 

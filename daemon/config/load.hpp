@@ -20,19 +20,19 @@ enum class Source : std::uint8_t { built_in, file, environment, flag };
 struct Origin {
   Source source = Source::built_in;
   std::string name;                             // the file name, or the variable or flag as written
-  int line = 0, column = 0;                     // file only, from 1
+  int line = 0, column = 0;                     // position in the file, from 1; 0 for other sources
   [[nodiscard]] std::string to_string() const;  // default, config.yaml:12, RINGSIDE_NODE_NAME, --name
 };
 
 struct Loaded {
   Config config;
-  std::vector<Origin> origins;  // one for each row of options(), in its order
+  std::vector<Origin> origins;  // origins[i] tells where the value of options()[i] was set
   [[nodiscard]] const Origin& origin_of(std::string_view path) const;
 };
 
 struct Problem {
-  std::string source;        // file, variable or flag
-  int line = 0, column = 0;  // file only, from 1; 0: the file as a whole
+  std::string source;        // name of the file, variable or flag that has the problem
+  int line = 0, column = 0;  // position in the file, from 1; 0: the whole file, or the source is no file
   std::string path;          // the option's path; may be empty
   std::string message;
   std::string suggestion;  // how to fix the problem; may be empty

@@ -5,7 +5,7 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/config/syntax.hpp"
 
-// Initializes Option::path and Option::field, because the path of an option is that of its field in Config.
+// Initializes both Option::path and Option::field from a member of Config, such as gossip.period.
 // The type of the captureless lambda selects the alternative of Field.
 #define RINGSIDE_OPTION(member) #member, .field = +[](Config& c) -> auto& { return c.member; }
 
@@ -16,7 +16,7 @@ constexpr std::int64_t second = 1000;
 constexpr std::int64_t minute = 60 * second;
 constexpr std::int64_t hour = 60 * minute;
 
-// Validates an entry of an option that needs the adapter. A binary without it refuses every entry.
+// Validates an entry of an option that needs the adapter. A build without the adapter refuses every entry.
 template <auto check>
 std::string check_with_dapr(const std::string& entry) {
   if (RINGSIDE_DAPR) return check(entry);

@@ -1,6 +1,6 @@
 // The one table of options. A row connects a field of Config with its path in the file, its flag and its
 // variable, and has range, unit, help and the reason for the default. Loading, help, `config show` and
-// config/ringside.yaml are loops over it. The type of the field selects the parser.
+// config/ringside.yaml all iterate over the table. The type of the field selects the parser.
 #pragma once
 
 #include <cstdint>
@@ -31,7 +31,7 @@ using Field = std::variant<Access<std::string>, Access<int>, Access<std::int64_t
                            Access<ForwardedFields>, Access<NetIo>, Access<LogLevel>, Access<LogFormat>,
                            Access<AccessLogFormat>, Access<Traceparent>>;
 
-struct Range {  // inclusive; milliseconds for durations, bytes for sizes
+struct Range {  // an option's inclusive bounds; milliseconds for durations, bytes for sizes
   std::int64_t least = 0;
   std::int64_t most = std::numeric_limits<std::int64_t>::max();
   const char* unit = "";  // what a plain number counts: "requests"
@@ -39,17 +39,17 @@ struct Range {  // inclusive; milliseconds for durations, bytes for sizes
 
 // The syntax of a text, or of one entry of a list or map.
 struct Syntax {
-  const char* placeholder = "";                        // its name in the help: "ADDRESS"
+  const char* placeholder = "";                        // stands for the value in the help: "ADDRESS"
   std::string (*check)(const std::string&) = nullptr;  // returns the error, or an empty string
-  bool is_local = false;  // it names a file of this machine, which members need not agree on
+  bool is_local = false;  // the value is a local file's path, so it may differ between members
 };
 inline constexpr Syntax local_file{.placeholder = "FILE", .is_local = true};
 
-// A second, short flag, and perhaps a second variable.
+// Alternative names of an option: a shorter flag and, optionally, a second environment variable.
 struct Alias {
-  std::string_view name{};    // without dashes; empty: there is none
+  std::string_view name{};    // the flag's name without "--"; empty: the option has no alias
   const char* value = "";     // the value that the alias implies if none is given: --state means file
-  const char* prefix = "";    // added to the value of the alias: --app-port 5000 means localhost:5000
+  const char* prefix = "";    // prepended to the flag's value: --app-port 5000 means localhost:5000
   const char* variable = "";  // a second environment variable for the option; may be empty
 };
 
@@ -62,7 +62,7 @@ struct Option {
   Syntax syntax = {};
   Alias alias = {};
   // A reload applies a live option at once; others need a restart. Workers read the startup configuration, so
-  // an option that they use is live only if control passes it to them (app/running_config.cpp).
+  // a workers' option is live only if the control thread sends them the new value (app/running_config.cpp).
   bool live = false;
   bool per_member = false;  // the value differs between members: an identity, address or path
   // Whether members are expected to have the same value. digest() (about.hpp) covers only such options.
@@ -88,9 +88,9 @@ using Raw = std::variant<std::string, List, Map, routes::Rules, Webhooks>;
 // Sets the field, or returns the error in one sentence and changes nothing. Lists and maps may also be one
 // text with commas.
 std::optional<std::string> assign(const Option&, Config&, const Raw&);
-// The value in the form that assign() accepts.
+// Returns the option's value in the form that assign() accepts.
 Raw value_of(const Option&, const Config&);
-// Like value_of(), for the option at `path`, whose value is one text, number or word.
+// Returns the value of the option at `path` as text. The option must not be a list or a map.
 std::string text_of(std::string_view path, const Config&);
 
 }  // namespace ringside::config

@@ -93,7 +93,7 @@ Found<routes::Rules> read_routes(const YAML::Node& node) {
                              "held", "stay", "session", "concurrency"}};
   if (!reader.expect_list(node)) return reader.problems;
   routes::Rules rules;
-  std::vector<ListReader::Marks> marks;  // the positions in the YAML, for each route
+  std::vector<ListReader::Marks> marks;  // for each route, the YAML positions of its fields
   for (const auto& entry : node)
     marks.push_back(reader.read_entry(
         entry, std::bind_front(read_route_field, std::ref(reader), std::ref(rules.emplace_back()))));

@@ -111,14 +111,14 @@ std::string yaml_form(const Option& option) {
   return has_type<Map>(option) ? "{KEY: VALUE, ...}" : form_of(option);
 }
 
-// Secrets are stored in files, whose names are not secret. Only the query of a webhook URL is masked, because
-// it often contains a secret.
+// Masks the query of each webhook URL, which often contains a secret. Nothing else needs masking: other
+// secrets are stored in files, and the configuration has only the files' paths.
 Config masked(Config config) {
   for (auto& hook : config.events.webhooks) hook.url = without_query(std::move(hook.url));
   return config;
 }
 
-// Prints the section headers between one option and the next, so that rows become a nested document.
+// Tracks the open YAML sections, so that options with dotted paths are printed as a nested document.
 class Nesting {
  public:
   // For "gossip.reap.faulty", returns the section headers not yet printed. The caller prints `faulty`.

@@ -37,7 +37,7 @@ std::optional<Problem> removed_option(std::string_view name);
 // Whether there are options below the path, including removed ones.
 bool is_section(const std::string& path);
 
-// Finds conflicts between options that are valid individually. Options in `failed` have no value to check.
+// Finds conflicts between individually valid options. Skips the options in `failed`: their value was refused.
 std::vector<Problem> find_clashes(const Loaded&, std::span<const std::string_view> failed);
 
 }  // namespace ringside::config

@@ -12,7 +12,7 @@
 namespace ringside::config {
 namespace {
 
-// The words of each enum, in the order of its values.
+// Returns the names of enum E's values, as written in the configuration, in the enum's order.
 template <class E>
 List words() {
   if constexpr (std::is_same_v<E, ChecksumDialect>) return {"go", "node"};
@@ -34,7 +34,7 @@ List words() {
   if constexpr (std::is_same_v<E, LogLevel>) return {"trace", "debug", "info", "warn", "error"};
 }
 
-using Error = std::optional<std::string>;  // one sentence
+using Error = std::optional<std::string>;  // an error message of one sentence; nullopt: success
 
 template <class T>
 Error set_in_range(const Option& option, const std::string& text, std::int64_t value, T& field) {
@@ -127,7 +127,7 @@ Error read_list(const std::string& text, Found<T> (*read_node)(const YAML::Node&
   if (!next.is_null()) return "a second YAML document";
   Found<T> found = document.IsNull() ? Found<T>(T{}) : read_node(document);
   if (!found) {
-    const Problem first = found.error().front();  // error() returns a copy
+    const Problem first = found.error().front();  // a reference would dangle: error() returns a copy
     return first.message + (first.suggestion.empty() ? "" : "; " + first.suggestion);
   }
   field = std::move(*found);
@@ -233,7 +233,7 @@ std::optional<std::string> assign(const Option& option, Config& config, const Ra
 }
 
 Raw value_of(const Option& option, const Config& config) {
-  Config copy = config;  // Access needs a mutable Config; only called at startup and on reloads
+  Config copy = config;  // Access needs a mutable Config; the copy is made only at startup and on reloads
   return std::visit([&](auto access) { return Print{}(access(copy)); }, option.field);
 }
 

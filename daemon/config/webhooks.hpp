@@ -9,17 +9,17 @@
 
 namespace ringside::config {
 
-// The target: "https://host/path"; "http://host/path" on this host only, since elsewhere others could read
-// and change the events; or "/path" of the app, wherever it is registered.
+// A webhook's target: "https://host/path", "http://host/path", or "/path" at the app's current address.
+// Plain http is allowed only for this host, because on a network others could read and change the events.
 struct WebhookUrl {
   Address address;        // set for https and http targets
-  std::string authority;  // as written; empty: the target is the app
+  std::string authority;  // host[:port] as written in the URL; empty: the target is the app
   std::string path;
   [[nodiscard]] bool at_app() const { return authority.empty(); }
 };
 // Parses a webhook's URL. The error is one sentence with the remedy.
 [[nodiscard]] Result<WebhookUrl, std::string> parse_webhook_url(std::string_view);
-// Masks the query for output, because it is specific to the receiver and often contains a token.
+// Masks a URL's query for display, because queries are specific to the receiver and often contain a token.
 [[nodiscard]] std::string without_query(std::string url);
 
 }  // namespace ringside::config

@@ -16,7 +16,7 @@
 namespace ringside::config {
 namespace {
 
-// Refuses control bytes and the two bytes that never occur in UTF-8.
+// False for control bytes other than tab, LF and CR, and for 0xFE and 0xFF, which never occur in UTF-8.
 bool is_text(char c) {
   const auto byte = static_cast<unsigned char>(c);
   return c == '\t' || c == '\n' || c == '\r' || (byte >= 0x20 && byte != 0x7f && byte < 0xfe);

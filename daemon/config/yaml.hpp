@@ -23,7 +23,7 @@ Problem problem_at(const YAML::Mark& mark, std::string_view path, const std::str
 
 // Checks the shape of a list of maps, and collects the problems of its entries.
 struct ListReader {
-  using Marks = std::map<std::string, YAML::Mark>;  // positions of the keys of a map; "": of the map itself
+  using Marks = std::map<std::string, YAML::Mark>;  // key -> position in the YAML; "" -> the map's position
   using TakeField =
       std::function<void(const std::string& name, const YAML::Mark& key, const YAML::Node& value)>;
 

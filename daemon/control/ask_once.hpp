@@ -22,7 +22,7 @@ class AskOnce final : public net::StreamEvents {
     std::string start{};  // the start of the body, up to the requested length
     std::string error{};  // why there is no response, one sentence; empty: success
     bool nobody_listens = false;
-    bool hung_up = false;  // the connection was closed without a byte
+    bool hung_up = false;  // the server closed the connection without sending a byte
     Address at{};          // the entry of Question::at that accepted the connection; empty: none
   };
   // Receives all bytes read so far. Returns nullopt if it needs more. `over`: the input has ended.
@@ -32,12 +32,12 @@ class AskOnce final : public net::StreamEvents {
     std::string bytes{};        // the request to send; empty: only connect
     Reader read = nullptr;
     Duration connect_timeout{};
-    Duration timeout{};           // for the whole exchange
+    Duration timeout{};           // time limit for connecting, sending and reading together
     Duration half_close_after{};  // shuts down sending if there is no response after this time; zero: never
     security::TlsSessionPtr tls = nullptr;
   };
-  // Calls back once, never from the constructor. The object must outlive the callback. Destroying it earlier
-  // cancels the request without a callback.
+  // Called once, never from the constructor. The AskOnce must live until the call returns. Destroying the
+  // AskOnce before the call cancels the request without a callback.
   using OnDone = std::function<void(Answer)>;
   AskOnce(boost::asio::io_context&, net::Timers&, Question, OnDone);
 

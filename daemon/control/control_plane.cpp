@@ -46,7 +46,7 @@ Result<Address, std::string> ControlPlane::listen() {
   return listening->address();
 }
 
-// Creates the core and its inputs. The callbacks may capture `this`: no part calls back after stop().
+// Creates the core and the components that feed it. Callbacks may capture `this`: none runs after stop().
 void ControlPlane::assemble() {
   node.emplace(self, config::swim_config(config), Rng(random_bits()), now());
   net::TchannelOptions options;
@@ -67,7 +67,7 @@ void ControlPlane::assemble() {
                                  .name_of = std::bind_front(&ControlPlane::name_of, this)});
   proxy.emplace(io, *peers, config, metrics, std::bind_front(&Workers::serve_proxied, &workers_));
   const auto is_for_us = [this](std::string_view addressee, const std::string& caller, bool is_join) {
-    // A join also passes if its addressee or caller is remembered: an outage can change addresses and names.
+    // An outage can change addresses and names, so accept a join if the members file has addressee or caller.
     return addressee == config.node.name || (is_join && members_keeper->remembers(addressee, caller));
   };
   const auto on_request = [this](ReplyId id, const ringpop::Request& request) {
@@ -115,7 +115,7 @@ void ControlPlane::start() {
                 config.join.refresh, std::bind_front(&ControlPlane::join_seeds, this));
   app->start();
   address_keeper->start();
-  if (!config.advertise.empty()) check_own_address();  // an address that ringside chose is always local
+  if (!config.advertise.empty()) check_own_address();  // only a configured address can be another host's
   seeds->start();
   first_member_at = Clock::now() + limits::first_member_time;
   first_member_timer_.at(first_member_at);
@@ -147,7 +147,7 @@ void ControlPlane::join_seeds(const std::vector<std::string>& addresses) {
 void ControlPlane::carry_out(swim::Outbox& outbox) {
   if (statsd) statsd->on_step(outbox, node->checksum());
   for (auto& call : outbox.sends) {
-    // The core treats remembered members as seeds, but their addresses may now belong to another cluster.
+    // Names the addressee of a join to a member from the members file: another cluster may have its address.
     if (call.is_from_join && !seeds->names(call.to))
       call.addressee = members_keeper->remembered_name(call.to);
     transport->send(std::move(call));
@@ -209,7 +209,7 @@ std::string ControlPlane::find_other_store() const {
 }
 
 void ControlPlane::rearm() {
-  // No probes while another process has this node's address: they would fail and declare all others dead.
+  // Pauses SWIM while another process has this node's address: failing pings would declare all others dead.
   swim_timer_.at(address_taken_by.empty() ? node->next_deadline() : never);
 }
 
@@ -245,8 +245,8 @@ void ControlPlane::remember_members() {
   members_keeper->keep(member_addresses(), std::move(names));
 }
 
-// The join status, from the seeds. A node is the first member of a cluster if the seeds include it and no
-// other seed responds for a while.
+// Returns the join status, from which the node's phase follows. A node may start a new cluster if it is in
+// its own seed list and no other seed has responded by first_member_at.
 PhaseInput ControlPlane::joining() const {
   PhaseInput input;
   input.address_taken_by = address_taken_by;

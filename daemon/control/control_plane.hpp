@@ -26,19 +26,19 @@ namespace ringside::control {
 // The data threads, as the control thread uses them. Called on the control thread.
 class Workers {
  public:
-  // Called at least once before ControlPlane::start() returns, then whenever anything in the view has
-  // changed.
+  // Gives the workers a new view. Called at least once before ControlPlane::start() returns, then whenever
+  // anything in the view has changed.
   virtual void publish(api::ViewPtr) = 0;
 
-  // Hand a peer port connection to a worker, which takes ownership of `fd`. `first_bytes` have already been
-  // read.
+  // Hands an HTTP/2 connection of the peer port to a worker, which takes ownership of `fd`. `first_bytes`
+  // have already been read from the socket.
   virtual void adopt_http2(int fd, std::string first_bytes) = 0;
   // Hands over a connection on which another ringside's worker sends TChannel calls.
   virtual void adopt_calls(int fd, std::string first_bytes) = 0;
   virtual void adopt_tls(int fd, std::string first_bytes, std::string remote) = 0;  // a TLS connection
 
-  virtual void serve_proxied(net::ProxiedRequest) = 0;  // a request that a ringpop-node forwarded here
-  // Passes a worker the calls for the app that arrived on a Ringpop peer's gossip connection.
+  virtual void serve_proxied(net::ProxiedRequest) = 0;  // serves a request forwarded by a ringpop-node
+  // Gives a worker the calls that arrived on a Ringpop peer's gossip connection but are meant for the app.
   virtual void relay(net::TunnelNews) = 0;
 
   // Receives the keys that this node's app served most recently, encoded as in Ringside-Key. `complete`: the
@@ -53,7 +53,7 @@ class Workers {
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
   // Records which members hold this node's keys. If several claim one key, returns the claims that lost.
   virtual std::vector<keys::HeldBy> set_holders(const std::vector<keys::HeldBy>&) = 0;
-  virtual void give_up_keys(const std::vector<std::string>&) = 0;  // releases keys that another holder won
+  virtual void give_up_keys(const std::vector<std::string>&) = 0;  // releases keys lost to another holder
   // Replaces the set of this node's keys whose state other members still use. If `wait` is true, requests for
   // these keys wait. Otherwise each request rereads the state from the store.
   virtual void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) = 0;
@@ -74,8 +74,8 @@ class Workers {
 
 class ControlPlane final : api::Admin, ControlState {
  public:
-  // Called when this node has left the cluster or could not join it (join.timeout; `error` is then one
-  // sentence). The process must exit. Called at most once, and no callback follows it.
+  // Called when this node has left the cluster, or has not joined within join.timeout (`error` then says why
+  // in one sentence). The process must exit. Called at most once, as the last callback.
   using OnEnd = std::function<void(const std::string& error)>;
   // Keeps references to all arguments but OnEnd. `config` is the startup configuration, with node.name set.
   // Writes Metrics::control; the workers' metrics are read for StatsD.
@@ -95,9 +95,9 @@ class ControlPlane final : api::Admin, ControlState {
   // Sets the TLS settings between members and the token for the app. Call before start(), and when keys,
   // certificates or the token have changed.
   void set_security(security::PeerSecurity, security::AppTokenPtr);
-  // Sets the secrets for the hashes that name members in session ids (ViewMaker), from the next view on.
+  // Sets the HMAC keys for the hashes that identify members in session ids. ViewMaker's next view uses them.
   void set_mark_secrets(std::vector<std::string> secrets) { view_maker.set_mark_secrets(std::move(secrets)); }
-  // With state.store: reports the store's id, or in `trouble` why it is unreachable. From any thread.
+  // Reports the id of state.store, or in `trouble` why the store is unreachable. Callable from any thread.
   void set_store(std::string id, std::string trouble);
   void start();  // resolves the seeds, joins, gossips
   // Leaves the ring, lets requests in flight complete and calls OnEnd (control/drain.hpp). Has no effect if
@@ -133,7 +133,7 @@ class ControlPlane final : api::Admin, ControlState {
     std::invoke(input, *node, now(), std::forward<Arguments>(arguments)..., outbox);
     carry_out(outbox);
   }
-  // Wraps a callback that may be called after stop(), or after the destructor. It then has no effect.
+  // Wraps `callback` so that it does nothing if it is called after stop() or after the destructor.
   auto unless_stopped(auto callback) const {
     return [stopped = stopped_, callback = std::move(callback)](const auto&... arguments) mutable {
       if (!*stopped) callback(arguments...);
@@ -173,7 +173,7 @@ class ControlPlane final : api::Admin, ControlState {
   void meet_strangers();
   [[nodiscard]] std::string name_of(const std::string& address) const;
   void move_to(const std::string& address);
-  // Checks whether another process has this node's advertised address. Called when a conflict is possible.
+  // Checks whether another process has this node's advertised address. Called when a conflict is suspected.
   void check_own_address();
   void recheck_own_address();
   void on_address_taken(const net::TchannelIdentity& by);
@@ -196,7 +196,7 @@ class ControlPlane final : api::Admin, ControlState {
   // Handles another member's call to api::keyring_endpoint.
   void receive_keyring_verb(const net::IncomingCall&);
   [[nodiscard]] std::size_t forget_faulty();  // returns how many faulty members were removed
-  // Looks for lost partitions among the seeds, or among these hosts. `done` may be null.
+  // These two look for lost partitions: among the seeds, or among `hosts`. `done` may be null.
   void heal_with_seeds(TaskDone done);
   void heal_with(const std::vector<std::string>& hosts, TaskDone done);
   void join_found(const net::Resolved&, const api::Reply&);

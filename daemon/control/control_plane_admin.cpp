@@ -19,7 +19,7 @@ using api::Code;
 using obs::Level;
 using ringpop::Status;
 
-// Whether a survey includes the member. It excludes this node, and members that have left or are faulty.
+// Whether a Survey (below) queries the member: not this node, and no member that has left or is faulty.
 bool can_be_asked(const api::MemberView& member) {
   return !member.self && (reachable(member.status) || api::shown_status(member) == Status::alive);
 }
@@ -28,7 +28,7 @@ api::Response conflict(const std::string& why) {
   return api::render({.code = Code::conflict, .detail = why});
 }
 
-// Asks many members the same question, a few of them at a time. Each member has a row.
+// Sends the same call to many members, `at_once` at a time. Each member's result is stored in its Row.
 template <class Row>
 struct Survey {
   std::vector<Row> rows;  // rows[0] is for this node; the caller fills it, and no question is sent
@@ -120,7 +120,7 @@ void ControlPlane::join(const std::vector<std::string>& peers_to_join, api::Repl
   });
 }
 
-// Joins the resolved peers. This is the same operation as healing a partition, so it uses heal_with().
+// Joins the resolved peers. Uses heal_with(), because joining is the same operation as healing a partition.
 void ControlPlane::join_found(const net::Resolved& resolved, const api::Reply& reply) {
   heal_with(resolved.addresses, [this, resolved, reply](const swim::Done& done) {
     if (!done.error.empty()) return reply(conflict(done.error));
@@ -219,7 +219,7 @@ void ControlPlane::change_keyring(const api::KeyringVerb& verb, api::Reply reply
   });
 }
 
-// Applies the verb on this node (the first row), then on the other members. Stops if it fails on this node.
+// Runs a keyring command on this node (the first row) and, if that succeeds, on the other members.
 void ControlPlane::send_keyring_verb(const api::KeyringVerb& verb, OnKeys done) {
   const auto question = json_call(net::ringside_service, api::keyring_endpoint, api::to_json(verb));
   const auto ask = [this, question](const api::MemberKeys& row, net::CallDone answered) {

@@ -66,7 +66,7 @@ void ControlPlane::leave_ring() {
   publish_soon();
 }
 
-// Tells the app which keys it will lose while it still owns them. The keys move after it responds.
+// Tells the app which keys will move, while this node still owns them. They move once the app responds.
 void ControlPlane::tell_app() {
   app_ready = app->app().state != api::AppState::up || app->settings().protocol != config::AppProtocol::http1;
   if (app_ready) return;

@@ -35,7 +35,7 @@ void ControlPlane::dispatch(net::IncomingCall call) {
       return reject(call.responder, "ringside.not-its-name", "gossip is taken on connections of its own");
     }
     if (request.arg1 == ringpop::proxy_endpoint) return proxy->receive(std::move(call), *view);
-    if (request.arg3.size() > limits::tchannel_tool_bytes) {  // parsed JSON takes many times its size
+    if (request.arg3.size() > limits::tchannel_tool_bytes) {  // limits memory: parsed JSON is far larger
       metrics.gossip_errors.add();
       return reject(call.responder, "ringside.bad-request", "the body is too large");
     }
@@ -84,7 +84,7 @@ void ControlPlane::adopt_gossip(net::Stream::Released connection, std::string re
 }
 
 bool ControlPlane::allows(const std::string& remote) const {
-  const auto& networks = config.security.allow_cidrs;  // checked when the configuration was loaded
+  const auto& networks = config.security.allow_cidrs;  // validated on load, so parse() cannot fail
   return networks.empty() || std::ranges::any_of(networks, [&](const std::string& text) {
            return Network::parse(text)->contains(remote);
          });
@@ -118,7 +118,7 @@ void ControlPlane::on_turned_away(PeerPort::TurnedAway why, const std::string& p
 
 void ControlPlane::on_met(const net::TchannelIdentity& peer) {
   if (peer.host_port == self && !peer.instance.empty() && peer.instance != instance) on_address_claimed(peer);
-  // If this node has no app.id, it adopts the app.id of a member that it has dialled.
+  // A node without an app.id adopts the peer's app.id, but only if this node opened the connection.
   if (cluster.app.empty() && !peer.cluster.app.empty() && peer.dialled) {
     cluster.app = peer.cluster.app;
     post([this] { peers->introduce(self, cluster); });
@@ -159,8 +159,8 @@ void ControlPlane::peer_lost(const std::string& address) {
 }
 
 // In a cluster with Ringpop nodes, the kind of each member must be known before the first request for it. So
-// members that have not been pinged yet are dialled. Each handshake produces a new view, which dials the next
-// members.
+// members of unknown kind are dialled, a few at a time. Each handshake publishes a new view, which calls this
+// function again for the next members.
 void ControlPlane::meet_strangers() {
   if (!kinds.full() && !kinds.any_ringpop()) return;
   std::vector<std::string> members;
@@ -172,7 +172,7 @@ void ControlPlane::meet_strangers() {
 
 std::string ControlPlane::name_of(const std::string& address) const {
   const api::MemberView* member = view ? api::member_at(*view, address) : nullptr;
-  // A member without a name has its address as `name`; return "" for it too.
+  // Returns "" for an unknown member, and for an unnamed member, whose `name` is its address.
   return member == nullptr || member->name == address ? "" : member->name;
 }
 
@@ -224,7 +224,7 @@ void ControlPlane::on_address_taken(const net::TchannelIdentity& by) {
   rearm();
   publish_soon();
   check_own_address();
-  address_keeper->on_judged(false);  // if ringside chose the address, it may choose another
+  address_keeper->on_judged(false);  // may switch to another address, if ringside chose the current one
 }
 
 // A peer advertises this node's address. Both members dial that address to learn which of them has it.

@@ -40,7 +40,7 @@ inline std::uint64_t random_bits() {
   return (std::uint64_t{device()} << 32) | device();
 }
 
-// The callback of a long-running task of the core. Called when the core reports its completion.
+// Called when swim::Node has completed a long-running task, such as healing a partition.
 using TaskDone = std::function<void(const swim::Done&)>;
 
 struct ControlState {
@@ -48,7 +48,7 @@ struct ControlState {
       : io(context), config(at_start), all_metrics(all) {}
 
   boost::asio::io_context& io;
-  const config::Config& config;  // as at startup
+  const config::Config& config;  // the configuration at startup; reloads do not change it
   obs::Metrics& all_metrics;
   obs::ControlMetrics& metrics = all_metrics.control;
   net::Timers timers{io};
@@ -71,10 +71,10 @@ struct ControlState {
   bool resolving_peers = false;
   bool changing_keys = false;
 
-  std::map<TicketId, TaskDone> tasks;  // callbacks of pending tasks; the core completes each one
+  std::map<TicketId, TaskDone> tasks;  // callbacks of swim::Node's pending tasks; every task completes
   std::uint64_t last_ticket = 0;
 
-  // The view that was published last.
+  // `view` is the most recently published view; the other fields serve to build and schedule the next one.
   ViewMaker view_maker{config, metrics, random_bits()};
   api::ViewPtr view;
   Instant view_made{};
@@ -84,7 +84,7 @@ struct ControlState {
                .telling = limits::leave_periods * config.gossip.period,
                .app_first = config.drain.app_first,
                .prepare = config.drain.app_path.empty() ? Millis::zero() : config.drain.app_timeout}};
-  std::optional<AskOnce> drain_notice;  // tells the app which keys it will lose
+  std::optional<AskOnce> drain_notice;  // the POST that tells the app which keys it will lose
   bool app_ready = false;               // the app has answered drain_notice, or no answer is expected
   bool evicted = false;                 // this node evicted itself, and the others were informed
   bool workers_empty = false;           // while departing: the workers have no connection left
@@ -98,7 +98,7 @@ struct ControlState {
   api::Words words{config.node.labels, config.node.weight};  // the current labels and weight
   struct {
     std::string id, trouble;
-    std::string differs;  // result of ControlPlane::find_other_store(): a member's name, or empty
+    std::string differs;  // name of a member whose different store keeps this node out of the ring, or ""
   } store;
   bool has_sessions = false;  // whether a route in force has sessions
 

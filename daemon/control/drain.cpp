@@ -17,7 +17,7 @@ void Drain::start(Now now, Millis timeout) {
 void Drain::leave(Now now, Millis timeout, bool anew) {
   if (leaving()) return;
   if (!active()) prepare(now);
-  if (anew && view_.state != DrainState::preparing) {  // announce again, without notifying the app again
+  if (anew && view_.state != DrainState::preparing) {  // repeats the gossip, but not the POST to the app
     view_.state = DrainState::preparing;
     app_asked_ = true;
     prepare_until_ = now.steady;
@@ -75,7 +75,7 @@ Drain::Step Drain::finish(Instant now, const Seen& seen) {
   const bool stays = leaving() && options_.app_first && !seen.app_ended;
   const bool has_sessions = seen.sessions > 0 && !view_.overdue;
   if (seen.at_app == 0 && !has_sessions && !stays) return go(DrainState::drained, Step::show);
-  // The last member gets new requests until it closes its listeners. But the app saves state through these
+  // The ring's last member gets new requests until it closes its listeners. The app saves state through these
   // listeners, so requests at the app first get up to Options::last_turns to finish.
   if (leaving() && seen.last && !stays) {
     turns_until_ = std::min({turns_until_, Instant(now + options_.last_turns), deadline_});

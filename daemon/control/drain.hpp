@@ -8,7 +8,7 @@
 //               app's own requests. Sessions (routes/session.hpp) are served until they end.
 //   drained     No request is at the app. Lasts until the drain is cancelled or the node is told to leave.
 //   departing   Only when leaving: nothing new is accepted, and connections close after their last request.
-//               If no other member owns keys, this follows the announcement within Options::last_turns,
+//               The ring's last member departs at most Options::last_turns after `announcing` ends,
 //               because requests would otherwise keep arriving and the last member could never exit.
 //
 // At the deadline, requests still at the app are aborted, with a reason if the protocol can carry one.
@@ -29,7 +29,7 @@ class Drain {
     Millis telling{2000};     // longest wait for gossip to tell the other members of the leave
     bool app_first = false;   // a leaving node stays until its app has ended
     Millis prepare{0};        // longest wait for the app to prepare to lose its keys; 0: it is not told
-    Millis last_turns{5000};  // longest wait of the last member for Seen::turns to be 0 before it departs
+    Millis last_turns{5000};  // how long the ring's last member waits for Seen::turns to reach 0
   };
   // The present state of everything that the next step depends on.
   struct Seen {
@@ -57,12 +57,12 @@ class Drain {
 
   // Starts a drain. If one is already in progress, only sets a new deadline.
   void start(Now, Millis timeout);
-  // Drains and then exits. `anew`: announces a new status, even if this node has already left the ring.
+  // Drains and then exits. `anew`: gossips the leave again, with a new status, if a drain has announced it.
   void leave(Now, Millis timeout, bool anew);
-  void cancel();    // only while active() and not leaving()
+  void cancel();    // ends the drain; call only while active() and not leaving()
   void hurry(Now);  // moves the deadline to now
 
-  // The step to take now. Call it again until it returns `none`, and then regularly while active().
+  // Returns the step to take now. Call poll() until it returns `none`, and then regularly while active().
   [[nodiscard]] Step poll(Instant now, const Seen&);
 
   [[nodiscard]] const api::DrainView& view() const { return view_; }

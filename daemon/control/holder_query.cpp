@@ -15,13 +15,13 @@ namespace {
 
 using ringpop::Status;
 
-// Whether the member may serve keys. A leaving member may, until its app is idle.
+// Whether another member might still be serving keys. A leaving member does so until its app is idle.
 bool may_hold_keys(const api::MemberView& member) {
   return !member.self && !member.silent && !is_ringpop(member.kind) && member.status != Status::faulty &&
          member.status != Status::tombstone && member.app != api::MemberApp::none;
 }
 
-// Addresses of members that may use the state of keys this node gained since the last round. nullopt: any.
+// Returns the former owners (addresses) of keys gained since the last query. nullopt: ask every member.
 std::optional<std::set<std::string>> former_owners(const api::View& view, const std::string& self) {
   // If the apps differ in their actor types, a member may host keys that it does not own.
   std::set<std::string_view> types;
@@ -85,7 +85,7 @@ void HolderQuery::ask_again() {
   plane_.publish_soon();
 }
 
-// Queries the remaining members that have not responded yet or still have keys in use.
+// Queries the round's members that have not responded or still use keys, unless a query is in flight.
 void HolderQuery::ask() {
   const auto round = round_;
   if (!round || *plane_.stopped_) return;
@@ -148,7 +148,7 @@ void HolderQuery::advance() {
   plane_.publish_soon();
 }
 
-// Tells a member to give up keys that another holder won. If the message is lost, a later round repeats it.
+// Tells a member to release the keys whose claims it lost. If the call fails, a later round repeats the call.
 void HolderQuery::tell_loser(keys::HeldBy loser) {
   if (loser.member.empty()) return plane_.workers_.give_up_keys(loser.keys);
   const auto member = std::ranges::find(round_->members, loser.member, &Member::name);
@@ -166,13 +166,13 @@ void HolderQuery::tell_loser(keys::HeldBy loser) {
 void HolderQuery::receive_loss(const net::IncomingCall& call) const {
   const auto lost = keys::read_held_answer(call.request.arg3);
   if (!lost) return reject(call.responder, "ringside.bad-request", "no keys");
-  // Ignored if the sender has a different ring: the keys may then have another owner, which decides.
+  // Releases the keys only if the sender has the same ring. Otherwise the sender may not be their owner.
   if (lost->ring == plane_.view->ring->digest()) plane_.workers_.give_up_keys(lost->keys);
   call.responder.answer(0, {});
 }
 
 // Makes requests wait briefly for keys whose state a former owner still uses. If the former owner's request
-// outlasts the wait, it may still change the state. Until it ends, each request here rereads the state.
+// outlasts the wait, that request may still change the state, so requests here reread the state meanwhile.
 void HolderQuery::await_keys_in_use() {
   const Instant now = Clock::now();
   const bool wait = now < round_->in_use_until;
@@ -184,7 +184,7 @@ void HolderQuery::await_keys_in_use() {
   plane_.workers_.set_in_use_elsewhere(std::move(keys), wait);
   if (over) {
     round_ = nullptr;
-    plane_.publish_soon();  // another round may be needed by now
+    plane_.publish_soon();  // on_view() then starts another round if one is needed
   } else if (std::ranges::none_of(round_->members, &Member::asked)) {
     pause_.after(wait ? limits::keys_in_use_pause : limits::keys_doubted_pause);
   }
@@ -196,7 +196,7 @@ void HolderQuery::receive(const net::IncomingCall& call) const {
   const ring::SnapshotPtr ring = plane_.view->ring;
   if (ring->digest() != question->ring)
     return call.responder.answer(0, keys::to_text(keys::HeldAnswer{ring->digest(), {}, {}}));
-  // Finds the asker by name: the digest omits addresses, so this ring may have the asker's old address.
+  // Finds the caller by name: ring digests omit addresses, so this ring may have the caller's old address.
   std::string owner = question->owner;
   for (const auto& [header, name] : call.request.headers)
     if (const auto id = ring->find_name(name); id && header == keys::asker_header)

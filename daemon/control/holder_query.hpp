@@ -1,6 +1,6 @@
 // After each ring change, asks all members which of this node's keys they hold (keys/handover.hpp). Requests
 // for a newly acquired key wait until all have responded with the same ring: a member that has not seen the
-// change may still accept requests for it (decisions/0067). Also serves the other members' queries. With
+// change may still accept requests for the key (decisions/0067). Also serves the other members' queries. With
 // routes that have `stay`, it repeats the query after this node has refuted its death, and while a member has
 // not responded. Active only with routes that have `stay`, or with state.store. Control thread.
 //
@@ -45,7 +45,7 @@ class HolderQuery {
     Instant until;
     Duration pause;  // delay before a member whose ring differs is asked again
     Instant in_use_until;
-    bool applied = false;  // the workers have the result; only keys in use are still polled
+    bool applied = false;  // the workers know the holders; only members with keys in use are still polled
     std::vector<Member> members{};
     std::vector<keys::HeldBy> held{};
   };

@@ -10,7 +10,7 @@
 
 namespace ringside::control {
 
-// `encoding` and `caller` are the transport headers `as` and `cn`.
+// Builds a TChannel call. `encoding` and `caller` become the transport headers `as` and `cn`.
 inline tchannel::CallRequest make_call(std::string_view service, std::string_view endpoint,
                                        const char* encoding, std::string_view caller, std::string head,
                                        std::string body) {

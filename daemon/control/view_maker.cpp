@@ -126,7 +126,7 @@ ViewMaker::ViewMaker(const config::Config& config, obs::ControlMetrics& metrics,
   base.callbacks = config::callbacks_of(config);
   base.serves_metrics = config.observability.metrics;
   base.started = net::wall_now();
-  // Starts at the time in ms, to exceed all indexes of an earlier run that averaged under one change per ms.
+  // The index starts at the time in ms, above those of an earlier run that averaged under one change per ms.
   base.index = static_cast<std::uint64_t>(base.started.time_since_epoch().count());
   base.events = std::make_shared<const api::EventLog>();
   base.pid = ::getpid();
@@ -167,7 +167,7 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
   view->ring = ring_;
   view->ring_version = base.boot_id + "-" + std::to_string(ring_->version());
   view->tenure = tenure_;
-  // A higher incarnation means that this node has refuted its death.
+  // A higher incarnation means that this node has refuted a report that it is suspect or dead.
   if (std::exchange(incarnation_, node.incarnation()) != node.incarnation()) {
     alone_since_ = std::max(alone_since_ + 1, net::wall_now().time_since_epoch().count());
     // Other members may have taken this node's keys meanwhile, even if the ring here has not changed.
@@ -191,10 +191,10 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
 }
 
 // Returns the marks by which session ids name members (routes/session.hpp), sorted. A mark is a keyed hash of
-// the member's name and app_life, and reveals neither. It stays the same when only ringside restarts or
-// moves. It changes when the app loses its sessions, so that their requests no longer go to that member.
+// the member's name and app_life, and reveals neither. A mark survives a restart or move of ringside alone.
+// The mark changes when the app loses its sessions, so that their requests no longer go to that member.
 std::vector<api::SessionMark> ViewMaker::session_marks(const std::vector<api::MemberView>& members) {
-  // A member that has moved to another address may appear twice.
+  // Picks one entry per name, preferably a reachable one: a member with a new address may appear twice.
   std::map<std::string_view, const api::MemberView*> hosts;
   for (const auto& member : members) {
     const api::MemberView*& host = hosts[member.name];
@@ -211,7 +211,7 @@ std::vector<api::SessionMark> ViewMaker::session_marks(const std::vector<api::Me
     for (const auto& mark : marks) all.push_back({mark, member->name, &mark == &marks.front()});
   }
   std::ranges::sort(all, {}, &api::SessionMark::mark);
-  marks_ = std::move(made);  // drops the hosts that are gone
+  marks_ = std::move(made);  // drops the cached marks of members that are gone or have a new app_life
   return all;
 }
 
@@ -241,7 +241,7 @@ void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::Membe
 }
 
 // ringpop-node supports neither names nor labels: it hashes addresses, and strips labels from the gossip that
-// it relays. Both sides would silently disagree on owners.
+// it relays. If this node uses names or labels, the two would silently disagree on owners.
 void ViewMaker::warn_of_ringpop_node(api::View& view) const {
   const bool fits = config_.ring.identity == config::Identity::address && config_.node.labels.empty();
   std::string strangers;

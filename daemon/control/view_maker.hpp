@@ -1,6 +1,6 @@
 // Builds the View for the workers and the API, including its ring snapshot, from the member list of
-// swim::Node. A new ring is derived from the previous one only when its input changed. Also sets the gauges
-// for members, ring size and readiness. Control thread.
+// swim::Node. A new ring is derived from the previous one only when the ring's servers may have changed. Also
+// sets the gauges for members, ring size and readiness. Runs on the control thread.
 #pragma once
 
 #include <cstdint>
@@ -22,25 +22,25 @@ namespace ringside::control {
 struct PhaseInput {
   bool draining = false;
   bool leaving = false;            // the node leaves for good; implies `draining`
-  bool was_ready = false;          // once ready, the node does not wait for seeds again
+  bool was_ready = false;          // the node has been ready before, so it does not wait for seeds again
   std::string address_taken_by{};  // name of another process at this node's address; empty: none
   bool round_done = false;         // a join round over all seeds has ended, or there was nobody to join
   bool seeds_looked_up = false;    // the seeds have been resolved at least once
   std::size_t seeds = 0;           // number of entries in join.seeds
-  // If there are seeds: one has responded, or they resolve only to this member.
+  // A seed has responded, or the seeds resolve only to this member. Ignored if there are no seeds.
   bool joined = true;
   // The member may serve although no seed responded: join.alone is set, or it is the cluster's first member.
   bool may_be_alone = false;
   std::string last_error{};  // why the last contacted seed did not respond; empty: unknown
   std::size_t known = 0;     // members that are not faulty, including this node
   int min_members = 1;
-  std::string store_trouble{};  // why the store of the keys' state has not been reached yet; empty: it has
+  std::string store_trouble{};  // why the state store has not been reached yet; empty: no such trouble
 };
 struct PhaseOutput {
   api::Phase phase = api::Phase::joining;
   std::string reason;  // one sentence with the remedy; empty when ready
 };
-// Decides this node's phase. It serves nothing while joining, its keys when ready, and only the work it
+// Decides this node's phase. The node serves nothing while joining, its keys when ready, and only the work it
 // already has while draining. A pure function, so that the user-facing reasons are in one place and tested.
 [[nodiscard]] PhaseOutput judge_phase(const PhaseInput&);
 
@@ -52,17 +52,17 @@ class ViewMaker {
   api::View base;  // each new view starts as a copy of this; holds the fields that seldom change
 
   void set_settings(const config::Config& in_force);
-  // Sets the HMAC keys of session marks: the cluster keys, current one first; without any, the cluster name.
+  // Sets the HMAC keys of session marks: the cluster keys (current key first), or else the cluster name.
   void set_mark_secrets(std::vector<std::string> secrets) {
     mark_secrets_ = std::move(secrets);
     marks_.clear();
   }
   void on_ring_input_changed() { ring_stale_ = true; }
-  // All members have reported their held keys for this ring (HolderQuery).
+  // Call when all members have reported the keys that they hold under `ring` (HolderQuery).
   void set_holders_known(const ring::SnapshotPtr& ring) {
     if (ring == ring_) holder_rings_ = {ring};
   }
-  // Starts a round of HolderQuery for the same ring. Requests do not wait for it.
+  // Makes HolderQuery ask all members again for their held keys. Requests do not wait for the answers.
   void ask_holders_again() {
     if (holder_rings_.size() == 1) holder_rings_.push_back(ring_);
   }
@@ -91,17 +91,18 @@ class ViewMaker {
 
   const config::Config& config_;
   obs::ControlMetrics& metrics_;
-  std::vector<ring::SnapshotPtr> holder_rings_;  // View::holder_rings
+  std::vector<ring::SnapshotPtr> holder_rings_;  // rings whose owners may hold keys (View::holder_rings)
   std::vector<std::string> mark_secrets_;
   // Cached session marks, one for each secret. The map's key is a member's name and its app_life.
   std::map<std::string, std::vector<std::string>> marks_;
   bool was_ready_ = false;
   ring::SnapshotPtr ring_;
   bool ring_stale_ = true;
-  ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();  // View::tenure
-  std::int64_t alone_since_ = 1;                                     // View::alone_since if most are alive
-  std::int64_t incarnation_ = 0;                                     // this node's incarnation in last_
-  api::ViewPtr last_;                                                // the previous view
+  ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();  // copied to View::tenure
+  // Cached state older than this time is stale. Copied to View::alone_since while most members are alive.
+  std::int64_t alone_since_ = 1;
+  std::int64_t incarnation_ = 0;  // this node's incarnation in last_
+  api::ViewPtr last_;             // the previous view
 };
 
 }  // namespace ringside::control

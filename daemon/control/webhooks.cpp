@@ -29,7 +29,7 @@ Result<security::SecretText, std::string> read_secret(const std::string& file) {
   return read;
 }
 
-// The certificate authorities that https trusts. The error is one sentence.
+// Returns a TLS client that trusts the certificate authorities in `file`. The error is one sentence.
 Result<security::TlsPtr, std::string> authorities(const std::string& file) {
   const auto read = file.empty() ? security::SecretText() : security::read_public_file(file);
   if (!read) return read.error() + " (events.webhooks, ca_file)";
@@ -49,7 +49,7 @@ WebhookVerdict judge_webhook_answer(int status) noexcept {
 struct Webhooks::Hook {
   Hook(Webhooks& all, config::WebhookUrl at, EventFilter filter, std::string key, security::TlsPtr trusted)
       : owner(all), url(std::move(at)), secret(std::move(key)), tls(std::move(trusted)), queue(filter) {
-    host.follow(url.address);  // empty if the URL targets the app
+    host.follow(url.address);  // the address is empty if the URL targets this node's app
   }
 
   // Sends the next event, if any, unless a POST is in flight or a backoff is running.
@@ -93,7 +93,7 @@ struct Webhooks::Hook {
   }
 
   void on_answer(AskOnce::Answer answer) {
-    finished = std::move(post);  // kept alive, because this runs inside its callback
+    finished = std::move(post);  // keeps the AskOnce alive, because on_answer() runs inside its callback
     if (answer.at == Address{}) host.doubt();
     const auto verdict = judge_webhook_answer(answer.status);
     const std::string cause = answer.status == 0 ? answer.error : "answered " + std::to_string(answer.status);
@@ -127,11 +127,11 @@ struct Webhooks::Hook {
   Webhooks& owner;
   config::WebhookUrl url;
   std::string secret;
-  security::TlsPtr tls;  // null: http
+  security::TlsPtr tls;  // the TLS client for an https URL; null for plain http
   // Resolves the URL's host; unused if the URL targets the app.
   net::HostWatch host{owner.io_, owner.timers_, [this] { send_next(); }};
   api::WebhookQueue queue;
-  Duration pause{};  // backoff before the next try; 0: the last one succeeded
+  Duration pause{};  // backoff before the next attempt; 0: no retry is pending
   net::Timer timer{owner.timers_, [this] { send_next(); }};
   std::unique_ptr<AskOnce> post, finished;
 };

@@ -22,7 +22,7 @@ enum class WebhookVerdict : std::uint8_t { delivered, again, refused };
 
 class Webhooks {
  public:
-  // Reads the secrets; the error is one sentence.
+  // Creates the configured webhooks and reads their secret and CA files. The error is one sentence.
   [[nodiscard]] static Result<std::unique_ptr<Webhooks>, std::string> open(boost::asio::io_context&,
                                                                            const config::Config&,
                                                                            obs::ControlMetrics&);

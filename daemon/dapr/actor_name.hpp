@@ -1,4 +1,4 @@
-// A Dapr actor is the key dapr/TYPE/ID. Only TYPE is percent-encoded, so that no two actors share a key.
+// A Dapr actor is the key dapr/TYPE/ID. ID is verbatim. TYPE is percent-encoded, which keeps keys unique.
 #pragma once
 
 #include <optional>
@@ -10,7 +10,7 @@ namespace ringside::dapr {
 inline constexpr std::string_view key_prefix = "dapr/";
 
 struct ActorName {
-  std::string type, id;  // decoded, not empty
+  std::string type, id;  // not percent-encoded, and never empty
   friend bool operator==(const ActorName&, const ActorName&) = default;
 };
 

@@ -11,7 +11,7 @@ namespace {
 
 // Delays before a deactivation is retried: if the app did not receive it, and if the app returned an error.
 constexpr Millis undelivered_pause = std::chrono::seconds(1), refused_pause{100};
-// SDKs also return 500 for an unknown actor, so unlimited retries would block the actor forever.
+// Most failed deactivations in a row. SDKs also return 500 for an unknown actor, so retries might never end.
 constexpr int refusals_max = 3;
 constexpr int timeouts_max =
     2;  // after this many unanswered deactivations, the actor is activated before the next attempt
@@ -73,7 +73,7 @@ void Actors::deactivate(Record& record) {
   if (--count->second == 0) counts_.erase(count);
 }
 
-// Forgets a deactivated actor. If the deactivation only removed an inherited instance (History::inherited),
+// Forgets a deactivated actor. If the instance was left from an earlier daemon run (History::inherited),
 // timers set before the actor's first call are kept, because that instance has not set them.
 void Actors::deactivated(Record& record) {
   const bool keeps_timers = may_be_inherited(record.key().name) && !record.timers.empty();
@@ -111,7 +111,7 @@ Actors::Timer::Timer(Record& of, Due::Timer timer, const Schedule& times)
       schedule(times) {}
 
 // Only one timer of an actor is in flight: a second would wait for the actor's turn while it occupies a slot
-// of the keys::SendWindow. timer_ended() schedules the skipped timer again.
+// of the keys::SendWindow. A timer that fires meanwhile is skipped; timer_ended() schedules it again.
 std::optional<keys::Due> Actors::Timer::fire(Now) {
   if (record.timer_call != 0) return std::nullopt;
   record.timer_call = number = ++record.actors.last_;
@@ -119,7 +119,7 @@ std::optional<keys::Due> Actors::Timer::fire(Now) {
 }
 
 std::optional<keys::Due> Actors::Record::fire(Now now) {
-  if (!outdated && calls > 0) return std::nullopt;  // leave() sets the timer again
+  if (!outdated && calls > 0) return std::nullopt;  // still in use; leave() restarts the idle timer
   if (const Instant end = used + idle_timeout; !outdated && end > now.steady) {
     set(end);
     return std::nullopt;
@@ -135,7 +135,7 @@ void Actors::ended(const Due& due, End end, Now now) {
   if (due.timer) return timer_ended(*record, due, end, now);
   if (record->deactivation == due.number) record->deactivation = 0;
   if (record->deactivation != 0 || record->queued() || !(record->active || record->outdated)) return;
-  // No call waits for the deactivation of a merely idle actor, so it is retried only after the idle timeout.
+  // Retries the deactivation. No call waits for a merely idle actor, so its pause is the idle timeout.
   const Millis pause =
       record->outdated ? undelivered_pause : std::max(undelivered_pause, record->idle_timeout);
   record->set(now.steady + (record->refusals > 0 ? refused_pause : pause));
@@ -224,7 +224,7 @@ Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64
 
 void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> status, Instant now) {
   Record* const record = find(key);
-  if (record == nullptr || record->calls == 0) return;  // the app's process has been replaced
+  if (record == nullptr || record->calls == 0) return;  // forget() dropped the actor: the app restarted
   --record->calls;
   if (due != 0 && record->deactivation_at_app == due) return own_call_ended(*record, status, now);
   record->used = now;
@@ -235,14 +235,14 @@ void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> s
 void Actors::own_call_ended(Record& record, std::optional<int> status, Instant now) {
   const bool is_answered = status && !is_unavailable(*status);
   const bool activates = record.cleanup == Cleanup::activate;
-  // Gives up after a few activations. Unanswered ones count: they may hang behind an endless deactivation.
+  // Assumes the instance gone after a few activations, even unanswered: a hung deactivation may block them.
   if (activates && (is_answered || !status) && ++record.cleanups > refusals_max) return deactivated(record);
   if (activates && is_answered) {
     record.cleanup = Cleanup::deactivate;
     // Refuse saves of an inherited instance: on deactivation it may write back its outdated state.
     record.stale = record.stale || may_be_inherited(record.key().name);
     record.timeouts = 0;
-    record.deactivation = 0;  // invalidates a repeated request that still waits for the actor's turn
+    record.deactivation = 0;  // invalidates a repeated activation that still waits for the actor's turn
     return record.set(now);
   }
   // After repeated timeouts, activate before deactivating: the app may have restarted and lost the actor.
@@ -255,7 +255,7 @@ void Actors::own_call_ended(Record& record, std::optional<int> status, Instant n
   }
   record.refusals = is_answered ? record.refusals + 1 : 0;
   if (is_answered && (is_gone(*status) || record.refusals == refusals_max)) return deactivated(record);
-  // Schedules the retry if ended(), which usually does so, has already run because the request timed out.
+  // Normally ended() schedules the retry. After a timeout ended() has already run, so that is done here.
   if (record.deactivation == 0 && !record.queued()) record.set(now + undelivered_pause);
 }
 
@@ -278,7 +278,7 @@ void Actors::saves(std::string_view key, std::uint64_t from, std::uint64_t to) {
   record.stamp = to;
 }
 
-// Invalidates the former stamp, because another member can restore it: every empty state has the stamp 0.
+// Invalidates the former stamp, which could recur: if another member empties the state, the stamp is 0 again.
 void Actors::saved(std::string_view key, std::uint64_t stamp) {
   Record* const record = find(key);
   if (record != nullptr && record->stamp == stamp) record->stamp_before = stamp;

@@ -1,5 +1,5 @@
 // The actors that are active in this node's app, and their timers. A pure value: no clock, thread or socket.
-// An actor is the attachment of its key's record, and its deadlines are in the table's timer queue.
+// An actor's data is attached to its key's record (keys::Key). Its deadlines are in the table's timer queue.
 // Each keys::Table has one Actors object.
 //
 // An app caches an actor's state until the actor is deactivated (DELETE). This node therefore tracks the
@@ -76,7 +76,7 @@ class Actors {
     stale,      // the timer or deactivation is no longer wanted
     full,       // Limits::actors is reached, and this actor is not among them
   };
-  // Decides whether a call may go to the app. `due`: its Due::number; 0 for a client's call or a reminder.
+  // Decides whether a call may go to the app. `due`: the call's Due::number; 0 for clients and reminders.
   [[nodiscard]] Entry enter(std::string_view key, std::uint64_t due, std::uint64_t stamp, const ActorType&,
                             Instant now);
   // Ends a call that got Entry::goes. `status` is the response's HTTP status; nullopt: no response, but the
@@ -85,14 +85,14 @@ class Actors {
 
   // --- the state
   [[nodiscard]] bool is_active(std::string_view key) const;
-  // Whether the actor's instance is based on the state with this stamp.
+  // Whether the state that the app has cached for the actor is the state with this stamp.
   [[nodiscard]] bool is_based_on(std::string_view key, std::uint64_t stamp) const;
-  // The app begins to save state `to` over `from`. Both stamps are valid until saved() confirms the change.
+  // Call when a save begins to replace stamp `from` by `to`. Both stamps are valid until saved() is called.
   void saves(std::string_view key, std::uint64_t from, std::uint64_t to);
   void saved(std::string_view key, std::uint64_t stamp);
-  void lose(std::string_view key, Instant now);  // the instance differs from the store: marks it outdated
+  void lose(std::string_view key, Instant now);         // marks the state that the app has cached as outdated
   void erase_state(std::string_view key, Instant now);  // like lose(), for erased state
-  // Whether the state was erased during a call, and the instance that has seen it still exists.
+  // Whether the actor's state was erased during a call, and the app's instance still has the old state.
   [[nodiscard]] bool has_erased_instance(std::string_view key) const;
 
   // --- timers
@@ -106,7 +106,7 @@ class Actors {
     fresh,      // the app has only the instances that this run of the daemon has activated
     inherited,  // the app may have older instances: each actor is activated and deactivated before first use
   };
-  void set_history(History);  // only the first known history is kept
+  void set_history(History);  // has no effect once the history is known
   // The app's process was replaced: call new_process(), and forget() for all resident records of the table.
   void new_process();
   void forget(keys::Key&);
@@ -138,10 +138,10 @@ class Actors {
 
     Actors& actors;
     keys::TimerQueue& queue;
-    std::uint64_t stamp = 0, stamp_before = 0;  // the instance's state stamps; both are valid during a save
+    std::uint64_t stamp = 0, stamp_before = 0;  // valid stamps of the cached state: after and before a save
     std::uint64_t deactivation = 0;             // Due::number of the pending deactivation; 0: none
     std::uint64_t deactivation_at_app = 0;      // Due::number of the last deactivation sent to the app
-    std::uint64_t timer_call = 0;               // Due::number of its timer in flight; 0: none
+    std::uint64_t timer_call = 0;               // Due::number of the actor's timer call in flight; 0: none
     bool active = false;
     bool outdated = false;  // the actor must be deactivated before its next call
     bool stale = false;     // the app's instance differs from the store, so it may not save
@@ -175,7 +175,7 @@ class Actors {
   Totals& totals_;
   Limits limits_;
   History history_ = History::unknown;
-  boost::unordered_flat_set<std::size_t> cleared_;  // hashes of actors that have no inherited instance
+  boost::unordered_flat_set<std::size_t> cleared_;  // key hashes of actors whose inherited instance is gone
   Counts counts_;
   std::list<Record*> by_use_;  // active actors that make_room() has not chosen, the least recently used first
   std::uint64_t last_ = 0;

@@ -22,7 +22,7 @@ constexpr std::size_t label_bytes = 256;  // ringpop::Limits::label_bytes_max
 constexpr char filter_mark = '*';
 constexpr std::size_t filter_digits = label_bytes - 1;
 
-// Returns the positions of a type's bits in the Bloom filter. Bit n is 1 << n % 4 in the hex digit n / 4.
+// Returns the positions of a type's bits in the Bloom filter. Position n is bit n % 4 of hex digit n / 4.
 std::array<std::size_t, 7> bits_of(std::uint32_t hash) noexcept {
   std::array<std::size_t, 7> bits{};
   for (std::size_t& bit : bits) {

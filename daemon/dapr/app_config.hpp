@@ -13,7 +13,7 @@ namespace ringside::dapr {
 
 struct ActorType {
   std::string name;
-  std::string keys{};  // the key prefix of its actors (actor_name.hpp)
+  std::string keys{};  // the key prefix of this type's actors: "dapr/TYPE/" (actor_name.hpp)
   Millis idle_timeout = std::chrono::hours(1);
   bool reentrant = false;
   int stack_depth = 32;  // most calls of one call chain that may be in an actor at the same time
@@ -25,7 +25,7 @@ struct AppConfig {
   // Identifies the process that listens at the app's address; changes when the app restarts. Empty: unknown.
   std::string process{};
 
-  // The type of an actor's key; null: the app has no such actors.
+  // Returns the type of the actor with this key; null: the app does not have that type.
   [[nodiscard]] const ActorType* type_of(std::string_view key) const;
   friend bool operator==(const AppConfig&, const AppConfig&) = default;
 };

@@ -216,7 +216,7 @@ Result<Registration, Error> read_registration_message(pbf_reader message, Regist
   return registration;
 }
 
-// Returns the member of `registration` that stores the JSON string field `name`; null: there is none.
+// Returns the string in `registration` that stores the JSON field `name`; null: not a known string field.
 std::string* text_named(std::string_view name, Registered what, Registration& registration) {
   if (is_among(name, {"dueTime"})) return &registration.times.due_time;
   if (is_among(name, {"period"})) return &registration.times.period;

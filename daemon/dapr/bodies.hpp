@@ -14,7 +14,7 @@
 namespace ringside::dapr {
 
 enum class Encoding : std::uint8_t { json, message };
-// The media type that marks a body as a Protobuf message between members.
+// The Content-Type with which members forward the Protobuf message of a gRPC call.
 inline constexpr std::string_view message_type = "application/protobuf";
 
 // The error (400) for a request that cannot be read.
@@ -27,7 +27,7 @@ inline constexpr std::string_view message_type = "application/protobuf";
 // The registration of a timer or reminder.
 struct Registration {
   Times times{};
-  std::string data{};  // JSON; the bytes of a gRPC message become a base64 string. Empty: none
+  std::string data{};  // the payload as JSON (a base64 string if it came by gRPC); empty: none
   std::string callback{};
   bool overwrites = true;  // may replace an existing reminder of the same name
   FailurePolicy policy{};

@@ -73,7 +73,7 @@ Millis pause_after(std::int64_t failures) {
 }  // namespace
 
 void Document::apply(std::span<const Operation> operations, WallTime now, std::uint64_t new_stamp) {
-  // The operations are sorted once, because inserting them one by one would take quadratic time.
+  // Collects each key's last operation and sorts `state` once. Sorted insertion would take quadratic time.
   std::map<std::string_view, const Operation*> last;
   for (const Operation& operation : operations) last[operation.key] = &operation;
   std::erase_if(

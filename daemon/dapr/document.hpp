@@ -34,7 +34,7 @@ inline constexpr std::string_view document_type = "application/vnd.ringside.dapr
 
 struct StateValue {
   std::string key, value;
-  WallTime expires{};  // the epoch: never
+  WallTime expires{};  // when the value expires; WallTime{}: never
   friend bool operator==(const StateValue&, const StateValue&) = default;
 };
 
@@ -47,7 +47,7 @@ struct FailurePolicy {
 
 struct Reminder {
   std::string name;
-  std::string data{};  // JSON; empty: none
+  std::string data{};  // the payload for the app, as JSON; empty: none
   Times times{};       // due time, period and ttl, as the strings that were registered
   Schedule schedule{};
   FailurePolicy policy{};
@@ -62,7 +62,7 @@ struct Reminder {
 struct Operation {
   bool removes = false;
   std::string key, value{};
-  Millis ttl{};  // 0: for ever
+  Millis ttl{};  // time until the value expires; 0: never
   friend bool operator==(const Operation&, const Operation&) = default;
 };
 
@@ -75,9 +75,9 @@ struct Document {
   void apply(std::span<const Operation>, WallTime now, std::uint64_t new_stamp);
 
   void set(Reminder);                           // adds the reminder, or replaces the one with the same name
-  bool remove_reminder(std::string_view name);  // false: there is none
+  bool remove_reminder(std::string_view name);  // false: no reminder has that name
   [[nodiscard]] const Reminder* find_reminder(std::string_view name) const;
-  [[nodiscard]] const Reminder* next_reminder() const;  // the one that is due first; null: there is none
+  [[nodiscard]] const Reminder* next_reminder() const;  // the reminder due first; null: no reminders
   // Records the result of a reminder's call. False: the reminder has been changed or removed in the meantime.
   bool called(const Reminder&, bool succeeded, WallTime now);
 

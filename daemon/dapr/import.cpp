@@ -124,7 +124,7 @@ std::optional<Import::Named> Import::name_of(std::string_view subject, std::stri
                              "; give the actor a shorter id");
     return std::nullopt;
   }
-  // ID||NAME was split at the last `||`, as ids contain `||` more often than names. `a|||b` is ambiguous too.
+  // Reports an ambiguous split, also of `a|||b`. The last `||` wins: ids contain `||` more often than names.
   if (text.find(bars) != last)
     add_problem(subject, "its bars allow several readings; it is taken as " + quote(named.name) +
                              " of the actor " + quote(actor.id) +
@@ -180,7 +180,7 @@ void Import::add_key(std::string_view key, std::string_view value) {
   }
 }
 
-// Keeps the counters of all apps: a counter does not name its app, and its job, which does, is read later.
+// Keeps the counters of all apps, because only a counter's job names the app, and jobs are read later.
 void Import::add_counter(std::string_view name, std::string_view value) {
   std::optional<Counter> counter(std::in_place);
   try {
@@ -208,7 +208,7 @@ void Import::add_job(std::string_view key, std::string_view value) {
           "it is a job and no reminder, and ringside does not have Dapr's API for jobs; use Ringside-Alarm");
     return;
   }
-  const std::string_view name = key.substr(jobs_prefix.size());  // SPACE||TYPE||ID||NAME
+  const std::string_view name = key.substr(jobs_prefix.size());  // NAMESPACE||TYPE||ID||NAME
   std::string_view rest = name;
   const auto space = take_part(rest);
   scheduled_.emplace(rest);
@@ -228,7 +228,7 @@ void Import::add_job(std::string_view key, std::string_view value) {
   if (!policy) return left_out("its failure policy cannot be used: " + policy.error().message);
   const auto found = counters_.find(name);
   if (found != counters_.end() && !found->second) return left_out("the count of its calls cannot be read");
-  // A re-registered reminder still has the counter of its predecessor until its first call.
+  // Ignores a counter with another job id: a re-registered reminder has the old counter until it is called.
   const Counter counter =
       found != counters_.end() && found->second->job == job.id ? *found->second : Counter();
   // The scheduler stores `@every 5s` for a period that the app has registered as `5s`.

@@ -1,5 +1,5 @@
 // Imports an app's actors from a Dapr installation. The sources are rows of its state store and, for
-// reminders, keys of its scheduler's etcd. This class does no I/O; commands/state_import.cpp reads them.
+// reminders, keys of its scheduler's etcd. This class does no I/O; commands/state_import.cpp does the reads.
 //
 //   APP||TYPE||ID||KEY                               a value of the state
 //   dapr/jobs/actorreminder||SPACE||TYPE||ID||NAME   a reminder (go-etcd-cron, stored.Job)
@@ -42,7 +42,7 @@ class Import {
   [[nodiscard]] const std::map<std::string, Document>& documents() const { return documents_; }
   struct Counts {
     std::size_t values = 0, reminders = 0;
-    std::size_t expired = 0;  // values and reminders that have expired or finished
+    std::size_t expired = 0;  // values and reminders left out because they have expired or finished
   };
   [[nodiscard]] Counts counts() const;
   // One line for each item that is not imported or will not work afterwards.
@@ -67,8 +67,9 @@ class Import {
   WallTime now_;
   std::map<std::string, Document> documents_;
   std::map<std::string, std::optional<Counter>, std::less<>> counters_;  // by job name; nullopt: unreadable
-  std::set<std::string> scheduled_, old_reminders_;                      // TYPE||ID||NAME, of all apps
-  std::set<std::string> spaces_;                                         // namespaces of the app's reminders
+  // The reminders of all apps, as TYPE||ID||NAME: those in the scheduler, and those from Dapr before 1.15.
+  std::set<std::string> scheduled_, old_reminders_;
+  std::set<std::string> spaces_;  // namespaces of the app's reminders
   std::size_t expired_ = 0;
   std::set<std::string> problems_;
 };

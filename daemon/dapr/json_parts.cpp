@@ -10,8 +10,8 @@ namespace {
 
 constexpr std::string_view spaces = " \t\r\n";
 
-// The text from the first value within an object or array on. nullopt: `json` is not valid, or does not begin
-// with `bracket`.
+// Returns the text after the opening bracket of an object or array, without leading whitespace. nullopt:
+// `json` is not valid, or does not begin with `bracket`.
 std::optional<std::string_view> inside_of(std::string_view json, char bracket) {
   const std::size_t at = json.find_first_not_of(spaces);
   if (at == json.npos || json[at] != bracket || !nlohmann::ordered_json::accept(json)) return std::nullopt;
@@ -19,7 +19,7 @@ std::optional<std::string_view> inside_of(std::string_view json, char bracket) {
 }
 
 // Takes a name or a value, and the separator behind it, off the front of a text from inside_of(). That text
-// is known to be valid JSON, so a closing bracket ends every search.
+// is valid JSON and includes the closing bracket, so the scans below need no bounds checks.
 std::string_view take_value(std::string_view& rest) {
   std::size_t at = 0, depth = 0;
   do {

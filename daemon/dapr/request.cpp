@@ -12,7 +12,7 @@ namespace {
 
 struct Part {
   std::string_view path;  // the segment after /v1.0/ or similar; empty: the part has only gRPC methods
-  std::string_view rpc;   // a substring of the names of its gRPC methods
+  std::string_view rpc;   // a substring of the names of this part's gRPC methods
   std::string_view instead;
 };
 

@@ -28,7 +28,7 @@ struct Target {
   ActorName actor{};
   // The state key, the name of the reminder or timer, or the app id. Empty: a state transaction.
   std::string name{};
-  // The path and query that the app receives for a call.
+  // With What::call or What::invoke: the path and query that the app receives.
   std::string rest{};
   std::string_view instead{};  // with What::elsewhere: ringside's alternative, in one sentence
   friend bool operator==(const Target&, const Target&) = default;

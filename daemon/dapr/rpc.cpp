@@ -55,14 +55,14 @@ std::pair<ActorName, std::string> read_actor_and_name(protozero::pbf_reader mess
   return {std::move(actor), std::move(name)};
 }
 
-// Detects fields that are not passed on, because the request to the app has its own connection and framing.
+// Whether a field is dropped: it concerns one hop's connection or framing, or imitates a reserved name.
 bool is_of_connection(std::string_view name) {
   const http::Name known = http::name_of(name);
   return http::is_not_for_http2(known) || known == http::Name::expect || known == http::Name::trailer ||
          http::imitates_reserved_name(name);
 }
 
-// Adds InvokeActor's data as the body and its metadata as headers. Checks the metadata: no HTTP parser has.
+// Adds InvokeActor's data as the body and its metadata as headers, validated here as no HTTP parser saw them.
 Result<Rpc, Error> add_arguments(Rpc rpc, protozero::pbf_reader message) {
   std::size_t bytes = 0;
   while (message.next()) {

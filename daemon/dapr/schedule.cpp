@@ -101,7 +101,7 @@ Result<Period, std::string> parse_period(std::string_view text) {
       return quote(text) + " is no period such as R3/PT1S, which is three calls, one a second";
     text.remove_prefix(slash + 1);
   }
-  // daprd prints periods with this prefix.
+  // Accepts an optional "@every " prefix, because daprd prints periods that way.
   constexpr std::string_view every = "@every ";
   if (text.starts_with(every)) text.remove_prefix(every.size());
   auto step = parse_step(text);

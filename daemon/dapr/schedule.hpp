@@ -34,8 +34,8 @@ struct Times {
 
 struct Schedule {
   WallTime due{};      // time of the next call
-  Step period{};       // zero: the call is not repeated
-  int calls_left = 0;  // including the next call; 0: no limit
+  Step period{};       // interval between calls; zero: the call is not repeated
+  int calls_left = 0;  // remaining calls, including the next one; 0: no limit
   WallTime ends{};     // no call is made at or after this time; the epoch: no end
 
   // Advances to the next call; false: there is none. Missed calls are merged into one.
@@ -44,7 +44,7 @@ struct Schedule {
 };
 
 // Begins says when the first call is if there is no due time: now (timers) or after one period (reminders).
-// make_schedule() counts a ttl duration from the due time, or from now without one. Errors are one sentence.
+// A ttl duration counts from the due time if one is given, else from now. An error is a one-sentence message.
 enum class Begins : unsigned char { now, after_a_period };
 [[nodiscard]] Result<Schedule, std::string> make_schedule(const Times&, Begins, WallTime now);
 

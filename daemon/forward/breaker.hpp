@@ -1,11 +1,11 @@
 // A circuit breaker for one other member. It opens after several consecutive failures. While it is open, only
-// one request per pause is sent, as a probe. A response closes it.
+// one request per pause is sent, as a probe. Any response from the member closes the breaker.
 //
-// A member that only this node cannot reach is not dead. After a short time its requests go through another
+// A member that only this node cannot reach is not dead. After a short time, requests to it go via another
 // member, if one can forward them. Otherwise they are held as long as gossip may still declare the member
 // dead, so that the ring names the next owner. After that time they are refused at once.
 //
-// There is no half-open state to get stuck in: a probe whose result is never reported costs one pause.
+// There is no half-open state to get stuck in: if a probe's result is lost, the next follows after one pause.
 #pragma once
 
 #include <cstdint>
@@ -26,8 +26,8 @@ class Breaker {
  public:
   enum class Verdict : std::uint8_t { send, detour, hold, refuse };
 
-  // Decides about one request. `way_round`: another member can forward it. If an open breaker returns `send`,
-  // the request is its probe.
+  // Decides about one request. `way_round`: a third member can relay the request. If an open breaker returns
+  // `send`, the request is the probe.
   [[nodiscard]] Verdict ask(Instant now, const BreakerPolicy& policy, bool way_round) noexcept {
     if (!open_) return Verdict::send;
     if (now >= probe_at_) {
@@ -38,8 +38,8 @@ class Breaker {
     return now < failed_at_ + policy.hold ? Verdict::hold : Verdict::refuse;
   }
 
-  // Returns true if this failure opened the breaker. Failures of requests that were in flight when it opened
-  // have no effect.
+  // Records a failure, and returns true if that opened the breaker. Failures while the breaker is open, such
+  // as those of requests that were already in flight, have no effect.
   bool fail(Instant now, const BreakerPolicy& policy) noexcept {
     if (failures_ == 0) failed_at_ = now;
     if (open_ || policy.failures == 0 || ++failures_ < policy.failures) return false;
@@ -49,7 +49,7 @@ class Breaker {
   }
 
   [[nodiscard]] bool open() const noexcept { return open_; }
-  [[nodiscard]] Instant probe_at() const noexcept { return probe_at_; }  // valid only while open()
+  [[nodiscard]] Instant probe_at() const noexcept { return probe_at_; }  // next probe's time, if open()
 
  private:
   bool open_ = false;

@@ -21,7 +21,7 @@ namespace ringside::forward {
 
 class HotKeys {
  public:
-  static constexpr std::uint64_t halved_after = 65'536;  // all counts are halved at this total
+  static constexpr std::uint64_t halved_after = 65'536;  // counted() at which all counts are halved
 
   struct Slot {
     std::uint64_t count = 0;  // upper bound of the key's request count; 0: the slot is free

@@ -26,9 +26,9 @@ namespace ringside::forward {
 struct Answered {
   bool whole = false;       // the whole request was sent, and no bytes followed the response
   bool persistent = false;  // the app says that it keeps the connection, or does not say otherwise
-  bool bounded = false;  // the response has a delimited body, possibly empty. Some apps wrongly send a body
-                         // after the head of a response to HEAD, or of a 204 or 304
-  std::optional<std::chrono::seconds> timeout = std::nullopt;  // Keep-Alive: timeout=
+  bool bounded = false;     // the response has a delimited body, possibly empty. False for HEAD, 204 and 304,
+                            // because some apps wrongly send a body after such a head
+  std::optional<std::chrono::seconds> timeout = std::nullopt;  // the app's "Keep-Alive: timeout=" value
 };
 
 class KeepAlive {
@@ -48,7 +48,7 @@ class KeepAlive {
   }
 
   // A trial tests whether closing a kept connection unblocks a new one. Returns the current trial's number.
-  // Waits with the same number count once, because one short stall of the app delays all of them.
+  // Requests that wait in the same trial count as one, because one short stall of the app delays them all.
   [[nodiscard]] int trial() const noexcept { return blocked_; }
 
   // A request on a kept connection got its response. `took`: the time to the first byte, if measured.
@@ -60,9 +60,9 @@ class KeepAlive {
   // The app had closed the kept connection that a request was sent on. Returns true to pause reuse.
   [[nodiscard]] bool found_closed() noexcept { return once_more(closed_, closed_in_a_row); }
 
-  // A request on a new connection got its response while other connections were kept. `waited`: the time
-  // since a kept one was closed for it; nullopt: none had to be closed. `trial`: trial() when it began to
-  // wait. Returns true to pause reuse.
+  // Records a response on a new connection while other connections were kept. `waited`: the time since a
+  // kept connection was closed to unblock the request; nullopt: none was closed. `trial`: the value of
+  // trial() when the request began to wait. Returns true to pause reuse.
   [[nodiscard]] bool served_beside(std::optional<Duration> waited, int trial) noexcept {
     if (waited && *waited <= limits::app_room_time / 2 + 2 * usual_) {
       needless_ = 0;
@@ -75,10 +75,10 @@ class KeepAlive {
 
  private:
   static constexpr int closed_in_a_row = 3;
-  static constexpr int blocked_in_a_row = 5;  // the fifth wait is at least 160 ms, too long to be random
+  static constexpr int blocked_in_a_row = 5;  // the fifth patience() is 160 ms or more, ruling out chance
   static constexpr int needless_max = 3;
 
-  // Counts an occurrence; returns true at `in_a_row`. `times` is not reset, so the next call is true as well.
+  // Counts an occurrence. Returns true from the `in_a_row`-th on, until the caller resets `times`.
   static bool once_more(int& times, int in_a_row) noexcept {
     if (times + 1 == in_a_row) return true;
     ++times;

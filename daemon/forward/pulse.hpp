@@ -1,7 +1,7 @@
 // Detects whether the other end of a connection still responds. While a response is awaited, the shell calls
 // on_time() at intervals. After one interval without input the other end is probed (an HTTP/2 PING). After
-// another one it is considered silent. So a vanished host is detected in two to three intervals, however long
-// its requests may take, and a slow host is not mistaken for a dead one.
+// a second silent interval it counts as gone. So a vanished host is found in two to three intervals, however
+// long its requests may take, and a slow host is not mistaken for a dead one.
 #pragma once
 
 #include <cstdint>

@@ -17,7 +17,7 @@ constexpr std::uint32_t set_of(std::initializer_list<Event> events) {
   return set;
 }
 
-// What can happen in each state, in the order of Request::State.
+// The set of events that each state allows, in the order of Request::State.
 constexpr std::array<std::uint32_t, 11> allowed{
     set_of({Event::start}),
     set_of({Event::ring_changed, Event::body_arrived, Event::timeout, Event::ended, Event::cut}),
@@ -120,8 +120,8 @@ void Request::slots_taken(Instant until) {
   enter(AwaitingSlot{}, std::min(deadline(), until));
 }
 
-// Continues after a wait. The ring may have changed meanwhile, and the app gets only requests for its own
-// keys.
+// Continues after a wait. Routes the request again if its key has moved to another member meanwhile, because
+// the app must get only requests for this node's keys.
 Action Request::proceed(const Facts& facts, Proceed::From from) {
   if (!routing_.is_ours(facts.cluster))
     return follow(routing_.on_failure(facts.now, Outcome::not_executed, facts.replayable, facts.cluster));
@@ -146,8 +146,8 @@ Action Request::body_ready(const Facts& facts) {
   return proceed(facts, Proceed::From::limits);
 }
 
-// The client's connection times out a slow body (limits::body_grace). AllowBody follows after a delay: until
-// then a forwarding member sends only its own forward.retry.buffer, which may be less than this node awaits.
+// The client's connection times out a slow body (limits::body_grace). AllowBody is sent after a delay, since
+// without it a forwarding member stops at its forward.retry.buffer, which may be less than this node awaits.
 Action Request::body_timeout(Instant now) {
   if (times_.limited && now >= deadline()) return give_up(Failure::body_late);
   wake_at_ = times_.limited ? deadline() : never;
@@ -174,7 +174,7 @@ Action Request::key_free(const Facts& facts) {
   return proceed(facts, Proceed::From::limits);
 }
 
-// Requests that waited for an owner are all sent at once. Those above the request limit therefore wait again.
+// Requests that waited for an owner arrive in a burst, so at the limit they wait again. Other requests fail.
 Action Request::limit_reached(const Facts& facts) {
   assert(allows(Event::limit_reached));
   return routing_.has_waited() ? failed(facts, Outcome::not_executed) : give_up(Failure::limit);
@@ -202,7 +202,7 @@ Action Request::accepted(Instant now, bool body_ended) {
   auto* attempt = std::get_if<Attempting>(&state_);
   if (attempt == nullptr || std::exchange(attempt->accepted, true) || body_ended) return Nothing{};
   if (!awaits_continue_ || !at_app()) return AllowBody{};
-  wake_at_ = std::min<Instant>(deadline(), now + limits::continue_time);  // many apps omit 100 Continue
+  wake_at_ = std::min<Instant>(deadline(), now + limits::continue_time);  // in case the app sends no 100
   return Nothing{};
 }
 
@@ -352,8 +352,8 @@ Action Request::flow_timeout(Instant now, std::size_t backlog) {
   return Nothing{};
 }
 
-// `accepted`: the limit of streams allowed another one. If not, the response remains a request in flight and
-// tries again later.
+// `accepted`: the limit on streams had room for this response. If not, the response still counts as a request
+// in flight, and BecomeStream is repeated later.
 void Request::became_stream(Instant now, bool accepted, std::size_t backlog) {
   Flow& flow = own_flow();
   flow.is_stream = accepted;
@@ -403,7 +403,7 @@ Action Request::attempt_timeout(const Facts& facts, const Progress& progress) {
     wake_at_ = deadline();
     return AllowBody{};
   }
-  // While the client is the slow side, its connection enforces the timeout (limits::body_grace).
+  // Extends the deadline while the client sends slowly. Its connection has a timeout (limits::body_grace).
   if (progress.client_is_slow && !awaits_continue_ && !times_.limited) {
     routing_.extend(facts.now + times_.response);
     wake_at_ = deadline();

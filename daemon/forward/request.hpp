@@ -37,12 +37,12 @@ struct Attempting {       // an attempt is in flight, and no response head has a
   bool accepted = false;  // the receiver has the head and takes the rest of the body
 };
 
-struct AwaitingStore {};  // the response is held until the state that it read and changed is stored
+struct AwaitingStore {};  // the response is held until the state that the request saw or set is stored
 
 // The progress and timing of a response that is being passed on.
 struct Flow {
-  // An event stream, gRPC or a tunnel, which may be silent indefinitely. forward.idle_timeout then limits how
-  // long bytes may wait for a client that does not read.
+  // True for an event stream, gRPC or a tunnel, which may be silent indefinitely. forward.idle_timeout then
+  // limits how long bytes may wait for a client that does not read.
   bool endless = false;
   bool is_stream = false;   // counted as a stream, no longer as a request in flight
   Instant stream_at{};      // when the response begins to count as a stream
@@ -52,7 +52,7 @@ struct Flow {
 };
 struct Replying : Flow {};     // the response is passed on
 struct Tunnel : Flow {         // the connection has been upgraded, and bytes go both ways
-  Instant hang_up_at = never;  // this node has closed the tunnel; both ends must finish by then
+  Instant hang_up_at = never;  // deadline for both ends to finish after close_tunnel(); never: still open
 };
 
 // --- events
@@ -86,7 +86,7 @@ enum class Event : std::uint8_t {
   half_closed,       // one end of a tunnel has finished sending
   tunnel_closed,     // this node closes a tunnel
   ended,             // the response is complete, or the client is gone
-  timeout,           // wake_at() has come
+  timeout,           // the time wake_at() has been reached
   cut,               // this node is leaving, and ends the requests that are still open
 };
 inline constexpr std::size_t event_count = static_cast<std::size_t>(Event::cut) + 1;
@@ -96,13 +96,13 @@ inline constexpr std::size_t event_count = static_cast<std::size_t>(Event::cut) 
 struct Nothing {
   friend bool operator==(const Nothing&, const Nothing&) = default;
 };
-struct AwaitApp {  // wait in the queue for the app, without a slot there
+struct AwaitApp {  // wait in the queue until the app has restarted, without holding an app slot
   friend bool operator==(const AwaitApp&, const AwaitApp&) = default;
 };
 // The attempt continues at this node's app.
 struct Proceed {
   enum class From : std::uint8_t {
-    limits,      // ask for a slot first
+    limits,      // ask for a slot at the app first (app.max_concurrency)
     slot,        // the attempt has a slot already
     connection,  // the previous connection has failed; use another one
   };
@@ -110,7 +110,7 @@ struct Proceed {
   friend bool operator==(const Proceed&, const Proceed&) = default;
 };
 struct Deliver {  // the injected delay is over
-  bool lost;      // the attempt fails now
+  bool lost;      // the injected fault drops the attempt, which fails now
   friend bool operator==(const Deliver&, const Deliver&) = default;
 };
 struct AllowBody {  // tell the client to send its body
@@ -148,18 +148,18 @@ struct Progress {
 
 // How long the parts of a request may take.
 struct Times {
-  Duration response{};   // timeout for the response head, counted from the last piece of the body
-  bool limited = false;  // the caller set the timeout, which then counts from the start of the request
+  Duration response{};   // timeout for the response head, counted from the request body's last piece
+  bool limited = false;  // the caller set `response`, which then counts from the start of the request
   Duration idle{};       // longest pause within a response; zero: the deadline covers the whole response
 };
 
 class Request {
  public:
-  // The arguments are those of Routing's constructor.
+  // See Routing's constructor for the arguments.
   Request(std::string_view self_address, RetryBudget* budget, Rng* rng, const PastRings* past)
       : routing_({}, {}, self_address, budget, rng, past) {}
 
-  // Prepares another request. Nothing is decided before start().
+  // Resets this object for a new request. Nothing is decided before start().
   void renew(const Policy&, const Subject&, std::string_view self_address, const Times&,
              bool awaits_continue = false);
 
@@ -176,7 +176,7 @@ class Request {
   Action key_free(const Facts&);
   Action limit_reached(const Facts&);
   void fault_injected(Instant until, bool lost);
-  // Returns true if 100 Continue must be sent now: the client asked for it, but began its body without it.
+  // Returns true if 100 Continue must be sent now: the client expects one, but has already begun its body.
   [[nodiscard]] bool body_arrived(Instant now);
   Action accepted(Instant now, bool body_ended);
   Action failed(const Facts&, Outcome);
@@ -193,7 +193,7 @@ class Request {
   void response_settled();
   void response_began(Instant now, bool endless);
   void upgraded(Instant now);
-  // Returns true if the timer must be set again, because the response now waits for its client.
+  // Returns true if the timer must be set to the new wake_at(), to check that the client keeps reading.
   [[nodiscard]] bool piece_passed(Instant now, std::size_t bytes);
   void ended();
   Action timeout(const Facts&, const Progress&);
@@ -205,7 +205,7 @@ class Request {
   [[nodiscard]] std::optional<Outcome> leaves_hung_app(const Facts&, bool read, bool sent) const;
   Action tunnel_half_closed(Instant now, std::size_t backlog);  // the idle timeout now applies
   void close_tunnel(Instant hang_up_at);                        // this node closes the tunnel
-  void allow_body() { awaits_continue_ = false; }               // after AllowBody, or the app's 100 Continue
+  void allow_body() { awaits_continue_ = false; }               // call on AllowBody or the app's status 100
 
   [[nodiscard]] Instant wake_at() const { return wake_at_; }  // when timeout() is to be called
   [[nodiscard]] Instant deadline() const { return routing_.deadline(); }
@@ -236,7 +236,7 @@ class Request {
                              Delayed, Attempting, AwaitingStore, Replying, Tunnel>;
 
   Action follow(const Step&);
-  // The request is at this node's app, but another member can serve it as well.
+  // Whether the attempt is for this node's app although another member owns the key and could serve it.
   [[nodiscard]] bool owner_is_other() const { return routing_.preferred() || routing_.substitutes(); }
   Action give_up(Failure);
   Action proceed(const Facts&, Proceed::From);

@@ -1,4 +1,4 @@
-// Limits the repeats of requests that may have run to a share of the requests of the last ten seconds. A
+// Limits repeats of requests that may have run. The limit is a share of all requests of the last 10 s. A
 // failing app loses many requests at once, and repeating all of them would double its load at the worst
 // moment. The first few repeats are always allowed, so that a daemon with little traffic can repeat too. Each
 // worker has one budget.

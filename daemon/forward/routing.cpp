@@ -63,7 +63,7 @@ Step Routing::try_owner(Instant now, const Cluster& cluster) {
   return to_owner();
 }
 
-// Sends the request to this node's app: the ring is empty, or the owner has refused because its ring differs.
+// Uses this node's app: the ring is empty, no hop is left, or the owner has refused because its ring differs.
 Step Routing::serve_here() {
   state_ = State::trying;
   owner_address_ = self_address_;
@@ -99,7 +99,7 @@ Step Routing::refused(Instant now, bool differs, const Cluster& cluster) {
     return try_owner(now, cluster);
   if (differs && subject_.hops > 0) {
     if (owned_lately(now, cluster)) return substitute();
-    // not_owner makes the entry look the owner up again and resend, which it cannot if an app may have run.
+    // not_owner makes the entry node route and send again, which is unsafe if the request may have run.
     if (!executed_maybe_) return give_up(Failure::not_owner);
   }
   if (subject_.pinned || (local_ && !policy_.asks_app_again)) return give_up(Failure::unreachable);
@@ -116,7 +116,7 @@ Step Routing::wait_for_answer(Instant now, const Cluster& cluster) {
   return give_up(Failure::unreachable);
 }
 
-// Routes a sticky request by its key from now on, because its member no longer accepts it.
+// Routes a sticky request by its key from now on, because the session's member no longer accepts the request.
 Step Routing::unstick(Instant now, const Cluster& cluster) {
   subject_.sticky = subject_.pinned = false;
   subject_.named = {};
@@ -146,8 +146,8 @@ Step Routing::back_off(Instant now, const Cluster& cluster) {
   return wait(State::backoff, std::min(resume_at_, subject_.deadline));
 }
 
-// The retry budget applies only while this node's app is up; if it is gone, requests wait instead. Other
-// requests' retries soon show which applies, so a request without budget backs off once more before it fails.
+// The retry budget applies only to this node's app while that is up. A request without budget backs off once
+// more before it fails: other retries may show meanwhile that the app is down, and then the request can wait.
 Step Routing::try_again(Instant now, const Cluster& cluster) {
   const bool free = !at_own_app() || cluster.app_unavailable || budget_ == nullptr || budget_->take(now);
   if (!free)

@@ -16,8 +16,8 @@
 //   ago (PastRings) serves the request instead, because the members do not agree yet.
 // - An owner that refused a request because its ring differs is asked again for `ring_wait`. A node in
 //   the middle answers the entry at once instead, unless an earlier attempt may have run.
-// - A sticky request (of a session) goes to one member while that member accepts it. Then its key decides.
-// - A key that stays is routed to its holder while it has one, regardless of the ring.
+// - A sticky request (of a session) goes to one member. Once that member refuses, it is routed by its key.
+// - A key with `stay` is routed to its holder while it has one, regardless of the ring.
 // - A pinned request is for this node's app only. A request for a named member is for that member only.
 // - A caller can require that this node owns the key (local_only), or ask for this node's app regardless of
 //   the owner (prefer_local). The latter goes to the owner if the local app has surely not run it.
@@ -46,39 +46,40 @@ enum class Place : std::uint8_t {
   prefer_local,  // on this node, regardless of the owner
 };
 
-struct Peer {  // a member; the views are valid until Routing looks up the key's owner again
+struct Peer {  // a member; the string views are valid until Routing looks up the key's owner again
   std::string_view name, address;
   friend bool operator==(const Peer&, const Peer&) = default;
 };
 
 struct Policy {
-  int retries = 2;                                      // repeats of an attempt that may have been executed
+  int retries = 2;                                      // most repeats of a request that may have run
   int max_hops = 2;                                     // most hops between members per request
   Duration ring_wait = std::chrono::seconds(1);         // how long to retry ring_differs or a named member
   Duration ask_pause = std::chrono::milliseconds(250);  // pause before the same owner is asked again
-  Duration margin = limits::wait_margin;                // waits end this long before the deadline, to say why
+  // Waits end this long before the deadline, so that the sender gets the cause instead of a bare timeout.
+  Duration margin = limits::wait_margin;
   Duration backoff{};          // pause before the first repeat, jittered to 50-100%; 0: none
   bool asks_app_again = true;  // retry if this node's app surely has not run the request; false: give up
-  Duration backoff_max{};      // each further repeat waits twice as long as the one before it, up to this
+  Duration backoff_max{};      // upper limit of the pause, which doubles with each further repeat
 };
 
-// What the routing needs to know of the request; the key must outlive it.
+// What Routing needs to know of the request. The text of `key` must outlive the Routing.
 struct Subject {
-  std::string_view key;     // empty if pinned
+  std::string_view key;     // the routing key; empty if `pinned`
   int hops = 0;             // number of ringsides that have forwarded the request; 0 at the entry
   bool repeatable = false;  // idempotent method or Idempotency-Key
   Instant deadline;
   bool pinned = false;         // for this node's app, whatever the ring says
   Peer named = {};             // if set, the only member that may serve the request; must outlive the routing
-  Place place = Place::owner;  // prefer_local only while this node's app is available
-  bool sticky = false;  // `pinned` or `named` holds until that app refuses the request; then the key decides
-  bool stays = false;   // the key stays at the member that holds it (Cluster::is_holder)
+  Place place = Place::owner;  // set prefer_local only while this node's app is available
+  bool sticky = false;         // if the `pinned` or `named` app refuses the request, it is routed by its key
+  bool stays = false;          // the key stays at the member that holds it (Cluster::is_holder)
 };
 
 // What this node knows of the cluster when an event is handled.
 struct Cluster {
   std::uint64_t ring_version = 0;
-  bool joined = true;            // false: the ring is not valid yet
+  bool joined = true;            // this node has joined the cluster; false: the ring is not valid yet
   bool app_unavailable = false;  // nobody listens at this node's app
 
   // The place of the request's key (keys/placement.hpp).
@@ -88,21 +89,21 @@ struct Cluster {
   bool stands_in = false;        // the ring is empty, so this node's app serves the key
 
   Instant owner_until{};  // before the join or with an empty ring, requests wait until this time
-  // The present address of a sticky request's member, for which the request waits. Empty: that member is
-  // neither alive nor suspect.
+  // The current address of the member that a sticky request is bound to. While set, the request waits for
+  // that member. Empty: the member is neither alive nor suspect.
   std::string_view host_address{};
 };
 
-struct SendToPeer {  // send to this server's ringside
+struct SendToPeer {  // send the request to the ringside of the member `to`
   Peer to;
   int number;  // the attempt's number, from 1
   friend bool operator==(const SendToPeer&, const SendToPeer&) = default;
 };
-struct SendToApp {  // give to this node's app
+struct SendToApp {  // send the request to this node's app
   int number;
   friend bool operator==(const SendToApp&, const SendToApp&) = default;
 };
-struct Wait {  // call on_wake when the ring changed, the node has joined, or at this time
+struct Wait {  // call on_wake() when the ring changes, when this node joins, or at `until`
   Instant until;
   friend bool operator==(const Wait&, const Wait&) = default;
 };
@@ -150,8 +151,8 @@ enum class Outcome : std::uint8_t {
 class Routing {
  public:
   // `self_address` is this node's address in the ring; like the key and the pointer arguments, it must
-  // outlive the routing. With nullptr there is, respectively, no budget, no jitter of pauses, and no record
-  // of past rings.
+  // outlive the routing. A null `budget` means no retry budget, a null `rng` no jitter of pauses, and a null
+  // `past` no record of past rings.
   Routing(const Policy& policy, const Subject& subject, std::string_view self_address,
           RetryBudget* budget = nullptr, Rng* rng = nullptr, const PastRings* past = nullptr)
       : policy_(policy),
@@ -198,10 +199,10 @@ class Routing {
   [[nodiscard]] Instant deadline() const { return subject_.deadline; }
   // The last attempt was for this node's app.
   [[nodiscard]] bool local() const { return local_; }
-  // The current attempt runs on this node although another member owns the key, as the caller prefers.
+  // Whether the current attempt runs here because of Place::prefer_local, although another member is owner.
   [[nodiscard]] bool preferred() const { return preferred_; }
-  // The attempt runs here despite another owner: this node owned the key recently, and the rings still
-  // differ.
+  // Whether the attempt runs here although another member owns the key. That happens if this node owned the
+  // key recently and the members' rings still differ.
   [[nodiscard]] bool substitutes() const { return substitutes_; }
   // The last attempt was for the key's holder, which is not its owner in the ring.
   [[nodiscard]] bool to_holder() const { return to_holder_; }
@@ -212,18 +213,18 @@ class Routing {
   [[nodiscard]] int repeats_left() const { return policy_.retries - repeats_; }
   // Whether the request has waited for a new or first owner. Such requests reach that owner in a burst.
   [[nodiscard]] bool has_waited() const { return has_waited_; }
-  // Some attempt went to another owner than the one before.
+  // Whether the key's owner has changed between two attempts.
   [[nodiscard]] bool rerouted() const { return rerouted_; }
   // The name of the last owner tried; may be empty.
   [[nodiscard]] const std::string& owner() const { return owner_; }
-  [[nodiscard]] const std::string& owner_address() const { return owner_address_; }  // that owner's address
+  [[nodiscard]] const std::string& owner_address() const { return owner_address_; }  // address of owner()
 
  private:
   enum class State : std::uint8_t {
     idle,
     trying,    // an attempt is in flight
     no_owner,  // waits until a member owns the key
-    refused,   // not executed; waits until the owner accepts it, or the ring names another owner
+    refused,   // the attempt did not run; waits to retry the owner, or for the ring to name another owner
     backoff,   // waits before repeating a request that may have run
     over,
   };
@@ -260,7 +261,7 @@ class Routing {
   }
   [[nodiscard]] std::string_view serving_address(const Cluster&) const;
   [[nodiscard]] bool has_moved(const Cluster&) const;
-  // Whether the result of the last lookup is still valid.
+  // Whether the key's owner from the last lookup still applies. A holder may change without a new ring.
   [[nodiscard]] bool is_as_before(const Cluster& cluster) const {
     return cluster.ring_version == ring_version_ && !subject_.stays;
   }
@@ -284,8 +285,8 @@ class Routing {
   std::uint64_t ring_version_ = 0;  // the ring's version at the last lookup
   Duration margin_{};
   State state_ = State::idle;
-  Instant resume_at_ = never;   // refused: time of the next attempt; backoff: end of the pause
-  Instant ring_until_ = never;  // until when an owner whose ring differs, or a named member, is asked
+  Instant resume_at_ = never;   // when the pause in State::refused or State::backoff ends
+  Instant ring_until_ = never;  // end of the retries at a named member, or at an owner whose ring differs
   int attempts_ = 0;
   int repeats_ = 0;
   bool executed_maybe_ = false;

@@ -51,7 +51,7 @@ KeyService::KeyService(const Options& options, obs::StateMetrics& metrics, std::
 
 // --- locks
 
-// Other threads are woken after the lock is released; otherwise they would block on it.
+// Other threads are woken only after the shard is unlocked; otherwise they would block on its lock.
 void KeyService::unlock(std::size_t index, std::vector<Event>& events) {
   Shard& shard = *shards_[index];
   Table& table = shard.table;
@@ -113,7 +113,7 @@ void KeyService::in_shards(ShardSet set, const std::function<void(Table&, std::s
   }
 }
 
-// Takes a few keys from each shard in turn, so a waiting thread gets a shard's lock before the scan returns.
+// Visits a few keys per shard, then unlocks it and moves on, so that no thread waits long for a lock.
 void KeyService::scan(Table::List list, const std::function<void(Table&, Key&)>& visit) {
   std::vector<std::optional<std::size_t>> left(shards_.size());
   for (ShardSet unfinished = all_shards; unfinished != 0;)

@@ -38,9 +38,9 @@ class PendingShards {
 class KeyService {
  public:
   struct Options {
-    Settings settings{.stored = false};  // its limits are for all shards together
-    bool gives_turns = false;            // false: requests need no lease, and keys only have holders
-    // Size of the largest value, in bytes. The shard count is reduced until each can cache a few such values.
+    Settings settings{.stored = false};  // table settings; their limits are totals over all shards
+    bool gives_turns = false;            // requests take turns by leases; false: only holders are tracked
+    // Size limit of a value, in bytes. Fewer shards are used if a shard could not cache a few such values.
     std::size_t value_max = 1;
   };
   KeyService(const Options&, obs::StateMetrics&, std::size_t workers, std::uint64_t seed);
@@ -69,7 +69,7 @@ class KeyService {
 
   // --- workers
 
-  // `take` is called on any thread with the events of that worker's accesses. Call before the first access.
+  // Sets the callback that gets a worker's events, on any thread. Call before that worker's first access.
   void connect(std::size_t worker, std::function<void(std::vector<Event>)> take) {
     workers_[worker] = std::move(take);
   }
@@ -79,9 +79,9 @@ class KeyService {
   // Whether the process was paused recently. Other members may have taken over its keys during the pause, so
   // cached values are not trusted until this node has had time to learn of a new ring.
   [[nodiscard]] bool was_paused(Instant now) const;
-  void note_awake(Instant now);  // call three times per limits::state_pause
+  void note_awake(Instant now);  // heartbeat for was_paused(); call three times per limits::state_pause
 
-  // The wait paths (keys/deadlock.hpp) of a call that is queued for the key, and of a running request.
+  // Wait paths (keys/deadlock.hpp): waits_for() of a call queued for `key`, waits_of() of a running request.
   [[nodiscard]] WaitPaths waits_for(const std::string& key);
   [[nodiscard]] WaitPaths waits_of(std::uint64_t ticket) const;
   void set_waits(std::uint64_t caller, std::uint64_t call, WaitPaths);
@@ -103,10 +103,10 @@ class KeyService {
 
   // --- timers, for the node's only scheduler (worker/state/scheduler.hpp)
 
-  // `sooner` is called on any thread when a timer is due before the last result of next_due(). May be null.
+  // `sooner`, unless null, is called on any thread when a timer is set earlier than next_due() last said.
   void on_sooner(std::function<void()> sooner);
   [[nodiscard]] Instant next_due(Lane);
-  [[nodiscard]] std::optional<Due> take_due(Lane, Now);  // the earliest of all shards; nullopt: none is due
+  [[nodiscard]] std::optional<Due> take_due(Lane, Now);  // earliest due timer of all shards, if any
   [[nodiscard]] std::size_t untried_alarms() const { return untried_alarms_; }
 
   // --- the store's threads
@@ -127,7 +127,7 @@ class KeyService {
     Table::Counts counts;
     PerLane<std::atomic<Instant>> due{{never, never}};
   };
-  // Delivers its events on destruction, after the locks are released: a woken worker may need one at once.
+  // Delivers its events on destruction, after unlocking, because a woken worker may need a shard's lock.
   struct EventBatch {
     KeyService& service;
     std::vector<Event> events{};
@@ -162,7 +162,7 @@ class KeyService {
   PerLane<std::atomic<Instant>> armed_{{never, never}};  // when the scheduler next checks for due timers
   std::uint64_t claim_rounds_ = 0;
 
-  mutable std::mutex mutex_;  // guards the two members below, which requests seldom need
+  mutable std::mutex mutex_;  // guards call_waits_ and sooner_, which requests seldom need
   CallWaits call_waits_;
   std::function<void()> sooner_;
 };

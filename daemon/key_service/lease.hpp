@@ -40,13 +40,13 @@ class Leases {
 // Holds one access to a key at a time (keys/access.hpp): the wait for the turn, the turn, and the commit.
 class Lease {
  public:
-  // Receives the asynchronous results. It is never called from within a function of the lease.
+  // Receives the lease's asynchronous results. No method of Lease calls the listener directly.
   class Listener {
    public:
     virtual void on_granted(Seen&&) = 0;          // after Begun::waits
     virtual void on_store_unavailable() = 0;      // after Begun::waits; the access has ended
     virtual void on_settled(const Settled&) = 0;  // after Committed::waits; the access has ended
-    // Called during a wait. `has_new_tenure`: this node gained or lost the key; its cached row is invalid.
+    // The ring changed during a wait. `has_new_tenure`: the key was gained or lost, so its cache is stale.
     virtual void on_ring_change(bool /*has_new_tenure*/) {}
 
    protected:
@@ -78,7 +78,7 @@ class Lease {
   AccessId access_{};
   std::string key_;
   std::size_t shard_ = 0;
-  std::int64_t owned_since_ = 0;  // ring::Tenure::since() when the access began
+  std::int64_t owned_since_ = 0;  // since when this node had owned the key at acquire(); 0: not the owner
 };
 
 // Keeps a key at this node while a request is at its app (keys/stay.hpp).
@@ -89,7 +89,7 @@ class StayLease {
   StayLease(const StayLease&) = delete;
   StayLease& operator=(const StayLease&) = delete;
 
-  void acquire(std::string_view key, StayUse);  // has no effect for a visit of a key that is not held here
+  void acquire(std::string_view key, StayUse);  // no effect for StayUse::visit unless the key is held here
   void release();
   [[nodiscard]] std::optional<StayUse> use() const { return use_; }  // nullopt: not acquired
 

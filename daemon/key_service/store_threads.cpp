@@ -39,7 +39,7 @@ class StoreThreads::Shares {
  private:
   KeyService& service_;
   ShardSet shards_ = 0;
-  std::array<std::pair<std::size_t, std::size_t>, limits::key_shards> parts_{};  // offset and count
+  std::array<std::pair<std::size_t, std::size_t>, limits::key_shards> parts_{};  // per shard: offset, count
   std::size_t size_ = 0;
 };
 
@@ -56,8 +56,8 @@ Result<void, std::string> StoreThreads::start(OnStatus on_status) {
   Connection reading(options_), writing(options_), maintaining(options_);
   auto opened = maintaining.open();
   if (!opened && opened.error().is_lasting) return std::move(opened).error().text;
-  // Opens all connections now: one opened after the file was deleted would create an empty store. Errors are
-  // ignored here, because they recur at the first use and are reported then.
+  // Opens all SQLite connections now: if the file were deleted, a later open would create an empty store.
+  // Errors are ignored here, because they recur at the first use and are reported then.
   if (opened && options_.where.starts_with("file:"))
     for (Connection* each : {&reading, &writing}) static_cast<void>(each->open());
   if (opened)
@@ -176,7 +176,7 @@ void StoreThreads::serve_writes(Connection connection) {
   }
 }
 
-// All members write in the order of the keys; otherwise two transactions could deadlock. The results are in
+// Sorts the writes by key, as all members do; otherwise two transactions could deadlock. The results are in
 // the order of `writes`.
 store::Answer<std::vector<Written>> StoreThreads::write(Connection& connection,
                                                         std::span<const Write> writes) {
@@ -256,7 +256,7 @@ void StoreThreads::poll_alarms(AlarmPolls::Page page, OnAlarms answer) {
   has_queries_.notify_one();
 }
 
-// Removes up to `most` queries, after waiting for the first one until `until`.
+// Dequeues and returns up to `most` queries. If the queue is empty, waits for a query until `until`.
 std::vector<StoreThreads::Query> StoreThreads::take_queries(std::size_t most, Instant until) {
   std::unique_lock lock(mutex_);
   has_queries_.wait_until(lock, until, [this] { return stopping_ || !queries_.empty(); });

@@ -24,12 +24,12 @@ class StoreThreads {
   // starts to work, or with the cause when it fails.
   using OnStatus = std::function<void(std::string id, std::string trouble)>;
   Result<void, std::string> start(OnStatus on_status);
-  // Stores pending changes and joins the threads. Call after the workers stop and before they are destroyed.
+  // Stores pending changes and joins the threads. Call when the workers have stopped but still exist.
   void stop();
 
   // --- from workers. The callbacks run on any thread.
 
-  // As Store::list() and Store::alarms(). They fail if limits::state_lists lists are waiting.
+  // Run Store::list() and Store::alarms(). Both fail if limits::state_lists queries are already queued.
   using OnList = std::function<void(store::Answer<std::vector<store::Listed>>)>;
   using OnAlarms = std::function<void(store::Answer<std::vector<Alarm>>)>;
   void list(std::string prefix, std::string after, int most, OnList);
@@ -62,7 +62,7 @@ class StoreThreads {
   // A query for the maintenance thread. It passes its result to the requester's callback, and returns any
   // failure to the thread. If it is given a failure instead of a connection, it reports that failure.
   using Query = std::function<store::Answer<void>(store::Answer<Connection*>)>;
-  // Each thread may fail alone, for example if a privilege is missing.
+  // Identifies a store thread. Each may fail alone, for example if a database privilege is missing.
   enum Role : std::uint8_t { reader, writer, maintainer, roles };
   class Shares;
 

@@ -18,7 +18,7 @@ using AccessId = Id<struct AccessTag>;  // identifies one request for a key; nev
 
 struct Access {
   AccessId id{};
-  bool takes_turn = true;   // false: runs concurrently with others (long polls, calls of /v1/state)
+  bool takes_turn = true;   // needs the key's turn; false: runs concurrently (long polls, /v1/state)
   bool reads_only = false;  // GET and HEAD: served from memory while the store is unavailable
   // Since when this node has owned the key (ring/tenure.hpp). 0: it is not the owner, or is not sure; the
   // value is then read again for this access.
@@ -28,27 +28,27 @@ struct Access {
   // a request that holds the key does not wait for that request.
   std::uint64_t ticket = 0;
   std::string_view callers{};
-  RepeatId repeat{};       // identifies repeats of the request; only used with a store
-  std::uint64_t turn = 0;  // set by begin(): ticket of the turn's holder (this access or a caller); 0: none
+  RepeatId repeat{};       // derived from the Idempotency-Key, to find a stored response; needs a store
+  std::uint64_t turn = 0;  // set by begin(): ticket of the access (this or a caller) with the turn; 0: none
 };
 
 // The state that a request sees.
 struct Seen {
   Version version;
   ValuePtr value;
-  WallTime alarm{};              // Row::alarm
+  WallTime alarm{};              // when the key's alarm is due (Row::alarm); WallTime{}: no alarm
   bool unchecked = false;        // served from memory without the required read: the store is unavailable
   StoredResponsePtr response{};  // the stored response of an earlier run; the request must not run again
-  bool has_expired = false;      // `value` is null because it expired; a running request can still renew it
+  bool has_expired = false;      // `value` is null because it expired; a running request may renew the value
 };
 
 // A request's change to its key. A stale change is refused. What makes it stale depends on what it sets:
-// - The value: `over` does not match. `over` is ignored for the other kinds of change.
+// - The value: the key's version differs from `over`. `over` is ignored for the other kinds of change.
 // - The lifetime, but no value: the value has changed during the request, except by the request's own calls.
 // - Only the alarm or the stored response, which overwrite no app data: another member has changed the key.
 struct Change {
   std::optional<ValuePtr> value{};  // new value; null: deletes the value and the alarm; nullopt: unchanged
-  // Time until the value expires; 0: never. nullopt: the expiry is unchanged, but a new value never expires.
+  // Time until the value expires; 0: never. nullopt: a kept value keeps its expiry, and a new one has none.
   std::optional<Millis> lifetime{};
   std::optional<Version> over{};    // the change applies only if the key still has this version
   std::optional<WallTime> alarm{};  // new alarm time; WallTime{} removes the alarm; nullopt: unchanged
@@ -56,8 +56,8 @@ struct Change {
   // The time of an alarm that has been delivered. The key's alarm is removed if it still has this time.
   std::optional<WallTime> ends_alarm{};
   std::string_view callers{};  // Access::callers of the request that makes the change; read by commit()
-  // With a null `value`: also erases the key's stored responses and those of running requests
-  // (decisions/0080).
+  // If true and `value` is null, the key's stored responses are erased too, including those that running
+  // requests have yet to store (decisions/0080).
   bool erases = false;
 };
 
@@ -88,14 +88,14 @@ struct Runs {
   AccessId id;
   Seen seen;
 };
-struct Refused {  // the store is unavailable
+struct Refused {  // the waiting access has ended, because the store is unavailable
   AccessId id;
 };
-struct Settled {  // the access has ended
+struct Settled {  // reports the result of a commit that waited for the store; the access has ended
   AccessId id;
   CommitResult result;
   Version version{};    // the version that the access created or saw
-  std::string cause{};  // Written::cause for `dropped` and `late`; empty: the whole store has failed
+  std::string cause{};  // with `dropped` or `late`: why the row failed; empty: the whole store failed
 };
 using Event = std::variant<Runs, Refused, Settled>;
 

@@ -17,7 +17,7 @@ struct Key;
 
 // The rows of one transaction, from all shards. Each Write::key is valid until the result is reported.
 struct Batch {
-  // The batch retries only rows that were locked. They are kept apart, as a lock would fail other rows too.
+  // True: the batch has only rows that were locked before. In a mixed batch their locks would fail others.
   bool retries_locked = false;
   std::vector<Write> writes{};  // not sorted
   std::size_t bytes = 0;
@@ -30,8 +30,8 @@ struct StoreStatus {
   std::size_t batch_bytes = 8 << 20;  // size limit of a Batch; a larger write is sent alone
 
   std::atomic<Instant> reading_since = never, writing_since = never;  // start of the batch in flight, if any
-  std::atomic<bool> read_failed = false;                              // reset when a read succeeds
-  std::atomic<Instant> writes_fail_since = never;                     // reset when a write succeeds
+  std::atomic<bool> read_failed = false;                              // true until a read succeeds again
+  std::atomic<Instant> writes_fail_since = never;                     // `never` again once a write succeeds
   std::atomic<Instant> retry_at = never;  // next retry of locked rows; never: none
 
   [[nodiscard]] bool is_late(Instant since, Instant now) const {
@@ -41,7 +41,7 @@ struct StoreStatus {
   [[nodiscard]] bool cannot_write(Instant now) const {
     return writes_fail_since.load() != never || is_late(writing_since, now);
   }
-  // Returns an empty batch. If it has `retries_locked`, the caller must offer it to every table.
+  // Returns an empty batch. If it has `retries_locked`, fill it from all shards: any may have locked rows.
   [[nodiscard]] Batch next_batch(Instant now);
   // Call after a batch's result. The retry pause starts now, so that slow retries do not starve other rows.
   void end_batch(const Batch& batch, Instant now) {

@@ -8,7 +8,7 @@
 namespace ringside::keys {
 namespace {
 
-// Limits on the length and number of paths. Beyond them, only request timeouts end a deadlock.
+// Most Holds per path, and most paths per request. Beyond these limits, only request timeouts end a deadlock.
 constexpr std::size_t longest = 16, most = 8;
 
 }  // namespace

@@ -15,7 +15,7 @@
 
 namespace ringside::keys {
 
-// The request with this ticket (keys::Access) has the turn of the key.
+// States that the request with `ticket` (Access::ticket) has the turn of `key`.
 struct Hold {
   std::uint64_t ticket = 0;
   std::string key;

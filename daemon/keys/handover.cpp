@@ -1,5 +1,5 @@
-// Question: `RING OWNER`. Answer: `RING `, then each key as `LENGTH:KEY`. If there are keys in use, `;` and
-// these keys follow in the same format. Numbers are decimal.
+// A HeldQuestion is written as `RING OWNER`. A HeldAnswer is `RING `, then each held key as `LENGTH:KEY`.
+// If there are keys in use, `;` and those keys follow in the same format. Numbers are decimal.
 #include "daemon/keys/handover.hpp"
 
 #include <charconv>

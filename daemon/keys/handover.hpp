@@ -1,5 +1,5 @@
 // Messages about keys that stay (decisions/0067) and keys with state (0069). The ring owner asks all members
-// which of its keys they hold or still use. Calls of the service `ringside` (proto/README.md). Pure.
+// which of its keys they hold or still use, by TChannel calls to service `ringside` (proto/README.md). Pure.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,7 @@ struct HeldQuestion {
 struct HeldAnswer {
   std::uint32_t ring = 0;
   std::vector<std::string> keys;  // the keys that the member holds; a key may contain any bytes
-  // Keys that a request still uses at the member, or whose last change is not stored. Empty without state.
+  // Keys that a request still uses at the member, or whose last change is not stored. Only keys with state.
   std::vector<std::string> in_use{};
   friend bool operator==(const HeldAnswer&, const HeldAnswer&) = default;
 };

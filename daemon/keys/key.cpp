@@ -85,7 +85,7 @@ void Traffic::forget_lock() {
 // --- requests
 
 Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
-  if (stay && !stay->holder(now.steady).member.empty()) access.tenure = 0;  // another holder: reread the row
+  if (stay && !stay->holder(now.steady).member.empty()) access.tenure = 0;  // held elsewhere: reread the row
   Traffic::Waiting wish{access};
   const Traffic::Running* const caller = traffic->find_caller(std::exchange(wish.callers, {}));
   wish.takes_turn = access.takes_turn && caller == nullptr;
@@ -96,7 +96,7 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   wish.unchecked = !is_valid && cannot_read;
   const bool needs_lookup = access.repeat && !traffic->response_to(access.repeat);
   const bool lacks_data = (wish.unchecked && !(access.reads_only && known)) || (needs_lookup && cannot_read);
-  // A read of a change that is not stored yet would have to wait for the store, too.
+  // Even a read-only request depends on a write, if the change that it would see is not stored yet.
   const bool needs_write = !access.reads_only || has_unstored();
   // After a write without a reply, a locked row's changes cannot be dropped, so new ones would pile up.
   const bool is_stuck = traffic->in_doubt && store.is_late(traffic->locked_since, now.steady);
@@ -123,7 +123,7 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
 }
 
 // Whether the cached row may be used without a read. A change not yet sent to the store is always usable,
-// because the write will detect a conflict. A sent change may be stored, and replaced by another member.
+// as its write will detect a conflict. A sent change may be stored and already overwritten by another member.
 bool Key::is_valid_for(const Access& access, const Settings& settings) const {
   if (!settings.stored) return true;
   if (has_unstored() && !traffic->has_tried(row.version)) return true;
@@ -137,7 +137,7 @@ void Key::run(Traffic::Waiting& access, Now now, Seen& seen) {
                               access.reads_only, access.repeat, now.wall, seen.response != nullptr});
 }
 
-// Requests that wait for a read keep their place in the queue.
+// Starts the waiting requests that can run now. A request that awaits a read or lookup keeps its queue place.
 void Key::give_turns(Now now, KeyContext& context) {
   if (traffic->waiting.empty() || handover == Handover::awaited) return;
   const int most = context.settings.concurrency;
@@ -223,7 +223,7 @@ void Key::end(AccessId id, Now now, KeyContext& context) {
 
 bool Key::is_in_use() const {
   if (!traffic) return false;
-  // A GET counts, as it may change the value. A long poll (no turn) does not: it would delay the new owner.
+  // A GET is a use, as it may change the value. A long poll (no turn) is not: it would delay the new owner.
   const auto may_change = [](const Traffic::Running& run) { return !run.reads_only || run.takes_turn; };
   return has_unstored() || std::ranges::any_of(traffic->running, may_change) ||
          (!traffic->waiting.empty() && handover == Handover::done);
@@ -275,7 +275,7 @@ void Key::read(const Row& found, Now now, KeyContext& context) {
   give_turns(now, context);
 }
 
-// Refuses requests that wait for the read, except read-only requests for a key that is in memory.
+// Refuses the requests that wait for the failed read. Read-only requests get the cached row instead, if any.
 void Key::read_failed(Now now, KeyContext& context) {
   traffic->reading = false;
   std::erase_if(traffic->waiting, [&](Traffic::Waiting& next) {
@@ -411,7 +411,7 @@ void Key::settle_all(CommitResult result, const std::string& cause, KeyContext& 
     context.events.emplace_back(Settled{response.id, result, response.saw, cause});
 }
 
-// Records that the store has this version, and releases the responses that waited for it.
+// Records that the store has `version`, and releases the responses that waited for it or an earlier version.
 void Key::confirm(Version version, KeyContext& context) {
   stored = version;
   traffic->tried.clear();

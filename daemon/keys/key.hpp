@@ -3,8 +3,8 @@
 //
 // A request for a key takes a turn: normally the app runs one request per key at a time. The request gets the
 // key's value and version, and may respond with a new value. The next request sees that value immediately,
-// before it is stored. A response leaves the node only after everything that it has seen is stored. A burst
-// of changes to one key therefore needs only one row write.
+// before it is stored. A response leaves the node only after every change that its request saw is stored. A
+// burst of changes to one key therefore needs only one row write.
 //
 // The store is authoritative: each write names the version that it replaces. If another member has changed
 // the key in the meantime, the write is refused, and so are all responses that depend on it.
@@ -48,7 +48,7 @@ struct KeyContext {
   std::vector<Event> events{};
 };
 
-// The requests and store operations in progress for a key. Keys that are not in use have none.
+// The requests and store operations in progress for a key. A key that is not in use has no Traffic.
 struct Traffic {
   // Who has changed the value since a request began to run: its own calls, this node, or another member.
   enum class Changed : std::uint8_t { no, by_own_call, here, elsewhere };
@@ -62,7 +62,7 @@ struct Traffic {
     WallTime began;
     bool replays;            // the request gets a stored response
     bool is_stale = false;   // the request saw a change that was later refused, or an erased response
-    bool is_erased = false;  // the key was erased while it ran, so its response may contain erased data
+    bool is_erased = false;  // the key was erased during the request; the response may hold erased data
     Changed changed = Changed::no;
     bool was_shown = false;  // the app has read the value by GET /v1/state while serving this request
 
@@ -71,8 +71,8 @@ struct Traffic {
   };
   struct Waiting : Access {
     std::uint64_t read = 0;        // number of the row read that the request awaits (reads_taken); 0: none
-    std::uint64_t lookup = 0;      // number of its stored-response lookup; 0: none yet, or invalidated
-    StoredResponsePtr response{};  // the result of the lookup
+    std::uint64_t lookup = 0;      // number of the request's response lookup; 0: none yet, or invalidated
+    StoredResponsePtr response{};  // the stored response to replay; null: none has been found
     bool is_looked_up = false;     // the lookup has finished
     bool unchecked = false;        // the store cannot be read, so the request gets the cached row
   };
@@ -83,7 +83,7 @@ struct Traffic {
   struct Recorded {  // a response of this node's app, kept to answer repeats of its request
     StoredResponsePtr response;
     Version made;
-    std::uint64_t first_lookup = 0;  // number of the first lookup that can find it in the store; 0: unstored
+    std::uint64_t first_lookup = 0;  // first lookup (by number) that can find it in the store; 0: not stored
   };
 
   // --- the turn queue
@@ -94,7 +94,7 @@ struct Traffic {
   // --- stored responses
   std::vector<Recorded> recorded;
   std::uint64_t lookups_taken = 0;
-  std::uint64_t others_changes = 0;          // how often a change of another member was found
+  std::uint64_t others_changes = 0;          // times that another member was found to have changed the row
   std::optional<Version> erasure;            // version of the latest erasure, until stored or dropped
   std::uint64_t lookups_before_erasure = 0;  // lookups_taken when the latest erasure was stored
   bool lookup_wanted = false;
@@ -104,19 +104,19 @@ struct Traffic {
   std::uint64_t reads_taken = 0, reads_done = 0;
   bool read_wanted = false, reading = false;
   bool written_since = false;      // a write has completed since the read began
-  std::optional<Row> replaced_by;  // the store's row, if it conflicts with the write; adopted after the write
+  std::optional<Row> replaced_by;  // a row that was read and conflicts with the write; adopted afterwards
   std::int64_t tenure_wanted = 0, tenure_reading = 0;
 
   // --- writes of the row
   bool write_wanted = false, writing = false;
   // Versions of the last write and of earlier writes that got no reply. Any of them may be in the store.
   std::vector<Version> tried;
-  bool in_doubt = false;         // a write got no reply
-  Instant locked_since = never;  // since when every write has found the row locked
+  bool in_doubt = false;         // a write got no reply, so the store may or may not have its row
+  Instant locked_since = never;  // when writes began to find the row locked; never: not locked
   std::string lock_cause;
 
   [[nodiscard]] bool idle() const;
-  void clear();  // prepares an idle Traffic for another key, and keeps its memory
+  void clear();  // resets an idle Traffic for reuse by another key; the vectors keep their capacity
 
   [[nodiscard]] const Running* find_caller(std::string_view callers) const;
   Running stop(std::vector<Running>::iterator);
@@ -132,7 +132,7 @@ struct Attachment {
   virtual ~Attachment() = default;
 };
 
-// Whether the key's former owner still uses it (handover.hpp).
+// Whether the key's former owner still uses the key (handover.hpp).
 enum class Handover : std::uint8_t {
   done,
   awaited,  // the former owner still uses the key, so requests wait
@@ -153,7 +153,7 @@ struct Key {
 
   // --- the cached row
   Row row{};                // the newest row; the store may not have it yet
-  Version stored{};         // what the store has, as far as this node knows
+  Version stored{};         // the version of the row in the store, as far as this node knows
   std::int64_t tenure = 0;  // the Access::tenure for which the cached row is valid; 0: none
   std::uint32_t bytes = 0;  // the key's share of Table::Counts::bytes; 0: neither cached nor in use
   bool known = false;       // the row has been read from the store
@@ -174,10 +174,10 @@ struct Key {
   // Whether a new owner has to wait: a request may still change the key here, or a change is not stored yet.
   [[nodiscard]] bool is_in_use() const;
 
-  void doubt();  // another member may change the key: invalidates completed and in-flight reads
+  void doubt();  // distrusts the cached row and reads in flight, as another member may change the key
   void end_handover_wait(Now, KeyContext&);
 
-  // All functions below require `traffic` to be set. See table.hpp for the functions of the same names.
+  // All functions below require `traffic` to be set. Those that Table also has are described in table.hpp.
 
   // --- requests
   [[nodiscard]] Begun begin(Access, Now, Seen&, KeyContext&);

@@ -27,7 +27,7 @@ Place place_in(const ring::Snapshot& ring, std::string_view key, std::uint32_t h
 
 Place place(std::string_view key, std::uint32_t hash, const Knowledge& known) {
   Place found = place_in(known.ring, key, hash, known);
-  // `no_host` is kept, because the adapter then waits for a member to announce that it can host the key.
+  // Until this node joins, no key is placed. `no_host` is kept, so the adapter awaits a host's announcement.
   if (!known.has_joined) return {found.rule == Place::Rule::no_host ? found.rule : Place::Rule::no_owner};
   if (!known.holder.address.empty())
     return {known.holder.address == found.member.address ? found.rule : Place::Rule::holder, known.holder};

@@ -1,4 +1,4 @@
-// The one function that says where a key is served: for requests, calls of /v1/state, alarms, an adapter's
+// The only function that picks the member to serve a key: for requests, /v1/state calls, alarms, an adapter's
 // timers and `ringside lookup`. Pure. forward::Routing decides what happens if that member refuses a request.
 #pragma once
 
@@ -28,7 +28,7 @@ struct Knowledge {
   std::span<const ring::SnapshotPtr> handover_rings{};
   // Whether this node's app may serve the key if the ring is empty, as when all members are leaving.
   bool may_stand_in = false;
-  // Restricts the ring to the members, by address, whose app can serve the key. Null: all can.
+  // Whether the app of the member at `address` can serve the key; other members are skipped. Null: all can.
   std::function<bool(std::string_view address)> can_host{};
   // False: this node has never joined. It places no key, because its ring may lack the real owners.
   bool has_joined = true;
@@ -39,7 +39,7 @@ struct Place {
   enum class Rule : std::uint8_t {
     holder,    // the key stays at a member that is not its owner in the ring
     owner,     // the key's owner in the ring
-    host,      // the next member in the ring, because the owner's app cannot serve the key
+    host,      // the next member in the ring whose app can serve the key; the owner's app cannot
     no_host,   // no app of a member in the ring can serve the key
     stand_in,  // this node, because the ring is empty
     no_owner,  // the ring is empty, or this node has never joined

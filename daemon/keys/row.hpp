@@ -96,7 +96,7 @@ enum class Obstacle : std::uint8_t {
 // The result of one Write.
 struct Written {
   bool stored = false;
-  Row now{};  // if not stored: the store's current row
+  Row now{};  // the store's current row; set if `stored` is false
   Obstacle obstacle = Obstacle::none;
   std::string cause{};  // describes the obstacle in a sentence that names the remedy
 };

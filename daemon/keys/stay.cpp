@@ -75,7 +75,7 @@ void Stay::end_round(const ClaimRound& round) {
   if (basis_ == Basis::claimed && !is_claimed_in(round)) basis_ = Basis::none;
 }
 
-// A use of the key does not move the timer. If the timer fires before the stay has ended, it is set again.
+// Using the key does not postpone the timer. If the timer fires before the stay ends, it is set again here.
 bool Stay::lasts(Instant now) {
   if (open_ > 0 || basis_ == Basis::claimed) return true;
   if (!is_current(now)) return false;

@@ -16,7 +16,7 @@ namespace ringside::keys {
 
 struct Holder {
   bool here = false;     // this node's app holds the key
-  std::string member{};  // the name of the other member that holds it; empty: none is known
+  std::string member{};  // the holder's name, if another member holds the key; empty: none is known
 };
 
 enum class StayUse : std::uint8_t {
@@ -39,21 +39,21 @@ class Stay final : public Timer {
   [[nodiscard]] Holder holder(Instant now) const;
   void touch(Instant now);  // restarts the idle time when a request for the key passes this node
 
-  // A request enters this node's app, and leave() must follow. Returns false for a visit of a key that is not
-  // held here. A stay lasts through a visit; otherwise the ring owner could miss the visit's state change.
+  // Call when a request enters this node's app; leave() must follow. False: a visit of a key not held here.
+  // A stay cannot end during a visit, because the ring owner could then miss the visit's state change.
   bool enter(StayUse, Instant now);
   void leave(StayUse, Instant now);
 
   // Records `member` as the holder: a response came from it, although the ring names another owner.
   void learn(std::string_view member, Instant now);
-  void forget();   // the presumed holder, which may be this node, no longer serves the key
+  void forget();   // call when the presumed holder, which may be this node, no longer serves the key
   void give_up();  // this node's claim has lost to another member's. Open requests must still call leave()
 
   // claim() records that a member reports holding the key. If several do in one round, this node wins unless
   // the other member outranks it. Among other members, the first claim wins.
   enum class Verdict : std::uint8_t { wins, loses, displaces_this_node };
   [[nodiscard]] Verdict claim(const HeldBy&, const ClaimRound&, Instant now);
-  void end_round(const ClaimRound&);  // drops a claim that its member has not repeated
+  void end_round(const ClaimRound&);  // drops the claim unless its member repeated it or is in `silent`
 
   // The table calls this after each change, to set the timer. Returns false if the stay has ended.
   [[nodiscard]] bool lasts(Instant now);
@@ -72,7 +72,7 @@ class Stay final : public Timer {
 
   Basis basis_ = Basis::none;
   std::string member_;
-  std::uint32_t open_ = 0;   // requests at this node's app, including visits
+  std::uint32_t open_ = 0;   // requests for the key now at this node's app, including visits
   std::uint64_t round_ = 0;  // ClaimRound::number of the claim
   Instant used_{};
 };

@@ -20,7 +20,7 @@ Key* Table::find(std::string_view key) const {
   return found == records_.end() ? nullptr : found->key.get();
 }
 
-// Finds or creates the record. The caller must then call tidy() or rest(), which remove it if it is unused.
+// Finds or creates the record. The caller must then call tidy() or rest(), which remove an unused record.
 Key& Table::record(std::string_view name) {
   if (Key* const key = find(name)) return *key;
   Entry entry{TextHash()(name), std::make_unique<Key>(std::string(name), ring::fingerprint32(name))};
@@ -72,7 +72,7 @@ void Table::evict(Key& key) {
   if (!key.by_residence.is_linked()) tidy(key);
 }
 
-// Call after each change of Key::is_resident(). It may remove the record.
+// Call when Key::is_resident() may have changed. Updates `resident_`, and removes a record that is unneeded.
 void Table::tidy(Key& key) {
   if (key.is_resident()) {
     if (!key.by_residence.is_linked()) resident_.push_back(key);

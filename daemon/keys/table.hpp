@@ -3,7 +3,7 @@
 //
 // A record is in use while it has requests or store operations. After that its row is cached, and the least
 // recently used rows are evicted. A record is resident while it has a holder, a timer, an attachment or a
-// pending handover. A record that is not in use, cached or resident is removed.
+// pending handover. A record that is neither in use, nor cached, nor resident is removed.
 #pragma once
 
 #include <boost/intrusive/list.hpp>
@@ -47,21 +47,21 @@ class Table {
   // function appends to a batch and returns the number of items added. Results must come in the same order.
 
   [[nodiscard]] bool has_reads() const { return !context_.to_read.empty(); }
-  [[nodiscard]] bool has_lookups() const { return !context_.to_look_up.empty(); }  // for stored responses
+  [[nodiscard]] bool has_lookups() const { return !context_.to_look_up.empty(); }  // of stored responses
   [[nodiscard]] bool has_writes() const { return !context_.commits.waiting().empty(); }
   std::size_t take_reads(std::vector<std::string_view>& keys, Instant now);  // `keys` are valid until read()
   std::size_t take_lookups(std::vector<RepeatId>&, Instant now);
   std::size_t take_writes(Batch& batch, Instant now) { return context_.commits.take(batch, now); }
   void read(std::span<const Row>, Now);
-  void looked_up(std::span<const StoredResponsePtr>, Now);  // null: no response is stored
+  void looked_up(std::span<const StoredResponsePtr>, Now);  // a null element: no response is stored
   void written(std::span<const Written>, Now);
-  // After a failed batch, call these two on every table, even on one that had no part in the batch.
+  // After a failed batch, call the matching function below on every table, even one with no part in it.
   void reads_failed(Now);  // refuses the requests of the batch, and those that are queued behind it
-  void write_failed(Now);  // any row may or may not be stored; all are retried
+  void write_failed(Now);  // the batch's rows may or may not be stored; all are written again
 
   // --- other members
 
-  // Calls `use` with the key's stay, which exists at least during the call.
+  // Calls `use` with the key's Stay, creating one if needed. A Stay that has ended is removed afterwards.
   void use_stay(std::string_view key, Instant now, const std::function<void(Stay&)>& use);
   // Sets the keys that their former owner still uses, replacing the previous list. The rows of keys that
   // leave the list are read from the store again.
@@ -70,9 +70,9 @@ class Table {
   // --- timers
 
   [[nodiscard]] Instant next_due(Lane lane) const { return timers_.of(lane).next(); }
-  // Fires the earliest timer if it is due. nullopt: none was due, or it needs no request.
+  // Fires the lane's earliest timer if it is due. nullopt: no timer was due, or the timer needs no request.
   [[nodiscard]] std::optional<Due> fire(Lane, Now);
-  void add_alarm(const Alarm&, Now);                    // as AlarmTimer::schedule()
+  void add_alarm(const Alarm&, Now);                    // sets the key's alarm; see AlarmTimer::schedule()
   void end_alarm(std::string_view key, AlarmEnd, Now);  // call once for each Due that Lane::stored has fired
 
   // --- adapters

@@ -63,11 +63,11 @@ class Timer : public DeadlineQueue::Entry {
 // How the request for an alarm has ended.
 enum class AlarmEnd : std::uint8_t {
   over,    // the alarm was delivered, cancelled or set to another time, or the key has another owner
-  failed,  // the app did not accept it
-  again,   // it is due again at once, for example because its key stayed at another member until now
+  failed,  // the app did not accept the alarm, which is retried after a pause
+  again,   // the alarm is due again at once, e.g. because its key's stay at another member has ended
 };
 
-// The alarm of a key that this node serves, from shortly before its time until the app has accepted it.
+// The alarm of a key that this node serves. Exists from shortly before it is due until the app accepts it.
 // A failed alarm is retried indefinitely, after 1, 2, 4 ... 300 seconds.
 class AlarmTimer final : public Timer {
  public:

@@ -20,9 +20,9 @@ class BlockingWork {
   // Waits for the running job. Its result and the queued jobs are dropped.
   ~BlockingWork() { thread_.join(); }
 
-  // `input()` is called on the io_context's thread when the job starts, possibly at once. `work` receives its
-  // value on another thread. `done` receives the result of `work` on the io_context's thread. All three must
-  // be copyable.
+  // `input()` is called on the io_context's thread when the job starts, possibly at once. `work` receives
+  // the result of `input()` on another thread. `done` receives the result of `work` on the io_context's
+  // thread. All three must be copyable.
   template <class Input, class Work, class Done>
   void run(Input input, Work work, Done done) {
     waiting_.push_back([this, input = std::move(input), work = std::move(work), done = std::move(done)] {

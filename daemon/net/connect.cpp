@@ -86,8 +86,8 @@ struct Connector::State : std::enable_shared_from_this<State> {
     over.after(error_pause);
   }
 
-  // A unix connect is never in progress: it succeeds or fails at once. A full accept queue gives EAGAIN
-  // (connect(2)), which Asio would treat as success.
+  // Calls connect(2) directly, because Asio would treat EAGAIN (a full accept queue) as success. A connect
+  // to a unix socket needs no wait: it succeeds or fails at once.
   void dial_unix() {
     const std::size_t index = sockets.size() - 1;
     Socket& socket = sockets[index];

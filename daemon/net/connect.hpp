@@ -29,15 +29,15 @@ class Connector {
   // `to`: unix sockets and literal addresses; if empty, the error is host_not_found. `timeout` covers all
   // attempts. Calls back once, never from inside the constructor; destruction cancels without a callback. If
   // all attempts fail, a refusal is reported if there was one, as the most informative; else the last error.
-  // `error_pause` delays the report of other errors, such as a lack of descriptors. Those occur at once, so a
-  // caller that connects again would spin.
+  // `error_pause` delays the report of errors other than a refusal or `timeout`, such as a lack of
+  // descriptors. Such errors occur at once, so a caller that connects again would spin.
   Connector(boost::asio::io_context&, Timers&, const std::vector<Address>& to, Duration timeout, OnDone,
             Duration error_pause = {});
   ~Connector();
   Connector(const Connector&) = delete;
   Connector& operator=(const Connector&) = delete;
 
-  // The index in `to` of the address that accepted. Valid from the callback on.
+  // The index in `to` of the address that accepted the connection. Valid once OnDone has got the socket.
   [[nodiscard]] std::size_t accepted_by() const;
 
  private:

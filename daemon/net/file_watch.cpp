@@ -26,7 +26,7 @@ struct FileWatch::State : std::enable_shared_from_this<State> {
     stream.async_read_some(boost::asio::buffer(buffer), on_read);
   }
 
-  // Whether any event in the buffer concerns a watched file.
+  // Whether an event in the buffer concerns a watched file, or reports that the kernel has dropped events.
   [[nodiscard]] bool concerns_us(std::size_t size) const {
     for (std::size_t at = 0; at + sizeof(inotify_event) <= size;) {
       inotify_event event{};
@@ -41,7 +41,7 @@ struct FileWatch::State : std::enable_shared_from_this<State> {
 
   boost::asio::posix::stream_descriptor stream;
   Changed changed;
-  std::set<std::pair<int, std::string>> files;  // the folder's watch descriptor, the file name
+  std::set<std::pair<int, std::string>> files;  // per watched file: its folder's watch descriptor, its name
   alignas(inotify_event) std::array<char, 4096> buffer{};
 };
 

@@ -1,7 +1,7 @@
 // Reports when a file is written, replaced or created, so that it can be reloaded at once. The folder is
 // watched, not the file, because editors and deployers replace files by renaming. If the system cannot watch
-// (no folder, no watches left), nothing is reported and the reader must rely on its own polling. Use it only
-// on the thread of its io_context.
+// (no folder, no watches left), nothing is reported and the reader must rely on its own polling. Use a
+// FileWatch only on the thread of its io_context.
 #pragma once
 
 #include <boost/asio/io_context.hpp>

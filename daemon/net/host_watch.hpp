@@ -4,7 +4,7 @@
 //
 // Addresses are kept while lookups fail, because the peer stays up during a name server outage. They are
 // dropped only when the name servers have reported "no such name" for limits::host_gone_time, since another
-// machine may then get them.
+// machine may then be given these addresses.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -33,9 +33,9 @@ class HostWatch {
   // Why addresses() is empty, in one sentence.
   [[nodiscard]] const std::string& trouble() const { return trouble_; }
 
-  void doubt();                    // the peer is unreachable: resolves the name again soon
+  void doubt();                    // call when the peer is unreachable: resolves the name again soon
   bool put_first(const Address&);  // prefers an address that responds; false if already first or unknown
-  void put_last(const Address&);   // demotes an address at which something other than the peer responds
+  void put_last(const Address&);   // demotes an address at which a probe of the peer has failed
 
  private:
   void look_up();

@@ -52,7 +52,7 @@ class CallResponder {
 struct IncomingCall {
   tchannel::CallRequest request;
   CallResponder responder;
-  std::string peer{};  // the caller's address as it announced it; empty when it does not listen
+  std::string peer{};  // the address that the caller announced; empty if the caller does not listen
   Instant deadline{};
   bool local = false;                     // came in on listen.tchannel or from the app: not from a peer
   bool secured = false;                   // came over TLS, so the caller is authenticated

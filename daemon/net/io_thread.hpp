@@ -12,7 +12,7 @@
 
 namespace ringside::net {
 
-// Runs the context until it is stopped or has no work. An exception that gets here is a bug: it is logged and
+// Runs the context until it is stopped or has no work. A handler's exception is a bug: it is logged and
 // the process aborts (a sidecar restarts in milliseconds; going on with broken state would be worse).
 void run_until_stopped(boost::asio::io_context&, const char* thread_name);
 

@@ -47,7 +47,7 @@ std::string abandon(int fd, std::string_view option) {
   return explain(error, option);
 }
 
-// A socket file without a listener is what a killed daemon leaves behind; one with a listener is in use.
+// Whether `name` is a socket file that a killed daemon left behind. A file with a listener is still in use.
 bool is_stale_socket(const sockaddr_un& name) {
   struct stat info{};
   if (::lstat(name.sun_path, &info) != 0 || !S_ISSOCK(info.st_mode)) return false;
@@ -138,7 +138,7 @@ std::string host_of(const sockaddr* address, socklen_t size) {
   return std::string(host.substr(v4 ? mapped.size() : 0));
 }
 
-// Selects Reno, because every kernel has it and allows it to every user (tcp(7)).
+// Selects the congestion control Reno, which every kernel has and every user may choose (tcp(7)).
 void tune_for_loopback(int socket, const sockaddr* address) {
   constexpr std::string_view reno = "reno";
   const auto* const v4 = reinterpret_cast<const sockaddr_in*>(address);
@@ -204,7 +204,7 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
       const bool exhausted = error == boost::asio::error::no_descriptors || error.value() == ENFILE ||
                              error.value() == ENOBUFS || error.value() == ENOMEM ||
                              error.value() == ENOSPC;  // fs.epoll.max_user_watches is reached
-      if (!exhausted) return self->accept();  // even if another worker accepted first, or the client left
+      if (!exhausted) return self->accept();  // also if another worker was faster, or the client has left
       obs::log(obs::Level::warn, "accept_paused",
                {{"listener", self->address.to_string()}, {"cause", error.message()}});
       self->pause.expires_after(limits::out_of_descriptors_pause);

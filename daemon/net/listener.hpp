@@ -26,12 +26,12 @@ using Socket = boost::asio::basic_stream_socket<boost::asio::generic::stream_pro
 
 bool set_option(int socket, int level, int option, int value) noexcept;  // false: setsockopt(2) has failed
 
-// Sets the options of every TCP connection: no delay for small writes, and keepalive, which detects a peer
-// that lost power after half a minute even on an idle connection. No effect on unix sockets.
+// Sets the options that every TCP connection needs: no delay for small writes, and keepalive. Keepalive takes
+// half a minute to detect a peer that lost power, even on an idle connection. No effect on unix sockets.
 void tune(Socket&);
 
 // Selects the cheapest congestion control if the address is a loopback address. If the host's default is BBR,
-// its timers would pace the segments needlessly. Call it before connect(2) or listen(2).
+// BBR's timers would pace the segments needlessly. Call this function before connect(2) or listen(2).
 void tune_for_loopback(int socket, const sockaddr* address);
 
 // Returns the host of a TCP address as text, or an empty string if it has none. For an IPv4 client of a

@@ -1,5 +1,5 @@
-// Moves bytes from one socket to another without reading them into this process. The kernel passes on its
-// pages (splice(2)), whereas recv() and send() would copy them twice.
+// Moves bytes from one socket to another without reading them into this process. With splice(2) the kernel
+// passes its memory pages along, whereas recv() and send() would each copy the bytes.
 #pragma once
 
 #include <sys/types.h>

@@ -119,7 +119,7 @@ boost::system::error_code WatchedSocket::watch() {
   return {};
 }
 
-// Cannot fail for a socket that has been added: the kernel allocates nothing.
+// EPOLL_CTL_MOD and EPOLL_CTL_DEL cannot fail for a registered socket, because the kernel allocates nothing.
 int WatchedSocket::control(int operation, std::uint32_t events) {
   epoll_event event{events, {.ptr = this}};
   return ::epoll_ctl(poller.epoll_, operation, socket_, &event);
@@ -169,7 +169,7 @@ void WatchedSocket::on_received() {
 
 ssize_t WatchedSocket::receive(char* to, std::size_t room) {
 #ifdef __SANITIZE_THREAD__
-  // This empty read shows ThreadSanitizer that the send precedes the receive. It cannot see io_uring.
+  // ThreadSanitizer cannot see io_uring. This empty read tells it that the peer's send precedes the receive.
   [[maybe_unused]] const auto nothing = ::read(socket_, to, 0);
 #endif
   std::size_t count = bytes().copy(to, room);

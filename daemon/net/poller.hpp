@@ -40,8 +40,8 @@ class Poller final : public boost::asio::execution_context::service {
   explicit Poller(boost::asio::execution_context&);
   static Poller& of(boost::asio::io_context& io) { return boost::asio::use_service<Poller>(io); }
 
-  // Makes the thread sleep in `uring` and its sockets use it. Pass nullptr before the thread ends; open
-  // sockets can then only be closed. Call it on the context's thread, which must run no other context.
+  // Makes the thread sleep in the Uring, and its sockets use the Uring. Pass nullptr before the thread ends;
+  // open sockets can then only be closed. Call on the context's thread, which must run no other context.
   void use(std::unique_ptr<Uring>);
   [[nodiscard]] Uring* uring() const { return uring_.get(); }
   // Asio calls this in place of epoll_wait(2), by a macro in asio_src.cpp.
@@ -51,7 +51,7 @@ class Poller final : public boost::asio::execution_context::service {
   // waits again. There is only one such callback.
   void after_each_round(std::function<void()> call) { after_round_ = std::move(call); }
   [[nodiscard]] bool in_round() const { return dispatching_; }
-  // Shared by all streams of the thread. It is empty except while bytes are being spliced.
+  // The pipe for splice(2), shared by all streams of the thread. It is empty except during a splice.
   [[nodiscard]] Pipe& pipe() { return pipe_; }
   // A read buffer that streams borrow. It stays in the CPU cache, and idle connections need no buffer.
   [[nodiscard]] std::vector<char>& spare_buffer() { return spare_buffer_; }
@@ -84,15 +84,15 @@ class Poller final : public boost::asio::execution_context::service {
 //
 // With io_uring the kernel receives short messages into the socket's inbox, and reading needs no system call.
 // The socket switches to epoll and recv(2) when its reader falls behind or a long body arrives. Bytes then
-// stay in the kernel, which slows the sender and allows splice(2). It switches back after a series of short
-// messages.
+// stay in the kernel, which slows the sender and allows splice(2). The socket returns to io_uring after a
+// series of short messages.
 class WatchedSocket : private Uring::Inbox {
  public:
   WatchedSocket(const WatchedSocket&) = delete;
   WatchedSocket& operator=(const WatchedSocket&) = delete;
 
-  // Registers the socket for events; after an error none will come. The kernel limits the watched sockets
-  // of each user (fs.epoll.max_user_watches).
+  // Registers the socket for events. If this fails, no event will come. It can fail because the kernel limits
+  // the watched sockets per user (fs.epoll.max_user_watches).
   [[nodiscard]] boost::system::error_code watch();
   [[nodiscard]] int descriptor() const { return socket_; }  // -1 after close() and release()
 
@@ -127,8 +127,8 @@ class WatchedSocket : private Uring::Inbox {
 
   int socket_;
   std::uint32_t events_ = 0;  // the mask registered with epoll; 0: not watched
-  int short_reads_ = 0;       // consecutive short reads by recv(2)
-  bool was_full_ = false;     // a send has found the socket's buffer full
+  int short_reads_ = 0;       // consecutive short reads by recv(2); enough of them resume io_uring
+  bool was_full_ = false;     // a send once found the socket's buffer full, so EPOLLOUT is watched
   bool stays_on_epoll_ = false;
 };
 

@@ -33,10 +33,10 @@ namespace {
 struct NameLookup {
   std::string name;
   std::uint16_t port = 0;
-  bool srv = false;  // the targets and ports of the name's SRV records are looked up first
+  bool srv = false;  // true: `name` has SRV records, which give the hosts to look up and their ports
 };
 
-// After a timeout the reader has gone and the write fails, which is harmless.
+// Sends results to the event loop. After a lookup timeout nobody reads them, and send() fails harmlessly.
 void write_lines(int fd, std::string_view lines) {
   while (!lines.empty()) {
     const auto sent = ::send(fd, lines.data(), lines.size(), MSG_NOSIGNAL);
@@ -97,7 +97,7 @@ void write_targets(const std::string& name, int fd) {
     ns_rr record;
     if (::ns_parserr(&message, ns_s_an, static_cast<int>(i), &record) != 0 || ns_rr_type(record) != ns_t_srv)
       continue;
-    const unsigned char* data = ns_rr_rdata(record);  // priority:2 weight:2 port:2 target
+    const unsigned char* data = ns_rr_rdata(record);  // priority, weight, port (2 bytes each), target
     std::array<char, NS_MAXDNAME> target{};
     if (ns_rr_rdlen(record) < 7 || ::dn_expand(ns_msg_base(message), ns_msg_end(message), data + 6,
                                                target.data(), static_cast<int>(target.size())) < 0)
@@ -290,7 +290,7 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
     callback(std::move(resolved));
   }
 
-  // If a seed resolves to this node, drops its addresses of the other IP family: no other member is there.
+  // If a seed resolves to this node, drops the seed's addresses of the other IP family: no member uses them.
   void leave_out_ourselves(std::vector<std::string>& addresses) const {
     if (std::ranges::count(addresses, own) == 0) return;
     std::erase_if(addresses, [this](const std::string& address) {

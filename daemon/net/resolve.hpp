@@ -21,7 +21,7 @@
 
 namespace ringside::net {
 
-// Returns the addresses that need no lookup. A unix socket or a literal is returned itself. localhost gives
+// Returns the addresses that need no lookup. A unix socket or an IP address gives itself. localhost gives
 // both loopback addresses, regardless of the hosts file and the name servers (RFC 6761 section 6.3). Empty
 // for any other name.
 [[nodiscard]] std::vector<Address> known_addresses(const Address&);
@@ -46,7 +46,7 @@ class SeedResolver {
  public:
   using Done = std::function<void(Resolved)>;
   // `own`: the ip:port that this node advertises, if any. Members use one address family, so if a name also
-  // resolves to this node, its addresses of the other family are omitted.
+  // resolves to this node, that name's addresses of the other family are omitted.
   SeedResolver(boost::asio::io_context& io, Duration time_limit, std::string own = {})
       : io_(io), time_limit_(time_limit), own_(std::move(own)) {}
   ~SeedResolver();  // no callback follows
@@ -64,8 +64,8 @@ class SeedResolver {
   std::shared_ptr<Round> round_;
 };
 
-// Returns the addresses in the text of a seed file. Ringpop's hosts contain no JSON syntax characters, so
-// these are skipped like white space and one parser reads both formats. '#' starts a comment.
+// Returns the addresses in a seed file: one per line, or Ringpop's hosts.json. One parser reads both: it
+// skips JSON's punctuation, which Ringpop's addresses never contain, like white space. '#' starts a comment.
 std::vector<std::string> seeds_in_file(std::string_view text);
 
 // What a lookup has found. Its helper thread writes each result as one line, as soon as it is known: an

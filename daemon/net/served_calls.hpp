@@ -1,5 +1,5 @@
 // The calls that the peer of one connection makes to this process itself: gossip, and requests of Ringpop's
-// tools. They are assembled from their frames. Each gets exactly one response: from its handler, or an error
+// tools. Each call is assembled from its frames and gets exactly one response: from its handler, or an error
 // if its ttl expires, its last frame does not arrive, or the caller cancels it.
 //
 // Handlers may respond from any thread. For the responses to irregular calls, see
@@ -34,7 +34,7 @@ void write_outcome(std::string& out, std::uint32_t id, const AnswerStyle&, CallO
 struct CallLimits {
   tchannel::Assembler::Limits assembler{.message_bytes = limits::tchannel_message_bytes,
                                         .half_built = limits::tchannel_half_built};
-  std::size_t in_flight = limits::tchannel_in_flight;   // most open calls in each direction
+  std::size_t in_flight = limits::tchannel_in_flight;   // most open calls per connection and direction
   Duration fragment_time = limits::tchannel_init_time;  // most time from a call's first frame to its last
 };
 
@@ -44,7 +44,7 @@ class ServedCalls {
    public:
     virtual void on_call(IncomingCall&&) = 0;  // only request, responder and deadline are filled in
     virtual void write_answer(std::uint32_t id, const AnswerStyle&, CallOutcome) = 0;
-    virtual void break_off(std::uint32_t id, const std::string& why) = 0;  // the peer broke the protocol
+    virtual void break_off(std::uint32_t id, const std::string& why) = 0;  // protocol error: disconnects
     virtual void on_misbehaved(const std::string& /*what*/) {}  // the peer broke a rule in one call
 
    protected:

@@ -33,7 +33,7 @@ struct Input {
   std::size_t buffer_max;
   bool wanted = false, eof = false, eof_reported = false;
   bool filled = false;    // the last read filled all the free space in the buffer
-  int narrow_reads = 0;   // how many of the next reads are limited to first_buffer
+  int narrow_reads = 0;   // reads still limited to first_buffer bytes, after a splice
   bool readable = false;  // the kernel may have unread bytes
   bool ending = false;    // EOF or an error follows the kernel's unread bytes
   bool reset = false;     // the peer accepts no more output
@@ -132,7 +132,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     return readable && wanted && !eof && !broken && events != nullptr && unread() < buffer_max;
   }
 
-  // How many bytes may bypass the empty buffer through the pipe. 0: none.
+  // Returns how many of the next input bytes may be spliced into the pipe instead of being buffered. 0: none.
   [[nodiscard]] std::size_t pipeable() const {
     if ((!filled && narrow_reads == 0) || tls || unread() > 0 || !may_splice()) return 0;
     const std::size_t most = events->passes_on();
@@ -202,7 +202,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     if (buffer.empty()) buffer.swap(poller.spare_buffer());
     if (buffer.size() < first_buffer) buffer.resize(first_buffer);  // feed() may have left a smaller buffer
     if (begin == end) begin = end = 0;
-    if (filled && end == 0 && buffer.size() < bulk_buffer)  // bytes arrive faster than they are read
+    if (filled && end == 0 && buffer.size() < bulk_buffer)  // grows the buffer for a fast sender
       buffer.resize(std::min({buffer.size() * 4, bulk_buffer, std::max(buffer_max, first_buffer)}));
     if (end < buffer.size()) return;
     if (begin > 0) {
@@ -256,9 +256,9 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     if (had_waited && events) events->on_drained();
   }
 
-  // The peer accepts no more output, but may have sent the reason first, so reading continues until EOF. If
-  // EOF has already been read, no other event will come, so the error is reported to the owner from the event
-  // loop.
+  // Handles a failed send. The peer accepts no more output, but may have sent the reason first, so reading
+  // continues until EOF. If EOF has already been read, no other event will come, so the error is reported to
+  // the owner from the event loop.
   void give_up_writing(boost::system::error_code why) {
     write_failed = wanted = true;
     output.clear();
@@ -323,7 +323,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
   boost::asio::io_context& io;
   StreamEvents* events;         // nullptr once the Stream is gone; events that still come do nothing
   security::TlsSessionPtr tls;  // null for a plain connection
-  bool local = false;           // a unix socket, which has no acknowledgements
+  bool local = false;           // a unix socket; it has no TCP ACKs, so expect_more() does nothing
   bool broken = false;
 };
 
@@ -339,7 +339,7 @@ Stream::Stream(boost::asio::io_context& io, Released from, StreamEvents& events,
     boost::asio::post(state_->io, [state = state_, refused] { state->fail(refused); });
   state_->buffer.assign(from.bytes.begin(), from.bytes.end());
   state_->end = from.bytes.size();
-  state_->readable = state_->tls != nullptr;  // the session may hold plaintext that raises no event
+  state_->readable = state_->tls != nullptr;  // TLS may hold unread plaintext, which raises no event
 }
 
 Stream::Stream(Stream&& from, StreamEvents& events, std::size_t buffer_max) : state_(std::move(from.state_)) {
@@ -384,8 +384,8 @@ void Stream::shrink(std::size_t above) {
   state_->begin = state_->end = 0;
 }
 
-// TCP_QUICKACK is set each time, because the kernel resets it (tcp(7)). It is not needed after a read that
-// filled the buffer: while more bytes are waiting, the kernel sends acknowledgements anyway.
+// TCP_QUICKACK is set each time, because the kernel resets it (tcp(7)). The option is not needed after a read
+// that filled the buffer: while more bytes are waiting, the kernel sends acknowledgements anyway.
 void Stream::expect_more() {
   if (state_->filled || state_->local) return;
   state_->local = !set_option(state_->descriptor(), IPPROTO_TCP, TCP_QUICKACK, 1);

@@ -26,12 +26,12 @@ class StreamEvents {
   virtual void on_drained() = 0;  // output that had to wait has been written
   // Nothing can be read or written any more. May follow on_eof(), as soon as the kernel detects the failure.
   virtual void on_broken(boost::system::error_code) = 0;
-  // The peer has reset the connection while reading was paused or the buffer was full. It accepts no more
-  // output, but what it sent before can still be read.
+  // The peer has reset the connection while reading was paused or the buffer was full. The peer accepts no
+  // more output, but what it sent before can still be read.
   virtual void on_reset() {}
   virtual void on_secured() {}  // the TLS handshake is complete
-  // How many of the next bytes the owner only relays to another stream. If there are many and the connection
-  // has no TLS, they may arrive by on_piped() instead of on_bytes(). on_piped() must empty the pipe.
+  // How many of the next input bytes the owner relays unparsed to another stream. If there are many, and TLS
+  // is off, they may arrive by on_piped() instead of on_bytes(). on_piped() must empty the pipe.
   [[nodiscard]] virtual std::size_t passes_on() const { return 0; }
   virtual void on_piped(Pipe&) {}
 
@@ -76,23 +76,23 @@ class Stream {
   // Switches a plain connection to TLS. The buffered bytes are treated as part of the handshake.
   void secure(security::TlsSessionPtr);
   // Makes the connection close at once if this process is killed, by reading with system calls instead of
-  // io_uring. io_uring would keep it open for some milliseconds, and what the peer sends then would be lost.
+  // io_uring. With io_uring the socket stays open for some milliseconds, and data that arrives then is lost.
   void close_with_process();
 
   [[nodiscard]] std::string& out();  // append here, then flush()
   [[nodiscard]] std::size_t backlog() const;
   void flush();
-  // Sends a long piece of `data` after the queued output, and copies only what the kernel does not take.
+  // Sends `data` after the queued output, and copies only what the kernel does not take. Meant for long data.
   // Errors of the connection are reported by flush(), which must follow.
   void send_through(std::string_view data);
   void send_through(Pipe&, std::size_t bytes);  // like the above, but takes the bytes from a pipe
   void end_output();                            // sends FIN once all output has been written
   void abort();                                 // sends RST, so the peer cannot take its input as complete
-  [[nodiscard]] bool half_closed() const;       // no input follows what is buffered
+  [[nodiscard]] bool half_closed() const;       // the peer's EOF was read: no input follows buffered()
 
   [[nodiscard]] std::string local_host() const;           // the address of this end, without the port
-  [[nodiscard]] std::string remote_host() const;          // the same for the other end
-  [[nodiscard]] const security::TlsSession* tls() const;  // nullptr: plain
+  [[nodiscard]] std::string remote_host() const;          // the peer's address, without the port
+  [[nodiscard]] const security::TlsSession* tls() const;  // nullptr: the connection has no TLS
   [[nodiscard]] bool handshaking() const;                 // in the TLS handshake; out() is still unsent
   // Releases the connection and its buffered bytes for another thread. The receiver owns fd. This Stream must
   // not be used afterwards.

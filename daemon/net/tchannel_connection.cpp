@@ -131,7 +131,7 @@ bool TchannelConnection::on_frame(const FrameView& frame) {
     case FrameType::cancel:
     case FrameType::ping_req: return events_.on_frame(frame);
     case FrameType::error: on_error_frame(frame); return true;
-    case FrameType::claim:     // a hint that is of no use here (spec A.6)
+    case FrameType::claim:     // a hint for backup requests, which are not used here (spec A.6)
     case FrameType::ping_res:  // only shows that the peer is alive, which on_heard() has reported
       return true;
     case FrameType::init_req:

@@ -2,7 +2,7 @@
 // orderly end. After the handshake both sides are alike: either may call the other.
 //
 // The connection knows nothing of calls. Its owner gets their frames and keeps the tables of open calls:
-// TchannelLink has whole calls (gossip), worker::TchannelSession passes calls on frame by frame.
+// TchannelLink assembles whole calls (gossip); worker::TchannelSession relays calls frame by frame.
 //
 // Output gathers in out() until flush(), which the owner calls once per iteration of the event loop, so that
 // many frames leave in one write.
@@ -31,7 +31,7 @@ namespace ringside::net {
 struct CallFailure {
   Errc code = Errc::connection_lost;
   std::string message;
-  // For a call: it was sent, and no response rules out that it was executed. For a connection: it was open.
+  // For a call: it was sent and may have run at the peer. For a connection: it was open when it ended.
   bool maybe_executed = false;
 };
 
@@ -47,8 +47,8 @@ class TchannelEvents {
   virtual void on_error(const tchannel::FrameView&, const tchannel::Error&) = 0;  // one call has failed
   virtual void on_peer_drains() = 0;  // open calls go on, new ones need another connection
   virtual void on_misbehaved(const std::string& /*what*/) {}  // the peer broke a rule
-  virtual void wants_flush() = 0;                             // call flush() soon
-  virtual void on_written() = 0;                              // nothing is queued any more
+  virtual void wants_flush() = 0;                             // asks the owner to call flush() soon
+  virtual void on_written() = 0;                              // all queued output has been written
   [[nodiscard]] virtual bool unused() const = 0;              // no call is open in either direction
   virtual void on_broken_off(const CallFailure&) = 0;         // no call can continue; on_closed() follows
   virtual void on_closed(const CallFailure&) = 0;             // called once; no event follows
@@ -61,9 +61,9 @@ class TchannelConnection final : public StreamEvents {
  public:
   struct Options {
     Duration init_time = limits::tchannel_init_time;  // timeout of the handshake
-    // A peer that reads none of its queued output for this long is disconnected.
+    // The peer is disconnected if output is queued for it and it reads nothing for this long.
     Duration stall_time = limits::relay_stall_time;
-    // An empty buffer above this size is freed. Set it low for connections that are idle most of the time.
+    // An empty buffer above this size is freed. Choose a low value for connections that are mostly idle.
     std::size_t idle_buffer_bytes = limits::link_buffer_bytes;
   };
   TchannelConnection(boost::asio::io_context&, Timers&, TchannelEvents&, const Options&);
@@ -79,7 +79,7 @@ class TchannelConnection final : public StreamEvents {
   // Bytes that the kernel has not taken yet.
   [[nodiscard]] std::size_t backlog() const { return out_.size() + (stream_ ? stream_->backlog() : 0); }
   void answer_ping(std::uint32_t id);
-  void resume();  // delivers the frame that on_frame() refused again, and continues reading
+  void resume();  // redelivers the frame that on_frame() refused, and continues reading
   // The next id for a call or a ping. Ids wrap around; one that is in `open` is skipped.
   template <class Calls>
   [[nodiscard]] std::uint32_t take_id(const Calls& open) {
@@ -94,7 +94,7 @@ class TchannelConnection final : public StreamEvents {
   // until no call is open. drain() also tells the peer; retire() does not.
   void drain(const std::string& why);
   void retire();
-  void leave();  // writes the queued output, closes this half and waits briefly for the peer's EOF
+  void leave();  // writes the queued output, sends FIN and waits briefly for the peer's EOF
   void close(CallFailure);
   void abort(CallFailure);  // like close(), but the kernel drops what the peer has not acknowledged
   // Sends a fatal error frame with this id, then ends the connection as leave() does.
@@ -145,15 +145,15 @@ class TchannelConnection final : public StreamEvents {
   const Options options_;
   Stage stage_ = Stage::connecting;
   bool ending_ = false;
-  bool held_ = false;  // on_frame() has refused a frame
+  bool held_ = false;  // on_frame() has refused a frame, so reading is paused until resume()
   std::uint32_t next_id_ = 1;
 
   std::optional<Connector> connector_;
   security::TlsSessionPtr tls_;  // held here until stream_ is created and takes it
   std::optional<Stream> stream_;
   std::string out_;
-  std::size_t left_ = 0;      // unconsumed input at the end of the last on_bytes()
-  std::uint64_t passed_ = 0;  // output given to the stream so far
+  std::size_t left_ = 0;      // bytes of input left unconsumed by the last on_bytes()
+  std::uint64_t passed_ = 0;  // total bytes of output given to stream_
   std::uint64_t taken_ = 0;   // the part of passed_ that the kernel had taken when the stall timer was set
   Timer timer_;               // timeout for the handshake, later for the peer's EOF after leave()
   Timer stall_timer_;         // runs while output is queued

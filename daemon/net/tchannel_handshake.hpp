@@ -12,11 +12,11 @@
 
 namespace ringside::net {
 
-// The host_port of a process that does not listen. Peers make no calls over such a connection.
+// The host_port that a process announces if it does not listen. Peers make no calls over its connections.
 inline constexpr std::string_view nowhere = "0.0.0.0:0";
 
 // What this node announces about itself. `hop`: how many times the calls on this connection have been
-// forwarded, including this hop; 0: not forwarded. It is a property of the connection because a call has no
+// forwarded, including this hop; 0: not forwarded. The count belongs to the connection because a call has no
 // free field for it (proto/spec/forwarding.md).
 struct TchannelSelf {
   std::string host_port;     // this node's address as peers dial it, or `nowhere`
@@ -30,14 +30,14 @@ struct TchannelSelf {
 
 // What the peer announced about itself in its init message.
 struct TchannelIdentity {
-  std::string host_port;  // empty when it does not listen (0.0.0.0:0) or announced no ip:port
+  std::string host_port;  // where the peer listens; empty if it does not (0.0.0.0:0) or gave no ip:port
   std::string process_name;
   std::string language;
-  std::string ringside_version;  // only a ringside announces one
+  std::string ringside_version;  // the peer's version; empty if the peer is not a ringside
   int hop = 0;
   ClusterId cluster{};   // the peer's cluster; only a ringside announces one
   std::string instance;  // identifies the peer's process; empty: an older ringside, or not a ringside
-  // These two are not from the init message: whether this node dialled, and the connection's remote address.
+  // Not from the init message. `dialled`: this node opened the connection. `remote`: the other end's address.
   bool dialled = false;
   std::string remote;
 };

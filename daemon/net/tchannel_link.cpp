@@ -87,8 +87,8 @@ void TchannelLink::on_heard(std::size_t /*bytes*/) {
   silent_ = false;
 }
 
-// The side that accepted waits twice as long before it disconnects, so that the two do not do it at the same
-// moment.
+// The accepting side has twice the idle timeout of the dialling side, so that both sides do not disconnect at
+// the same moment.
 Duration TchannelLink::idle_time() const {
   return dialled_.empty() ? 2 * options_->idle_time : options_->idle_time;
 }
@@ -181,17 +181,17 @@ void TchannelLink::write_answer(std::uint32_t id, const AnswerStyle& style, Call
 
 // --- foreign calls
 //
-// Calls on a link that are for this node's app. A Ringpop peer that considers this node the owner sends them
+// Foreign calls are calls for this node's app. A Ringpop peer that considers this node the owner sends them
 // over its gossip connection. Their frames are passed to a worker unchanged, and the response frames return
-// the same way. Gossip must not wait for them, so a peer that sends too fast is refused; its frames are never
-// left unread.
+// the same way. Gossip must not wait behind foreign calls, so reading never pauses. If a peer sends too fast,
+// its calls are refused instead.
 
 bool TchannelLink::is_foreign(const FrameView& frame) const {
   if (frame.type != FrameType::call_req) return foreign_.contains(frame.id);
   if (!events_.takes_foreign()) return false;
   const auto head = tchannel::parse_request_head(frame.payload);
   return head && head->service != ringpop::service &&
-         head->service != ringside_service;  // the assembler reports a malformed head
+         head->service != ringside_service;  // a malformed head goes to served_, which reports it
 }
 
 void TchannelLink::on_foreign(const FrameView& frame) {
@@ -224,7 +224,7 @@ void TchannelLink::hand_on(std::string_view frame) {
   events_.on_foreign_frame(*this, frame);
 }
 
-// The worker may already have frames of the call, so it gets a cancel, as if the caller had given up.
+// Sends the peer an error. The worker may have frames of the call, so it gets a cancel as if from the caller.
 void TchannelLink::refuse_foreign(std::uint32_t id, ErrorCode code, const std::string& message) {
   tchannel::write(connection_.out(), id, tchannel::Error{code, {}, message});
   wants_flush();
@@ -250,7 +250,7 @@ void TchannelLink::answer_foreign(std::string_view frames, std::size_t taken) {
       found->second.answered = frame.type == FrameType::error || !*tchannel::parse_more(frame.payload);
       if (found->second.answered && found->second.asked) foreign_.erase(found);
     } else {
-      events_.on_foreign_written(*this, frame.size);  // the call has already ended
+      events_.on_foreign_written(*this, frame.size);  // drops the frame: its call has already ended
     }
     frames.remove_prefix(frame.size);
   }
@@ -336,7 +336,7 @@ void TchannelLink::flush() {
   flush_posted_ = false;
   if (is_open() && connection_.backlog() == 0) take_app_frames();
   connection_.flush();
-  // call() enforces write_bytes, but responses bypass it. So a peer that reads none is disconnected here.
+  // Only call() enforces write_bytes; responses bypass it. A peer that lets them pile up is disconnected.
   if (connection_.backlog() <= 2 * options_->write_bytes) return;
   on_misbehaved("the peer does not read");
   close({Errc::connection_lost, "the peer does not read: too much is queued", is_open()});
@@ -347,7 +347,7 @@ void TchannelLink::on_written() {
   if (app_bytes() > 0) wants_flush();
 }
 
-// Moves a chunk of app_out_ to the connection. It ends on a frame boundary, because gossip may follow.
+// Moves a chunk of app_out_ to the connection. The chunk has only whole frames, because gossip may follow.
 void TchannelLink::take_app_frames() {
   std::size_t end = app_taken_;
   while (end < app_out_.size()) {
@@ -360,7 +360,7 @@ void TchannelLink::take_app_frames() {
   foreign_writing_ = std::min(foreign_unwritten_, end - app_taken_);
   foreign_unwritten_ -= foreign_writing_;
   app_taken_ = end;
-  // A busy link's queue may never become empty, so the taken bytes are dropped once they are half of it.
+  // On a busy link app_out_ may never become empty, so its taken bytes are erased once they fill half of it.
   if (app_taken_ >= app_bytes()) app_out_.erase(0, std::exchange(app_taken_, 0));
 }
 

@@ -29,7 +29,7 @@ using CallDone = std::function<void(CallResult)>;  // called exactly once
 
 struct TchannelOptions : TchannelSelf, CallLimits {
   std::size_t write_bytes = limits::tchannel_write_bytes;
-  std::size_t app_bytes = limits::tchannel_app_bytes;  // most queued bytes of app frames
+  std::size_t app_bytes = limits::tchannel_app_bytes;  // most queued bytes of Lane::app per link
   Duration connect_time = limits::peer_connect_time;
   Duration init_time = limits::tchannel_init_time;
   Duration idle_time = limits::idle_time;
@@ -47,7 +47,7 @@ class TchannelLinkEvents {
   // on_foreign_frame(), and answer_foreign() sends the response. False: every call is for this process.
   [[nodiscard]] virtual bool takes_foreign() const { return false; }
   virtual void on_foreign_frame(TchannelLink&, std::string_view /*frame*/) {}
-  virtual void on_foreign_written(TchannelLink&, std::size_t /*bytes*/) {}  // response bytes written
+  virtual void on_foreign_written(TchannelLink&, std::size_t /*bytes*/) {}  // response bytes sent or dropped
 
  protected:
   ~TchannelLinkEvents() = default;
@@ -58,14 +58,14 @@ class TchannelLink final : public TchannelEvents,
                            public std::enable_shared_from_this<TchannelLink> {
  public:
   // `dialled`: the address that dial() is for; empty for an accepted connection. `remote` names the peer in
-  // messages.
+  // log and error messages.
   TchannelLink(boost::asio::io_context&, Timers&, TchannelLinkEvents&, std::shared_ptr<const TchannelOptions>,
                std::string dialled, std::string remote);
   // `tls`: a new session, or null for a plain connection.
   void dial(const Address&, security::TlsSessionPtr tls = nullptr);
   void adopt(Stream::Released);
 
-  // May be called before the link is open; the call then waits for it. ttl is set from the deadline.
+  // Sends a call, or queues it until the link is open. The request's ttl is set from `deadline`.
   void call(tchannel::CallRequest, Instant deadline, CallDone, Lane = Lane::gossip);
   void drain(const std::string& why);  // no new calls in either direction; closes when the open ones are done
   void turn_away(const std::string& why);  // tells the peer, then disconnects
@@ -76,8 +76,8 @@ class TchannelLink final : public TchannelEvents,
 
   [[nodiscard]] bool is_open() const { return connection_.is_open(); }
   [[nodiscard]] bool is_closed() const { return connection_.is_closed(); }
-  // Whether new calls may use this link. False also from a call's timeout until input arrives: the peer's
-  // host may have lost its address, and a new connection detects that sooner than this one fails.
+  // Whether new calls may use this link. Also false after a call has timed out, until input arrives: the
+  // peer's host may have lost its address, which a new connection detects sooner than this link would.
   [[nodiscard]] bool takes_calls() const { return connection_.takes_calls() && !peer_drains_ && !silent_; }
   // Whether the closed link was lost unexpectedly: it was open, and neither side had announced its end.
   [[nodiscard]] bool broke() const { return broke_; }
@@ -161,10 +161,10 @@ class TchannelLink final : public TchannelEvents,
   std::map<std::uint32_t, Outbound> outbound_;
   ServedCalls served_;
   std::map<std::uint32_t, Foreign> foreign_;
-  std::size_t foreign_held_ = 0;       // bytes of frames that were handed on and are held by the worker
+  std::size_t foreign_held_ = 0;       // bytes of foreign calls' frames that the worker has not released yet
   std::size_t foreign_unwritten_ = 0;  // bytes of responses to foreign calls that wait in app_out_
   std::size_t foreign_writing_ = 0;    // bytes of responses to foreign calls that wait in connection_
-  // App frames; they wait until no other output is queued. connection_ has got the first app_taken_ bytes.
+  // Frames of Lane::app, sent when no other output is queued. The first app_taken_ bytes went to connection_.
   std::string app_out_;
   std::size_t app_taken_ = 0;
 };

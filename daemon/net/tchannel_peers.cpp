@@ -26,7 +26,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   struct Entry {
     LinkPtr link;
     std::uint64_t number;
-    bool tunnelled = false;  // a worker has got foreign calls from this link and must be told when it closes
+    bool tunnelled = false;  // a worker got foreign calls from this link, and must learn of the link's end
   };
 
   [[nodiscard]] TchannelLink* find(const std::string& address, Over over = Over::any,
@@ -85,7 +85,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     return *link;
   }
 
-  // Destroys the link from the event loop, because it may still be in use further up the stack.
+  // Destroys the link later, from the event loop, because callers up the stack may still use the link.
   void destroy_later(LinkPtr link) {
     ended.push_back(std::move(link));
     boost::asio::post(io, [weak = weak_from_this()] {
@@ -186,7 +186,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
            " is, and its certificate is for " + names.front();
   }
 
-  // Returns false if the peer belongs to another cluster. The link has then been refused.
+  // Returns false, and ends the link, if the peer belongs to another cluster.
   bool belongs_here(TchannelLink& link) {
     const ClusterId theirs = link.identity().cluster;
     if (may_be_one(options->cluster, theirs)) return true;
@@ -226,7 +226,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     call.done = guarded(std::move(call.done));
     const Fault* fault = faults ? faults->of(call.address) : nullptr;
     if (fault == nullptr) return place(std::move(call));
-    // A call that would arrive after its deadline fails with a timeout at the deadline.
+    // If the injected fault drops the call or delays it too long, the call times out at its deadline.
     const Instant due = std::min(fault->drop ? never : Clock::now() + fault->delay, call.deadline);
     const std::uint64_t number = next_number++;
     const auto fire = [this, number, due, call = std::move(call)] {
@@ -313,7 +313,7 @@ void TchannelPeers::introduce(const std::string& host_port, const ClusterId& clu
   for (const auto& [key, entry] : state_->links) entry.link->drain("this member has introduced itself anew");
 }
 
-// Uses a separate connection, only for the handshake.
+// Dials a separate connection, and closes it as soon as the handshake has shown the peer's identity.
 void TchannelPeers::identify(const std::string& address, const Identified& done) {
   State& s = *state_;
   const auto to = State::dialable(address);

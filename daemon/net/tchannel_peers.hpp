@@ -26,13 +26,13 @@ class TchannelPeers {
     std::function<void(IncomingCall)> call;
     std::function<void(const TchannelIdentity&)> met;  // a handshake is complete
     std::function<void(const std::string& peer, const std::string& what)> misbehaved;
-    std::function<void(TunnelNews)> foreign{};  // calls for other services; if unset, all are served here
+    std::function<void(TunnelNews)> foreign{};  // receives calls for the app; if unset, they go to `call`
     std::function<void()> turned_away{};        // an accepted connection exceeded connections_max
     std::function<void(const std::string& address)> lost{};  // an open connection with that peer broke
     // A connection with a member of another cluster was refused. `peer` is its remote or dialled address.
     std::function<void(const std::string& peer, const ClusterId& theirs)> other_cluster{};
     // The name of the member at that address; empty: unknown. With certificates, a peer at that address, or
-    // one that announces it, must have a certificate for this name.
+    // a peer that announces that address, must have a certificate for this name.
     std::function<std::string(const std::string& address)> name_of{};
   };
   // `connections_max` applies separately to accepted and to dialled connections, so that a flood of callers
@@ -44,7 +44,7 @@ class TchannelPeers {
 
   enum class Over : std::uint8_t {
     any,      // any connection with the peer, dialled or accepted
-    dialled,  // one that this node has dialled to exactly this address
+    dialled,  // only a connection that this node has dialled to exactly this address
   };
   // `done` is called exactly once, never from inside call(); after close() not at all.
   void call(const std::string& address, tchannel::CallRequest, Instant deadline, CallDone done,
@@ -63,16 +63,16 @@ class TchannelPeers {
   [[nodiscard]] std::vector<std::string> reached_at() const;
   // The local address of the connection with that peer; empty if there is no connection.
   [[nodiscard]] std::string local_host_towards(const std::string& address) const;
-  // The names in the certificate of the peer at that address; empty without one.
+  // The names in the certificate of the peer at that address; empty without a connection or a certificate.
   [[nodiscard]] std::vector<std::string> peer_names(const std::string& address) const;
   // Sets which calls are dropped or delayed on purpose (base/faults.hpp). Null: none.
   void set_faults(FaultsPtr);
   // Opens a connection to the address if there is none. Events::met then reports the peer's identity.
   void meet(const std::string& address);
-  // Takes over an accepted connection and the bytes already read from it. Closes it if the cap is reached.
+  // Takes over an accepted connection and its bytes read so far. Closes it if connections_max is reached.
   void adopt(Stream::Released, const std::string& remote);
-  // Applies to connections dialled from now on. Plain connections that are no longer permitted take no new
-  // calls and close when their open calls have ended.
+  // Sets the TLS settings for connections dialled from now on. Plain connections that are no longer permitted
+  // take no new calls, and close when their open calls have ended.
   void set_security(security::PeerSecurity);
   void close();
   [[nodiscard]] std::size_t connections() const;

@@ -11,9 +11,9 @@ namespace ringside::net {
 struct TunnelNews {              // posted by the control thread to the worker
   std::uint64_t connection = 0;  // the connection's id; never reused
   std::string frames{};          // whole frames of foreign calls
-  std::size_t written = 0;       // bytes of the worker's frames that have been written to the peer
+  std::size_t written = 0;       // response bytes written to the peer (or dropped) since the last report
   bool closed = false;           // the connection has closed; this is the last message
-  // Sends response frames and reports how many bytes of `frames` the worker has released. From any thread.
+  // Sends response frames, from any thread. `taken`: bytes of TunnelNews::frames that the worker released.
   std::function<void(std::string frames, std::size_t taken)> answer{};
 };
 

@@ -1,5 +1,5 @@
 // Timers of one thread: any number of deadlines, one operating system timer. Setting and cancelling touch
-// only a heap; the steady_timer is moved when a deadline becomes the earliest, so a request's timeout usually
+// only a heap. The system timer is set again only for a new earliest deadline, so a request's timeout usually
 // costs no system call.
 #pragma once
 

@@ -144,7 +144,7 @@ void Uring::enable() {
     throw std::system_error(errno, std::system_category(), "io_uring_register");
 }
 
-// Cancels all receives now. The kernel would do so only later, and their sockets would stay open until then.
+// Cancels all receives now. The kernel would cancel them only later, and keep their sockets open until then.
 Uring::~Uring() {
   while (receives_ > 0) {
     io_uring_sqe& entry = prepare();
@@ -218,9 +218,9 @@ std::array<bool, 2> Uring::wait(std::array<int, 2> descriptors, int timeout_ms) 
   return readable;
 }
 
-// Sleeps on the sockets themselves (`wakeup`): new bytes stay in them until the next enter(). The io_uring's
-// descriptor is not enough, because it shows only the work that is due now. Its eventfd signals new work late
-// (findings/liburing-eventfd-comes-late.sh).
+// Polls the sockets themselves (`wakeup`), where new bytes stay until the next enter(). Polling only the
+// io_uring's descriptor would show just the work that is already due. The io_uring's eventfd signals new work
+// late (findings/liburing-eventfd-comes-late.sh).
 void Uring::sleep_in_poll(std::array<int, 2> descriptors, int timeout_ms) {
   std::array<pollfd, 4> watched{{{queues_->wakeup, POLLIN, 0},
                                  {queues_->uring.ring_fd, POLLIN, 0},

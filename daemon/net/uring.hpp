@@ -1,7 +1,7 @@
 // An io_uring(7) for the sockets of one thread: one system call receives from all, and one sends to all.
 //
 // The kernel runs operations only inside this class's methods (IORING_SETUP_DEFER_TASKRUN), and no method
-// runs a callback. send() and stop() wait until the kernel has finished, so it never uses freed memory.
+// runs a callback. send() and stop() wait for their operations, so the kernel never uses freed memory.
 #pragma once
 
 #include <array>
@@ -57,7 +57,7 @@ class Uring {
   static Result<std::unique_ptr<Uring>, std::string> open(Sleep = Sleep::as_kernel_allows);
   // Binds the Uring to the calling thread: from now on no other thread may use or destroy it.
   void enable();
-  ~Uring();  // stops all inboxes; they keep their bytes
+  ~Uring();  // stops receiving into all inboxes, which keep their unread bytes
   Uring(const Uring&) = delete;
   Uring& operator=(const Uring&) = delete;
 

@@ -1,4 +1,4 @@
-// Atomic file replacement: after a power failure a file has either its old or its new content. Any thread.
+// Atomic file replacement: after a power failure a file has its old or its new content. Usable on any thread.
 #pragma once
 
 #include <string>
@@ -8,8 +8,8 @@
 
 namespace ringside::net {
 
-// Writes a temporary file with mode 0600 next to `path`, syncs it to disk, and renames it. The error is one
-// sentence. After an error the temporary file is removed.
+// Writes a temporary file with mode 0600 next to `path`, syncs it to disk, and renames it to `path`. The
+// error is one sentence. After an error the temporary file is removed.
 [[nodiscard]] Result<void, std::string> write_whole(const std::string& path, std::string_view text);
 
 }  // namespace ringside::net

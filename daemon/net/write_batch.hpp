@@ -47,7 +47,7 @@ class WriteBatch {
   void flush_link(Flushable& link) { schedule(links_, link); }
   void flush(Flushable& session) { schedule(sessions_, session); }
 
-  // Takes ownership of a finished object and cancels its pending flush. It must not be scheduled again.
+  // Deletes `object` after this iteration. Cancels the flush of `flushable`, which must not be rescheduled.
   void delete_later(std::unique_ptr<Deletable> object, Flushable* flushable) {
     if (flushable != nullptr && std::exchange(flushable->scheduled_, true)) {  // true blocks schedule()
       for (auto* list : {&links_, &sessions_})
@@ -65,7 +65,7 @@ class WriteBatch {
     end_soon();
   }
 
-  // Schedules run(). A poller round ends with run() anyway; a post would poll the kernel before writing.
+  // Posts run(), except in a poller round, which ends with run(): a post would poll before writing.
   void end_soon() {
     if (poller_.in_round() || std::exchange(posted_, true)) return;
     boost::asio::post(io_, [this] {

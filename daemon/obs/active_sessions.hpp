@@ -14,7 +14,7 @@ namespace ringside::obs {
 
 class ActiveSessions {
  public:
-  // Starts counting sessions. No memory is used before this. Call from one thread only.
+  // Allocates the table and starts counting sessions; until then no memory is used. Call from one thread.
   void enable() {
     if (memory_) return;
     memory_ = std::make_unique<Slot[]>(limits::session_slots);
@@ -60,7 +60,7 @@ class ActiveSessions {
   }
 
  private:
-  using Slot = std::atomic<std::uint64_t>;  // the hash of a session and the time of its last request; 0: free
+  using Slot = std::atomic<std::uint64_t>;  // high half: session hash; low: second of last request; 0: free
   static constexpr std::uint32_t probes = 8;
 
   static std::uint32_t seconds(Instant now) noexcept {

@@ -1,6 +1,6 @@
 // The only table of metrics. The rows of one metric are adjacent and differ in their label. prometheus-cpp
-// only writes the text format. The counters are ringside's own, because they have one writer each and need no
-// locked instruction.
+// only writes the text format. Its counters are not used: ringside's have one writer each, so they need no
+// locked CPU instruction.
 #include "daemon/obs/catalog.hpp"
 
 #include <prometheus/metric_family.h>
@@ -46,7 +46,7 @@ constexpr Row also(Field field, std::string_view label_value) {
 
 constexpr Row metric_catalog[] = {
     {"ringside_requests_total",
-     "Requests, by path: answered by this member's app, forwarded to another member, received from another "
+     "Requests, by path: sent to this member's app, forwarded to another member, received from another "
      "member.",
      &W::requests_local, "path", "local"},
     also(&W::requests_forwarded, "forwarded"),
@@ -325,7 +325,7 @@ std::int64_t open_fds() {
   return count == 0 ? 0 : count - 1;  // excludes the iterator's own descriptor
 }
 
-// Reads one row's value, summed over the workers, and returns its type.
+// Reads one row's value into `out`, and returns the metric's type. A worker metric is summed over workers.
 struct Read {
   const Metrics& metrics;
   std::string_view version;

@@ -17,15 +17,15 @@ namespace ringside::obs {
 // Written by one worker.
 struct WorkerMetrics {
   // Requests, by outcome.
-  Counter requests_local;      // answered by this node's app: ringside_requests_total{path="local"}
+  Counter requests_local;      // sent to this node's app: ringside_requests_total{path="local"}
   Counter requests_forwarded;  // sent to another node's ringside: {path="forwarded"}
   Counter requests_received;   // arrived from another node's ringside: {path="received"}
   Counter errors_executed_no;  // error responses from ringside, by whether an app may have run the request
   Counter errors_executed_maybe;
   Counter requests_abandoned;  // requests whose client disconnected before the end of the response
   Counter retries;
-  Counter replays;   // served from the stored response to an earlier request
-  Counter reroutes;  // forwarded again because the ring had changed
+  Counter replays;   // requests answered with the stored response to an earlier request
+  Counter reroutes;  // requests forwarded again because the ring had changed
   Counter breakers_opened;
   Gauge breakers_open;
   Histogram request_seconds;  // request head to response head, measured at the entry node
@@ -34,7 +34,7 @@ struct WorkerMetrics {
   Counter tls_accepted, tls_refused, tls_too_many;  // handshakes of members that dialled this node
   Counter links_other_cluster;  // request connections refused because the peer is of another cluster
   Counter client_tls_refused, proxy_headers_refused;  // clients refused for bad TLS or a bad PROXY header
-  Counter bad_requests;                               // refused by the parser or the API's own checks
+  Counter bad_requests;                               // requests refused by the parser or the API's checks
   Counter connections_accepted;
   Counter clients_refused;       // client connections refused because of the connection limit
   Counter member_calls_refused;  // members' TChannel connections refused because of the connection limit
@@ -45,8 +45,8 @@ struct WorkerMetrics {
   Gauge app_connections;
 
   // Requests in flight, by the limit that counts them, and rejections by these limits.
-  Gauge in_flight;       // active requests; each counts until a second after its response head
-  Gauge streams;         // responses that last longer than a second, and requests that wait long
+  Gauge in_flight;       // active requests; each counts until at most a second after its response head
+  Gauge streams;         // responses that last longer than a second, and requests that wait long for a key
   Gauge at_app;          // requests at the app; counted only with app.max_concurrency
   Gauge app_queue;       // requests that wait because app.max_concurrency is reached
   Gauge app_open;        // requests and calls at this node's app or queued for it, until the response ends
@@ -54,13 +54,13 @@ struct WorkerMetrics {
   Counter app_reads;     // reads from connections to the app
   Counter app_timeouts;  // requests that timed out at the app
   Counter drain_cut;     // requests aborted because drain.timeout was over
-  Counter alarms_sent, alarms_failed;  // deliveries of keys' alarms to the app, by result
-  // Refused because of overload, by the limit that was reached
+  Counter alarms_sent, alarms_failed;  // alarms that the app accepted, and deliveries that failed
+  // Requests refused because of overload, by the limit that was reached.
   Counter full_in_flight, full_owner, full_key, full_queue, full_queue_wait;
   Histogram refusal_seconds;  // time from request head to refusal; omits full_queue_wait refusals
   // Active requests of each route that sets `concurrency`, by index in `routes`.
   std::array<Gauge, limits::routes> route_requests;
-  Counter full_route;  // requests refused because their route had reached its cap
+  Counter full_route;  // requests refused because their route had reached its `concurrency`
 
   // Requests that wait, take a detour or become tunnels.
   Gauge app_waiting;           // requests that wait for the app to come back
@@ -68,7 +68,7 @@ struct WorkerMetrics {
   Gauge owner_waiting;         // requests and calls that wait for an owner of their key
   Counter owner_wait_refused;  // requests refused because too many waited for an owner
   Counter detours;             // requests sent through another member because the owner was unreachable
-  Counter proxy_egress;        // sent to a ringpop-node as /proxy/req
+  Counter proxy_egress;        // requests sent to a ringpop-node as /proxy/req
   Counter proxy_send_success, proxy_send_error;
   Counter upgrades;                          // requests that became a tunnel
   Gauge upgrades_open;                       // tunnels that are open now
@@ -86,26 +86,26 @@ struct WorkerMetrics {
   Counter event_streams_slow;  // subscriptions closed because the client read nothing for too long
   Gauge log_streams;           // open readers of GET /v1/logs
   Counter log_stream_lost;     // log lines lost because a reader was too slow
-  Gauge long_polls;            // reads that wait for a change
+  Gauge long_polls;            // API reads that are waiting for a change
   Counter full_event_streams, full_log_streams, full_long_polls;  // requests refused at each limit
 };
 
-// Metrics of the keys' state. Written by the store's threads; the key counts by add_shared() from any thread.
+// Metrics of the keys' state. The store's threads write them; any thread updates key counts by add_shared().
 struct StateMetrics {
   Gauge store_up;
-  Gauge keys, bytes;  // keys in memory, and their size
+  Gauge keys, bytes;  // number of keys in memory, and their total size
   Gauge unstored;     // keys whose last change the store has not confirmed yet
   Counter reads;      // rows read from the store
   Counter writes, writes_refused, writes_locked, writes_rejected;
   Counter store_failures;
-  Histogram write_seconds;  // duration of a transaction, which batches all pending changes
+  Histogram write_seconds;  // duration of each write transaction (one batch of changes)
 };
 
 // Written by the control thread.
 struct ControlMetrics {
   // Messages and records of gossip.
   Counter pings_sent, pings_received, ping_reqs_sent, ping_reqs_received, joins_received;
-  Counter ping_failures;  // a direct ping without a valid response
+  Counter ping_failures;  // direct pings that got no valid response
   Counter full_syncs, reverse_full_syncs;
   Counter refutations;
   Counter deaths_proved;
@@ -132,13 +132,13 @@ struct ControlMetrics {
   Gauge address_unreachable;  // 1 while other members cannot connect to the advertised address
   Gauge insecure;             // 1 with security.insecure: non-loopback listeners may be unprotected
   Gauge members_alive, members_suspect, members_faulty, members_leave, members_tombstone;
-  Gauge members_unverified;                           // known from gossip, but not reached by a ping yet
+  Gauge members_unverified;                           // members known from gossip that no ping has reached
   Counter members_file_written, members_file_failed;  // writes of the member list to node.data_dir
   Gauge ring_servers;
   Gauge tchannel_connections;
 
   // Requests that Ringpop nodes send in TChannel calls.
-  Counter proxy_ingress;  // received from a ringpop-node as /proxy/req
+  Counter proxy_ingress;  // requests received from a ringpop-node as /proxy/req
   Counter proxy_checksums_differ, proxy_keys_differ;
   Counter proxy_refused;  // requests refused because too many were active
   Gauge proxy_in_flight;  // requests received and not yet answered
@@ -157,10 +157,10 @@ struct ControlMetrics {
 };
 
 struct Metrics {
-  std::vector<std::unique_ptr<WorkerMetrics>> workers;  // fixed before the threads start
+  std::vector<std::unique_ptr<WorkerMetrics>> workers;  // one per worker; fixed before the threads start
   ControlMetrics control;
   StateMetrics state;
-  ActiveSessions sessions;  // counted by all workers
+  ActiveSessions sessions;  // sessions active at this node's app; all workers update this table
 
   // The sum of a counter or gauge over all workers.
   template <class Metric>

@@ -1,5 +1,5 @@
-// spdlog transports the finished lines: it has a bounded queue, and one thread that writes them to stderr and
-// passes them to readers (log_tap.hpp). A line is formatted before it is queued, so it has the time of its
+// spdlog transports the finished lines through a bounded queue. One thread writes them to stderr and passes
+// them to readers (log_tap.hpp). A line is formatted before it is queued, so its timestamp is that of the
 // event, not of the write. The access log (access_log.hpp) has a queue and a thread of its own.
 #include "daemon/obs/log.hpp"
 
@@ -57,7 +57,7 @@ static_assert(static_cast<int>(spdlog::level::trace) == static_cast<int>(Level::
 std::atomic<int> least{off};      // lowest level that stderr or any reader wants
 std::atomic<int> own_level{off};  // lowest level that goes to stderr
 
-// Keeps the last lines, and a queue for each reader.
+// Keeps the most recent log lines, and a queue of unread lines for each reader of GET /v1/logs.
 class TapSink final : public spdlog::sinks::base_sink<std::mutex> {
  public:
   void add(const std::shared_ptr<LogQueue>& tap) {
@@ -132,7 +132,7 @@ class FileSink final : public spdlog::sinks::base_sink<std::mutex> {
     spdlog::memory_buf_t lines;
     formatter_->format(message, lines);
     file_.write(lines);
-    file_.flush();  // cheap enough: one write has all lines of a loop iteration
+    file_.flush();  // cheap enough, because one message holds all lines of an event loop iteration
   }
   void flush_() override { file_.flush(); }
 
@@ -152,7 +152,7 @@ class Failures {
     log(Level::error, "access_log_not_written",
         {{"cause", cause}, {"writes", static_cast<std::int64_t>(count_.load())}});
   }
-  [[nodiscard]] std::uint64_t count() const noexcept { return count_; }  // since process start
+  [[nodiscard]] std::uint64_t count() const noexcept { return count_; }  // failures since process start
 
  private:
   std::atomic<std::uint64_t> count_{0};
@@ -189,8 +189,8 @@ struct Log {
 // Set before the threads start and reset after they ended; in between only read.
 std::unique_ptr<Log> the_log;
 std::unique_ptr<AsyncWriter> access_log;
-std::shared_ptr<FileSink> access_file;  // null: standard output
-// What earlier, stopped logs have dropped. Added to the totals, so that these do not restart at 0.
+std::shared_ptr<FileSink> access_file;  // null: the access log is off or goes to standard output
+// Writes dropped by logs that have since been stopped. Kept so that the reported totals never restart at 0.
 std::uint64_t dropped_before = 0;
 std::uint64_t access_dropped_before = 0;
 

@@ -30,8 +30,8 @@ struct KeyValue {
   KeyValue(std::string_view k, bool v) : key(k), value(v) {}
 };
 
-void start_log(Level level, bool json);  // once, before the threads start; writes to stderr
-void stop_log();                         // flushes
+void start_log(Level level, bool json);  // starts logging to stderr; call once, before other threads start
+void stop_log();                         // writes the queued lines, then stops logging
 void set_log_level(Level);
 [[nodiscard]] Level log_level() noexcept;
 [[nodiscard]] bool log_enabled(Level) noexcept;

@@ -42,7 +42,7 @@ bool controls_terminal(char32_t code) {
          (code >= 0x2066 && code <= 0x2069) || code == 0xfeff;
 }
 
-// Unquoted text must not contain anything that a reader could take for its end, a quote or an escape.
+// A value needs quotes if it is empty, needs an escape, or has a character that separates key=value pairs.
 bool needs_quotes(std::string_view text) {
   if (text.empty()) return true;
   while (!text.empty()) {

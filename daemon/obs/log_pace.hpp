@@ -9,7 +9,7 @@ namespace ringside::obs {
 
 class LogPace {
  public:
-  // Whether a line may be logged now. If so, the next one has to wait.
+  // Whether a line may be logged now. A result of true starts a new quiet period.
   [[nodiscard]] bool due(Instant now) {
     if (now < next_) return false;
     next_ = now + limits::quiet_between_complaints;

@@ -28,7 +28,7 @@ class LogTap {
     std::string text;        // whole lines, each with its newline
     std::uint64_t lost = 0;  // number of lines dropped before `text`
   };
-  // The lines since the last call, up to about `room` bytes.
+  // Removes and returns the oldest queued lines, up to about `room` bytes.
   [[nodiscard]] Taken take(std::size_t room);
 
  private:
@@ -39,9 +39,9 @@ class LogTap {
 // a LogTap wanted its level at the time.
 [[nodiscard]] std::string recent_log(Level least);
 
-// "application/x-ndjson" or "text/plain; charset=utf-8": the lines are as they are on stderr.
+// The media type of log lines: "application/x-ndjson" if stderr gets JSON, else "text/plain; charset=utf-8".
 [[nodiscard]] std::string_view log_content_type() noexcept;
-// Formats a log line that tells one reader how many lines were lost before the next one.
+// Formats a log line that tells a slow reader how many lines were dropped at this point of its stream.
 [[nodiscard]] std::string lost_line(std::uint64_t lines);
 
 }  // namespace ringside::obs

@@ -1,6 +1,6 @@
-// Counters, gauges and histograms with one writer each: a worker owns its set, anyone may read. A write is a
-// relaxed load and store (no locked instruction); a scrape sums the sets. Names and help texts are in
-// catalog.cpp only.
+// Counters, gauges and histograms with one writer each. Each worker writes its own set of metrics, and any
+// thread may read them. A write is a relaxed load and store (no locked instruction). A scrape sums the sets
+// of all workers. Names and help texts are in catalog.cpp only.
 #pragma once
 
 #include <array>
@@ -34,7 +34,7 @@ class Gauge {
   std::atomic<std::int64_t> value_{0};
 };
 
-// Durations in microseconds, in powers of two from 16 us to about 67 s, plus overflow.
+// Counts durations in buckets whose bounds double from 16 us to about 67 s. The last bucket takes the rest.
 class Histogram {
  public:
   static constexpr int first_bit = 4;

@@ -1,5 +1,5 @@
-// Translates the notices of the SWIM core: each becomes one log line and its metrics. So the core needs no
-// logging, and all names are in one file. Control thread.
+// Translates the notices of the SWIM core into log lines and metrics. So the core needs no logging, and the
+// names of all its log events are in one file. Used only by the control thread.
 #pragma once
 
 #include "daemon/obs/catalog.hpp"

@@ -1,6 +1,6 @@
-// Ringpop's statistics (spec J): one table of names, and the conversion of the SWIM core's measures and
-// notices. Pure; statsd.hpp sends them. Where ringpop-go and ringpop-node count differently, ringside follows
-// ringpop-go. Control thread.
+// Ringpop's statistics (spec J): the table of their names, and their derivation from the SWIM core's measures
+// and notices. This file does no I/O; statsd.hpp sends the statistics. Where ringpop-go and ringpop-node
+// count differently, ringside follows ringpop-go. Used only by the control thread.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ struct RingpopStat {
   // Looks the name up in ringpop_stat_table. An unknown name does not compile.
   consteval RingpopStat(const char* known);  // NOLINT(google-explicit-constructor)
 
-  std::string_view name;  // if it ends with '.' or '-', a member's status follows
+  std::string_view name;  // StatsD name; if it ends with '.' or '-', a member status such as "alive" is added
   StatType type{};
 };
 
@@ -95,12 +95,12 @@ consteval RingpopStat::RingpopStat(const char* known) {
 
 struct StatValue {
   RingpopStat stat;
-  std::int64_t value = 1;  // in microseconds if the statistic is a timer
+  std::int64_t value = 1;  // a counter's increment, a gauge's value, or a timer's microseconds
   std::string_view status = {};
 };
 // The statistics of one step of the SWIM core.
 [[nodiscard]] std::vector<StatValue> ringpop_stats(const swim::Outbox&);
-// The statistic of one request from a peer.
+// Returns the counter increment for a received join, ping or ping-req.
 [[nodiscard]] StatValue ringpop_stat(const ringpop::Request&);
 
 // Formats one StatsD datagram, such as "PREFIX.ping.send:1|c". Times are in milliseconds.

@@ -1,5 +1,5 @@
-// Outputs for StatsD datagrams: a UDP socket, or a file with one line for each. Neither blocks: what the
-// kernel does not accept at once is lost, and the caller counts it.
+// Outputs for StatsD datagrams: a UDP socket, or a file with one line per datagram. Neither blocks: a
+// datagram that the kernel does not accept at once is lost, and the caller counts the loss.
 //
 // Each datagram has one statistic, as in ringpop-go and ringpop-node. Batching would save system calls, but
 // servers from before 2012 and some relays read only the first line, and there are only a few dozen
@@ -24,19 +24,19 @@ class StatsdSink {
   StatsdSink(const StatsdSink&) = delete;
   StatsdSink& operator=(const StatsdSink&) = delete;
 
-  // Appends lines "<ISO time>: <datagram>". The error is why the file cannot be written.
+  // Appends future datagrams to a file, as "<ISO time>: <datagram>". The error says why opening failed.
   [[nodiscard]] Result<void, std::string> write_to_file(const std::string& path);
   // Sends future datagrams to `server`, a literal ip:port. This replaces the previous target.
   [[nodiscard]] Result<void, std::string> send_to(const Address& server);
 
-  [[nodiscard]] bool take(WallTime, std::string_view datagram);  // sends it; false: it was lost
+  [[nodiscard]] bool take(WallTime, std::string_view datagram);  // outputs the datagram; false: it was lost
 
  private:
   [[nodiscard]] bool append(WallTime, std::string_view datagram);
   void close();
 
   int fd_ = -1;
-  std::vector<unsigned char> server_;  // a sockaddr; empty: the target is a file
+  std::vector<unsigned char> server_;  // the StatsD server's sockaddr; empty: the target is a file
   std::uint64_t file_bytes_ = 0;
   bool torn_ = false;  // a short write has left the file's last line incomplete
 };

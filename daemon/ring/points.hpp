@@ -33,7 +33,7 @@ struct Point {
 
 class Points {
  public:
-  // Entries that the constructor appends. Reserve room for them in its argument, to avoid a reallocation.
+  // Number of sentinel points that the constructor appends to `sorted`. Reserve room to avoid a reallocation.
   static constexpr std::size_t padding = 4;
 
   Points() = default;
@@ -53,8 +53,8 @@ class Points {
 
  private:
   // The index of the first point at or after the hash; count_ if there is none. Each step counts how many of
-  // the next four points are below the hash, without branches, which would make a lookup 50% slower. The
-  // padding makes it safe to read past the last point.
+  // the next four points are below the hash. Branching on each point instead would make a lookup 50% slower.
+  // The padding makes it safe to read past the last point.
   [[nodiscard]] std::size_t search(std::uint32_t hash) const noexcept {
     std::size_t at = slices_[hash >> shift_];
     for (;;) {

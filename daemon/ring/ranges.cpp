@@ -41,7 +41,7 @@ std::optional<std::size_t> place(std::uint32_t owner) {
   return owner == nobody ? std::nullopt : std::optional<std::size_t>(owner);
 }
 
-// The servers and points of the planned ring. The points' ids are indexes into `shares`.
+// The ring after a planned change. `shares` also lists removed servers. Point::server indexes `shares`.
 struct Mixture {
   std::vector<Share> shares;
   std::vector<std::uint32_t> place_of;  // id in the old ring -> index into `shares`
@@ -117,7 +117,7 @@ std::set<std::string> former_owners(const Snapshot& before, const Snapshot& now,
     for (std::uint64_t hash = gained.from; hash <= gained.to;) {
       const Point& point = before.points()[before.position(static_cast<std::uint32_t>(hash))];
       owners.insert(before.server(point.server).address);
-      if (point.hash < hash) break;  // wrapped around
+      if (point.hash < hash) break;  // the search wrapped around, so this point owns all remaining hashes
       hash = std::uint64_t{point.hash} + 1;
     }
   }

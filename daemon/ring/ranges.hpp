@@ -30,7 +30,7 @@ struct Range {
 // Like ranges(), for the server at `address`; empty if it is not in the ring.
 [[nodiscard]] std::vector<Range> ranges_at(const Snapshot&, std::string_view address);
 
-// The hashes in `a` and not in `b`. In all three lists the ranges are ascending and not adjacent.
+// The hashes in `a` and not in `b`. In `a`, `b` and the result, the ranges are ascending and not adjacent.
 [[nodiscard]] std::vector<Range> difference(std::span<const Range> a, std::span<const Range> b);
 
 // The addresses of the servers in `before` whose hashes the server at `address` has gained in `now`.
@@ -44,12 +44,12 @@ struct Share {
   std::uint64_t before = 0, after = 0;  // number of hashes that the server owns without and with the change
 };
 struct Move {
-  std::optional<std::size_t> from, to;  // indexes into Plan::shares; nullopt: no owner
+  std::optional<std::size_t> from, to;  // old and new owner, as indexes into Plan::shares; nullopt: no owner
   std::uint64_t hashes = 0;
 };
 struct Plan {
   std::vector<Share> shares;  // existing and added servers, sorted by address
-  std::vector<Move> moves;    // sorted by `from`, then `to`; each pair once
+  std::vector<Move> moves;    // one entry per pair of old and new owner, sorted by `from`, then `to`
 };
 // Computes the effect of removing `removed` and adding `added`. An added server gets `points` * weight
 // points. If its address is unknown (empty), it wins all hash collisions with other servers.

@@ -134,8 +134,8 @@ std::vector<std::uint64_t> shares(std::span<const Point> points, std::size_t ser
 
 }  // namespace
 
-// As in Ringpop (spec F.4), no '#' follows an address. So points can collide: point 15 of host:2100 and point
-// 5 of host:21001 both hash "host:210015".
+// A point is the hash of "name#i". If the name is the address, the '#' is omitted, as in Ringpop (spec F.4).
+// So points can collide: point 15 of host:2100 and point 5 of host:21001 both hash "host:210015".
 void append_points(const Server& server, MemberId id, std::uint32_t count, std::vector<Point>& points) {
   const std::string prefix = server.name == server.address ? server.address : server.name + "#";
   std::string text;
@@ -200,11 +200,11 @@ std::optional<MemberId> Snapshot::find_name(std::string_view name) const noexcep
   return *at;
 }
 
-// With 1,000 servers the hashed text is 2.7 MB. It is written in place, because append() took twice as long.
+// The hashed text (2.7 MB for 1,000 servers) is written to a raw buffer: string::append() took twice as long.
 std::uint32_t Snapshot::replica_checksum() const {
   constexpr std::size_t digits_max = 10;
   std::size_t bytes_max = 0;
-  for (const Server& server : servers_)  // each point also has "-" and ";"
+  for (const Server& server : servers_)  // the 2 is for the "-" and ";" in each point's text
     bytes_max += points_of(server, points_each_) * (digits_max + server.address.size() + 2);
   const auto text = std::make_unique_for_overwrite<char[]>(bytes_max);
   char* end = text.get();

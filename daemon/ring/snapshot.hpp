@@ -19,13 +19,13 @@
 namespace ringside::ring {
 
 struct Server {
-  std::string name;     // the identity; equal to address when the member has none
-  std::string address;  // host:port of its peer listener
-  int weight = 1;       // multiplies its number of points
+  std::string name;     // hashed to place the server's points; equals `address` if the member has no name
+  std::string address;  // host:port of the member's peer listener
+  int weight = 1;       // factor for the server's number of points on the ring
   friend auto operator<=>(const Server&, const Server&) = default;
 };
 
-// Appends the first `count` points of a server, unsorted. Every node places them by this rule.
+// Appends the first `count` points of a server, unsorted. Every node computes the same hashes for them.
 void append_points(const Server&, MemberId id, std::uint32_t count, std::vector<Point>&);
 
 class Snapshot {
@@ -62,7 +62,7 @@ class Snapshot {
   friend std::shared_ptr<const Snapshot> build(std::vector<Server>, std::uint32_t, std::uint64_t);
   friend std::shared_ptr<const Snapshot> change(const Snapshot&, std::vector<Server>, std::uint64_t);
   std::vector<Server> servers_;
-  std::vector<MemberId> by_name_;  // sorted by name, then id
+  std::vector<MemberId> by_name_;  // ids of all servers, sorted by name, then id
   Points points_;
   std::vector<std::uint64_t> owned_;  // number of hashes that each server owns; cached for member lists
   std::uint32_t points_each_ = 0;
@@ -78,8 +78,8 @@ using SnapshotPtr = std::shared_ptr<const Snapshot>;
 // ordered by hash, then address bytewise, then index.
 SnapshotPtr build(std::vector<Server> servers, std::uint32_t points, std::uint64_t version);
 
-// Builds the ring of `servers`, which is the complete list. The result equals that of build() with the same
-// points per server. Unchanged servers are reused from `before`, so fewer additions take less time.
+// Builds the ring of `servers`, the complete new list. The result equals that of build() with the same points
+// per server, but takes less time: the points of unchanged servers are copied from `before`, not hashed.
 SnapshotPtr change(const Snapshot& before, std::vector<Server> servers, std::uint64_t version);
 
 }  // namespace ringside::ring

@@ -28,10 +28,10 @@ class Tenure {
   [[nodiscard]] std::int64_t since(std::uint32_t hash) const noexcept;
 
  private:
-  // A run of hashes with the same time. pieces_ covers the whole hash space in ascending order.
+  // A run of hashes that are owned since the same time. pieces_ covers all hashes in ascending order.
   struct Piece {
     std::uint32_t last;  // the piece's last hash, inclusive
-    std::int64_t since;  // 0: not owned
+    std::int64_t since;  // when this server gained the hashes, in milliseconds since 1970; 0: not owned
   };
   void add(std::uint32_t last, std::int64_t since);
   void bound(std::size_t ranges);

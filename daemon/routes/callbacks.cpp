@@ -64,7 +64,7 @@ Callback Callback::at(std::string_view option, std::string_view target) {
   Callback callback(option, target);
   const bool is_root = callback.segments_.empty();
   callback.shared_ = is_root || callback.path_ != target;
-  // The handler of a folder or of a script also gets the paths below it (RFC 3875 4.1.5).
+  // The handler of a folder (/a/) or of a script (/a.php) also gets the paths below it (RFC 3875 4.1.5).
   callback.children_ =
       !is_root && (callback.path_.ends_with('/') || callback.segments_.back().find('.') != std::string::npos);
   return callback;

@@ -1,8 +1,8 @@
 // The app's callbacks: the paths at which ringside calls the app for an alarm, a drain, an event or an actor.
 // The app trusts these requests, so no request of a client may reach such a path.
 //
-// Servers and routers map many spellings of a path to one handler. Unlike a route (path.hpp), a callback
-// therefore matches all of them. The rules are in proto/spec/forwarding.md, section "Callbacks". Pure.
+// Servers and routers map many spellings of a path to one handler. So a callback matches all these spellings,
+// unlike a route (path.hpp). The rules are in proto/spec/forwarding.md, section "Callbacks". Pure.
 #pragma once
 
 #include <string>
@@ -36,10 +36,10 @@ class Callback {
 
   std::string_view option_;
   std::string path_;
-  std::vector<std::string> segments_;  // decoded, in lower case
-  bool itself_ = true;                 // the path itself matches
-  bool children_ = false;              // the paths below it match
-  bool shared_ = false;  // the target is "/" or has a query: pages share its path, so safe methods pass
+  std::vector<std::string> segments_;  // the segments of path_, decoded and in lower case
+  bool itself_ = true;                 // whether a request for path_ itself matches
+  bool children_ = false;              // whether requests for paths below path_ match
+  bool shared_ = false;  // pages share path_ (the target is "/" or has a query), so safe methods never match
 };
 
 using Callbacks = std::vector<Callback>;
@@ -49,7 +49,7 @@ using Callbacks = std::vector<Callback>;
 [[nodiscard]] const Callback* find_callback(const Callbacks&, std::string_view method,
                                             std::string_view target);
 // Like the overload above, but also tries the path without the prefix in a SCRIPT_NAME field (RFC 3875
-// 4.1.13). The app's server may trust that field, because the request comes from its own host.
+// 4.1.13). The app's server may trust that field, because ringside connects from the same host.
 [[nodiscard]] const Callback* find_callback(const Callbacks&, const http::RequestHead&);
 
 }  // namespace ringside::routes

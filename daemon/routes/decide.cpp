@@ -20,7 +20,7 @@ bool answers_for(const std::vector<std::string>& hosts, const http::RequestHead&
   return std::any_of(hosts.begin(), hosts.end(), [host](const auto& known) { return is_host(host, known); });
 }
 
-// Finds the key of a request that matches a route.
+// Decides a request that matches the route out.entry: by session, member name, key, or the `missing` rule.
 void decide_by_route(const http::RequestHead& head, const Values& values, std::string_view client,
                      Decision& out) {
   const Entry& entry = *out.entry;
@@ -65,8 +65,8 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
   Values values;
   out.entry = table.find(head, values);
   if (out.entry != nullptr && out.entry->key && !table.sessions().empty()) {
-    // A key may contain a session's id. The id's mark, which names its host (session.hpp), is removed first:
-    // the app sees the key, and the key must not change with the session's host.
+    // A key may contain a session id, whose mark (a suffix, see session.hpp) names the session's host. Marks
+    // are removed first, because the app sees the key, and the key must not change with the host.
     http::RequestHead unmarked = head;
     Store store;
     remove_marks(unmarked, table.sessions(), store);

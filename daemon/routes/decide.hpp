@@ -13,15 +13,15 @@ namespace ringside::routes {
 
 struct Decision {
   enum class Kind : std::uint8_t {
-    key,          // to the owner of `text`
+    key,          // to the owner of the key in `text`
     local,        // to this node's app
     random,       // to any node's app
     node,         // to the member called `text`
-    session,      // to the host of the request's session; any host if it has none
-    server,       // OPTIONS *: concerns no resource, so it is answered here
-    wrong_host,   // refused, and `text` says why
+    session,      // to the host of the request's session; without a session, to any host
+    server,       // OPTIONS *: concerns no resource, so ringside answers it itself
+    wrong_host,   // refused: the Host is not in ingress.hosts; `text` is the message
     no_route,     // refused: there are routes, and none matches; `text` says which request it was
-    missing_key,  // refused, and `text` says why
+    missing_key,  // refused: the request has no key; `text` says what is missing
     bad_key,      // refused: the key is invalid, and `text` says why
   };
   Kind kind = Kind::key;

@@ -12,7 +12,7 @@ struct HostAndPort {
 };
 [[nodiscard]] HostAndPort host_and_port(std::string_view authority) noexcept;
 
-// Whether `host` matches `known`, which is a name in any case, or *.example.com for all subdomains.
+// Whether `host` matches `known`, ignoring case. `known` is a name, or *.example.com for all subdomains.
 [[nodiscard]] bool is_host(std::string_view host, std::string_view known) noexcept;
 
 }  // namespace ringside::routes

@@ -6,8 +6,8 @@
 //   {cookie:session}           a cookie, unchanged
 //   {client}                   the client's address, unless the path has a variable of that name
 //
-// A request that lacks one of the template's parts has no key. An empty part, or one with several different
-// values, makes the request invalid: the app might use another value.
+// A request that lacks one of the template's parts has no key. A request is invalid if a part is empty. It is
+// also invalid if a part has several different values, because the app might use another value than ringside.
 #pragma once
 
 #include <cstdint>
@@ -27,8 +27,8 @@ class Key {
   // Parses a template, which may use the variables of the route's `path`. The error is one sentence.
   [[nodiscard]] static Result<Key, std::string> parse(std::string_view text, const Path& path);
 
-  // Writes the key to `out`. Found::no: `out` names what is missing ("query parameter user"). Found::bad: it
-  // is the error, in one sentence.
+  // Writes the request's key to `out`. With Found::no, `out` instead names what is missing ("query parameter
+  // user"). With Found::bad, `out` is the error, in one sentence.
   Found make(const http::RequestHead&, const Values&, std::string_view client, std::string& out) const;
 
   [[nodiscard]] bool wants_client() const;

@@ -63,7 +63,7 @@ Result<Path, std::string> Path::parse(std::string_view text) {
 }
 
 bool Path::match(std::string_view path, Values& values) const noexcept {
-  if (!path.starts_with('/')) return false;  // the target of "OPTIONS *"
+  if (!path.starts_with('/')) return false;  // such as "*", the target of "OPTIONS *"
   for (const Segment& wanted : segments_) {
     if (path.empty()) return false;
     const auto segment = take_segment(path);

@@ -25,17 +25,17 @@ inline constexpr std::array<std::string_view, 3> missing_words{"reject", "local"
 
 struct Rule {
   std::string match;                   // path template
-  std::vector<std::string> methods{};  // empty: any
+  std::vector<std::string> methods{};  // HTTP methods that the route matches; empty: any
   std::string key{};                   // key template; empty: no request of this route has a key
   Missing missing = Missing::reject;
   std::optional<Millis> timeout{};   // overrides forward.timeout; 0: no limit
   std::optional<int> retry{};        // overrides forward.retry.max
   std::optional<int> concurrency{};  // limit on this route's active requests that entered at this node
   bool upgrade = false;              // connections may switch to another protocol
-  std::string node{};                // template for the name of the member that serves; replaces `key`
+  std::string node{};                // template for the name of the destination member; instead of `key`
   std::optional<Session> session{};  // each request goes to the host of its session; instead of `key`
-  bool held = false;                 // its GETs are long polls: they wait for updates by design
-  bool stay = false;                 // a key stays at its host while it is in use
+  bool held = false;                 // the route's GETs are long polls: they wait for updates by design
+  bool stay = false;                 // a key in use stays at its member, even if the ring's owner changes
   [[nodiscard]] bool takes_upgrades() const { return upgrade || stay || session; }
   friend bool operator==(const Rule&, const Rule&) = default;
 };
@@ -45,7 +45,7 @@ using Rules = std::vector<Rule>;
 [[nodiscard]] inline bool have_sessions(const Rules& rules) {
   return std::ranges::any_of(rules, [](const Rule& rule) { return rule.session.has_value(); });
 }
-// Whether any route has keys with `stay`. Sessions count too: one whose host is dead becomes such a key.
+// Whether any route has `stay` or sessions. A session whose host is dead is routed as a key with `stay`.
 [[nodiscard]] inline bool have_keys_that_stay(const Rules& rules) {
   return have_sessions(rules) || std::ranges::any_of(rules, &Rule::stay);
 }

@@ -15,7 +15,7 @@ using Source = Session::Source;
 constexpr char mark_sign = '~';
 constexpr std::size_t cookie_bytes = 4096;  // browsers' limit for name plus value (RFC 6265 6.1)
 
-constexpr std::array<std::string_view, 4> sources{"cookie", "header", "query", "own_cookie"};  // enum order
+constexpr std::array<std::string_view, 4> sources{"cookie", "header", "query", "own_cookie"};  // as in Source
 
 struct Attribute {
   std::string_view name;   // the attribute's name in a Set-Cookie field (RFC 6265 4.1)
@@ -47,7 +47,7 @@ std::string_view own_cookie_name(const Session& session) {
   return http::trim(std::string_view(session.name).substr(0, session.name.find(';')));
 }
 
-// The value of `attribute` in `cookie`, which has the form `NAME; ATTRIBUTES`. Its default if it is absent.
+// The value of `attribute` in `cookie` (of the form `NAME; ATTRIBUTES`), or else the attribute's default.
 std::string_view attribute_of(std::string_view cookie, const Attribute& attribute) {
   std::string_view found = attribute.value;
   while (!cookie.empty()) {

@@ -5,8 +5,8 @@
 // read every mark, and no table of sessions is needed. HAProxy's `cookie prefix` and Envoy's envelope mode
 // work in the same way.
 //
-// The functions are pure. `Store` holds new values of fields and must outlive the head that they are put
-// into.
+// The functions are pure. When they change a field of a head, a `Store` owns the new value, so the Store must
+// outlive the head.
 #pragma once
 
 #include <cstddef>
@@ -31,8 +31,8 @@ struct Session {
     own_cookie,  // a cookie that ringside sets, for apps without an id of their own
   };
   Source source = Source::own_cookie;
-  // The name of the cookie, header or parameter. For own_cookie, attributes may follow the name, as in `NAME;
-  // Path=/shop; Max-Age=3600; Secure`, and empty means own_session_cookie.
+  // The name of the cookie, header or parameter. For own_cookie, empty means own_session_cookie, and
+  // attributes may follow the name, as in `NAME; Path=/shop; Max-Age=3600; Secure`.
   std::string name{};
   friend bool operator==(const Session&, const Session&) = default;
 };
@@ -48,14 +48,14 @@ inline constexpr std::string_view own_session_cookie = "ringside_session";  // t
 inline constexpr std::size_t session_mark_length = 8;                       // characters a-z and 2-7: 40 bits
 
 struct MarkedId {
-  std::string_view id;    // without the quotes that a cookie may have
+  std::string_view id;    // the session id, without the mark and without a cookie's quotes
   std::string_view mark;  // names the session's host; empty: the id has no mark
   friend bool operator==(const MarkedId&, const MarkedId&) = default;
 };
 
 using Store = std::forward_list<std::string>;
 
-// Splits `value` into id and mark. It may be in double quotes, which then enclose the mark too.
+// Splits "id~mark" into its parts. `value` may be in double quotes, which enclose both parts.
 [[nodiscard]] MarkedId split_mark(std::string_view value) noexcept;
 [[nodiscard]] std::string join_mark(const MarkedId&);
 
@@ -67,18 +67,18 @@ using Store = std::forward_list<std::string>;
 // The id that the app sets in a response, without a mark; empty: none.
 [[nodiscard]] std::string_view new_session_id(const http::ResponseHead&, const Session&);
 
-// Removes the marks from the cookies and headers of these sessions. A mark in the query stays: the app has
-// made it part of its id.
+// Removes the marks from the cookies and headers of these sessions. A mark in the query stays, because the
+// app has appended that mark itself and treats it as part of the session id.
 void remove_marks(http::RequestHead&, std::span<const Session>, Store&);
 // Removes ringside's own cookies of these sessions.
 void remove_own_cookies(http::RequestHead&, std::span<const Session>, Store&);
 
 enum class Marked : std::uint8_t {
   none,      // the response sets no id
-  yes,       // every id that it sets has the mark now
+  yes,       // every id that the response sets now has a mark
   too_long,  // an id is left as it is: with the mark, browsers would drop the cookie
 };
-// Appends `mark` to the ids that the response sets. An id that is marked in `kept` keeps that mark instead.
+// Appends `mark` to the ids that the response sets. If `kept` lists an id with a mark, that mark is used.
 Marked add_marks(http::ResponseHead&, const Session&, std::string_view mark, Store&,
                  std::span<const MarkedId> kept = {});
 

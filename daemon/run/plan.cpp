@@ -34,7 +34,7 @@ config::Environment app_environment(const PlanInput& input, const Plan& plan) {
   return all;
 }
 
-// Returns a listener's address for processes on this machine. If the user set none, derives it from the slot.
+// Returns the address at which local processes reach a listener. If unset, the port follows from input.slot.
 Result<Address, std::string> plan_listener(const PlanInput& input, const Ports& ports, Plan& plan,
                                            const std::string& name, const std::string& text, int offset) {
   if (!is_set(input.loaded, "listen." + name)) {
@@ -57,7 +57,7 @@ bool is_set(const config::Loaded& loaded, std::string_view path) {
   return loaded.origin_of(path).source != config::Source::built_in;
 }
 
-// Remembers the ports from Ports::any, which may return one twice: none is bound until the processes start.
+// No port is bound until the processes start, so Ports::any may repeat a port. spare_ports detects repeats.
 std::uint16_t Plan::choose_port(const Ports& ports, int wanted) {
   auto port = static_cast<std::uint16_t>(wanted);
   if (port != 0 && ports.is_free(port)) return port;
@@ -94,7 +94,7 @@ Result<Plan, std::string> make_plan(const PlanInput& input, const Ports& ports) 
     if (!is_set(input.loaded, "cluster")) plan.add_flag("--cluster", input.group);
     if (!input.seeds_file.empty()) {
       plan.add_flag("--join", "file:" + input.seeds_file);
-      plan.add_flag("--join-alone", "true");  // the other instances may have crashed
+      plan.add_flag("--join-alone", "true");  // serve even if no seed answers: all may have crashed
     }
   }
   plan.app_environment = app_environment(input, plan);

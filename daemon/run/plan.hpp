@@ -49,13 +49,13 @@ struct PlanInput {
   std::string data_dir{};  // this instance's node.data_dir; may be empty
 };
 
-// Settings of the user are kept. The others follow from the slot: slot 2 gets the name HOST-2 and the ports
-// 7602 and 7603, or any free ports if these are in use. The error is one sentence.
+// Keeps the settings that the user has made, and derives the rest from the slot: slot 2 gets the name HOST-2
+// and the ports 7602 and 7603, or any free ports if those two are in use. The error is one sentence.
 [[nodiscard]] Result<Plan, std::string> make_plan(const PlanInput&, const Ports&);
 
 [[nodiscard]] bool is_set(const config::Loaded&, std::string_view path);  // whether the user set the option
 
-// Makes a valid member name or app-id: invalid characters become '-', and it is cut to `most` characters.
+// Makes a valid member name or app-id of at most `most` characters. Invalid characters become '-'.
 [[nodiscard]] std::string as_name(std::string_view text, std::size_t most);
 
 // The app-id for a folder name: without characters outside ASCII and without leading punctuation; "app" if

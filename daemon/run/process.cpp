@@ -65,7 +65,7 @@ bool can_listen(int family, const auto& address) {
   const Descriptor socket(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
   const int fd = socket.get();
   if (fd < 0) return errno == EAFNOSUPPORT;
-  const int on = 1;  // like the real listeners, ignore closing connections of an earlier process
+  const int on = 1;  // as in the real listeners: an earlier process's connections must not block the port
   ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   return (::bind(fd, at, sizeof address) == 0 && ::listen(fd, 1) == 0) || errno == EADDRNOTAVAIL;
 }
@@ -143,7 +143,7 @@ std::string host_name() {
 std::string own_program() {
   std::error_code ignored;
   const std::string found = std::filesystem::read_symlink("/proc/self/exe", ignored);
-  // After an upgrade the file is replaced or missing, but /proc/self/exe is still the running program.
+  // An upgrade may have replaced or removed the file. /proc/self/exe then still opens the running program.
   return ::access(found.c_str(), X_OK) == 0 ? found : "/proc/self/exe";
 }
 

@@ -23,7 +23,7 @@ struct Command {
   std::vector<std::string> words;  // the program, searched in PATH, and its arguments
   config::Environment environment;
   int death_signal = 0;     // sent to the child when the parent dies
-  std::string output = {};  // file for standard output and error, appended; empty: those of the parent
+  std::string output = {};  // file to which stdout and stderr are appended; empty: inherit both streams
 };
 
 // Returns the child's process id. The error is that of exec, as errno.
@@ -34,25 +34,25 @@ struct Command {
 void signal_group(pid_t leader, int number);  // signals the child and the processes that it has started
 [[nodiscard]] bool group_lives(pid_t leader);
 
-// Blocks these signals and returns a signalfd for them. This also works for PID 1, which otherwise gets no
-// signal without a handler. start_process() unblocks them in children. Call it before threads are started.
+// Blocks these signals and returns a signalfd for them. Must be called before threads start. Works for PID 1
+// too, which otherwise gets no signal without a handler. start_process() unblocks the signals in children.
 [[nodiscard]] Descriptor take_signals(std::span<const int> numbers);
 // Reads the pending signals. For SIGCHLD it collects all processes that have ended: children, and orphans
 // that were passed to this process (as process 1 of a container, or as subreaper).
 void read_signals(const Descriptor&, const std::function<void(pid_t, End)>& ended,
                   const std::function<void(int number)>& other);
 
-// Returns when a source is ready, at the deadline, or earlier.
+// Waits until one of `sources` is ready or the deadline has passed. May return early, for example on EINTR.
 void poll_until(std::span<pollfd> sources, Instant deadline);
 
-// Whether a loopback port is free for a child process to listen on. If another process takes the port in
-// the meantime, the child reports it and ends.
+// Whether a loopback port is free for a child process to listen on. If another process takes the port before
+// the child binds it, the child reports the error and exits.
 [[nodiscard]] bool port_is_free(std::uint16_t port);
 // Returns a free port, or 0 if there is none. It is outside the ephemeral range, so that no outgoing
 // connection takes it while the app restarts.
 [[nodiscard]] std::uint16_t free_port();
 
-[[nodiscard]] std::string host_name();  // "node" if it has none
+[[nodiscard]] std::string host_name();  // this machine's host name, or "node" if there is none
 
 // The path of the running program, to start it again.
 [[nodiscard]] std::string own_program();

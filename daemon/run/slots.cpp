@@ -47,7 +47,7 @@ Descriptor open_private(const std::string& path, int flags) {
 }
 
 bool try_lock(const Descriptor& file) {
-  struct flock lock{};  // the whole file
+  struct flock lock{};  // start and length 0: the lock covers the whole file
   lock.l_type = F_WRLCK;
   return ::fcntl(file.get(), F_OFD_SETLK, &lock) == 0;
 }
@@ -109,12 +109,12 @@ Slot::Slot(std::string folder, int number, Descriptor file)
       number_(number),
       file_(std::move(file)),
       watch_(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) {
-  // inotify has no event for a released lock, but it has one for the close that releases it.
+  // inotify has no event for a released lock, so IN_CLOSE_WRITE watches for the close that releases the lock.
   if (watch_) ::inotify_add_watch(watch_.get(), folder_.c_str(), IN_MODIFY | IN_CLOSE_WRITE);
 }
 
 bool Slot::reserve(std::uint16_t port) {
-  // The leading dot avoids a clash with the apps' folders, whose names never begin with one.
+  // The leading dot avoids a clash with the apps' folders, whose names never begin with a dot.
   Descriptor file = open_private(folder_ + "/../.port-" + std::to_string(port), O_RDWR | O_CREAT);
   if (!file) return true;  // proceed without the reservation
   if (!try_lock(file)) return false;

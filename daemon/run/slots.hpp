@@ -1,9 +1,9 @@
 // The instances of one app on one machine, and their folders.
 //
-// Instances find each other through a folder of the app with a file for each instance, which is locked while
-// the instance runs. The number of the file is the instance's slot; its name and ports follow from it. The
-// next instance takes the lowest slot that is free. An instance writes its file before it reads the others,
-// so that of two that start at the same time at least one finds the other.
+// Instances find each other through the app's folder. Each instance has a numbered file there, and keeps it
+// locked while running. That number is the instance's slot, and determines its member name and ports. A new
+// instance takes the lowest free slot. An instance writes its own file before it reads the other files. So if
+// two instances start at the same time, at least one finds the other.
 //
 // The lock is an open file description lock (fcntl, OFD). Unlike flock it can be tested without taking it: a
 // lock that is taken for a moment could make another instance believe that the slot is in use.
@@ -22,7 +22,7 @@ namespace ringside::run {
 struct Instance {
   int slot = 0;
   std::string name;
-  std::string peer;  // host:port for other members; empty: not discoverable
+  std::string peer;  // host:port of the instance's peer listener; empty: other instances cannot discover it
   friend bool operator==(const Instance&, const Instance&) = default;
 };
 
@@ -35,10 +35,10 @@ class Slot {
   [[nodiscard]] static Result<Slot, std::string> take(const config::Environment&, const std::string& group);
 
   [[nodiscard]] int number() const { return number_; }
-  // Reserves a port until this instance ends. Otherwise two instances of this user, of any app, that start at
-  // the same time could both find it free. Returns false if another instance has reserved it.
+  // Reserves a port until this instance ends; returns false if another instance has reserved the port.
+  // Without this, two starting instances of this user, even of different apps, could choose the same port.
   [[nodiscard]] bool reserve(std::uint16_t port);
-  // Writes the file of this instance, with the id of this process.
+  // Writes this instance's name, addresses and process id to the slot's file, for other processes to read.
   void announce(const std::string& name, const std::string& peer, const std::string& api);
   // Returns the running instances in slot order. This instance is included after announce().
   [[nodiscard]] std::vector<Instance> instances() const;

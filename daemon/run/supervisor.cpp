@@ -35,8 +35,8 @@ void Supervisor::on_signal(Instant now, int number, Outbox& out) {
     return;
   }
   if (phase_ == Phase::running || phase_ == Phase::orphaned) return end_daemon(now, Phase::draining, out);
-  // Process managers may send SIGTERM repeatedly, or to the group and its leader. Only a second Ctrl-C is a
-  // request to stop waiting.
+  // Shutdown has already begun. Another SIGTERM is ignored, because process managers may repeat it, or send
+  // it to both the group and its leader. Only Ctrl-C ends the current wait early.
   if (number == SIGINT) end_wait(now, out);
 }
 
@@ -83,7 +83,7 @@ void Supervisor::app_ended(Instant now, End end, Outbox& out) {
   }
 }
 
-// A program that could not be started at all is not tried again.
+// Schedules a restart with backoff. Returns false without --restart, or if the program could not be started.
 bool Supervisor::schedule_restart(Instant now, Child child, End end, Outbox& out) {
   if (!settings_.restart || !end.started) return false;
   Process& which = process(child);

@@ -4,13 +4,13 @@
 //
 //   phase     meaning
 //   running   both run, or one of them waits for its restart (--restart)
-//   orphaned  the daemon has failed: the app has `grace` left, since no requests reach it
-//   draining  told to end: the daemon leaves the ring and finishes its requests, the app still runs
+//   orphaned  the daemon has failed, so no requests reach the app: the app is told to end after `grace`
+//   draining  after SIGTERM or SIGINT: the daemon leaves the ring and finishes its requests; the app runs on
 //   leaving   the app has ended by itself: the daemon leaves the cluster
 //   stopping  the daemon has ended: the app was told to end
 //   over
 //
-// Each wait for a process to end is limited; then the process is killed.
+// A process that was told to end is killed if it does not end within its timeout.
 #pragma once
 
 #include <array>

@@ -14,11 +14,11 @@ struct Identity {
   std::string certificate, key;  // PEM
 };
 [[nodiscard]] Identity make_authority(const std::string& name, int days);
-// Creates a member's certificate and key. Fails, with one sentence, if `authority` is invalid.
+// Creates a member's certificate and key. Returns a one-sentence error if `authority` is invalid.
 [[nodiscard]] Result<Identity, std::string> make_member(const Identity& authority, const std::string& name,
                                                         int days);
 
-// When the first certificate of a PEM text expires, in seconds since 1970; nullopt: there is none.
+// When the first certificate of a PEM text expires, in seconds since 1970; nullopt: no certificate was found.
 [[nodiscard]] std::optional<std::int64_t> end_of_certificate(const std::string& pem);
 
 }  // namespace ringside::security

@@ -18,7 +18,7 @@ struct ClusterKey {
   std::array<unsigned char, 32> bytes{};
   std::string id;  // first 8 hex digits of the SHA-256 of the bytes; shown instead of the key
 };
-using ClusterKeys = std::vector<ClusterKey>;  // the first one is used to dial
+using ClusterKeys = std::vector<ClusterKey>;  // outgoing connections use the first key
 
 // Parses a key file, ignoring empty lines and # comments. The error is one sentence with no part of a key.
 [[nodiscard]] Result<ClusterKeys, std::string> parse_cluster_keys(std::string_view text);
@@ -44,7 +44,7 @@ class Keyring {
   ClusterKeys keys_;
 };
 
-// The keyring as a file in node.data_dir keeps it across restarts. `file_ids`: the ids of the keys that
+// A keyring as it is saved in node.data_dir, to survive restarts. `file_ids`: the ids of the keys that
 // security.cluster_key_file held when the keyring was stored.
 struct StoredKeyring {
   ClusterKeys keys;
@@ -54,8 +54,8 @@ struct StoredKeyring {
 [[nodiscard]] std::string to_text(const StoredKeyring&);
 [[nodiscard]] Result<StoredKeyring, std::string> parse_stored_keyring(std::string_view text);
 
-// Whether the stored keys are used: only while the key file holds the same keys as when they were stored.
-// After the file was edited, its own keys are used.
+// Whether the stored keyring overrides `file`, the keys now in security.cluster_key_file. It does so only if
+// those keys are unchanged since the keyring was stored. After an edit, the key file takes precedence.
 [[nodiscard]] bool counts(const StoredKeyring&, const ClusterKeys& file);
 
 }  // namespace ringside::security

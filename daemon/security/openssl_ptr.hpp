@@ -40,7 +40,7 @@ inline CertificatePtr next_certificate(BIO* pem) {
   return CertificatePtr(PEM_read_bio_X509(pem, nullptr, nullptr, nullptr));
 }
 
-// Reads a key, but refuses one with a passphrase. Otherwise OpenSSL would ask for it on the terminal.
+// Reads a private key. Returns null if the key needs a passphrase, instead of prompting on the terminal.
 inline KeyPtr read_private_key(const std::string& pem) {
   const auto no_passphrase = [](char*, int, int, void*) { return -1; };
   return KeyPtr(PEM_read_bio_PrivateKey(reader(pem).get(), nullptr, no_passphrase, nullptr));

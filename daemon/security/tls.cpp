@@ -30,7 +30,7 @@ constexpr std::array<unsigned char, 2> suite_id = {0x13, 0x01};
 // The ALPN names, in the order of the enum Protocol.
 constexpr std::array<std::string_view, 3> protocols{"h2", "ringside-tchannel", "ringside-calls"};
 
-// Boost's base class has no virtual destructor. That is harmless: a category is never destroyed through it.
+// Boost's base class has no virtual destructor. That is harmless: no category is deleted via a base pointer.
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wnon-virtual-dtor"
 class Category final : public boost::system::error_category {
@@ -146,9 +146,9 @@ struct TlsSession::Impl {
     if (SSL_get_error(ssl.get(), result) != SSL_ERROR_WANT_READ) fail(cause());
   }
 
-  // Checks the other side after the handshake.
+  // After the handshake, checks the other side's identity and the agreed protocol, and opens the session.
   void finish() {
-    if (tls->proof == Proof::server) {  // OpenSSL has checked everything
+    if (tls->proof == Proof::server) {  // HTTPS needs no checks beyond those of OpenSSL
       state = State::open;
       return;
     }
@@ -176,7 +176,7 @@ struct TlsSession::Impl {
     const auto code = ERR_peek_error();
     if (ERR_GET_LIB(code) == ERR_LIB_SSL) {
       const int reason = ERR_GET_REASON(code);
-      // check_instance() sends this alert only for its own process's name, so this node has dialled itself.
+      // check_instance() sends this alert if the SNI is the server's own id, so this node has dialled itself.
       if (reason == SSL_R_TLSV1_UNRECOGNIZED_NAME) return TlsErrc::oneself;
       if (reason >= SSL_AD_REASON_OFFSET) return TlsErrc::refused;  // an alert of the other side
       switch (reason) {
@@ -217,7 +217,7 @@ struct TlsSession::Impl {
   State state = State::handshake;
   Protocol protocol = Protocol::http2;
   boost::system::error_code error;
-  std::optional<TlsErrc> fault;  // found by a callback; more precise than OpenSSL's error
+  std::optional<TlsErrc> fault;  // error that a handshake callback found; more precise than OpenSSL's error
   std::string detail;
   std::string peers_key;  // id of the cluster key that the other side offered
   std::vector<std::string> names;
@@ -241,8 +241,8 @@ int use_key(SSL* ssl, const EVP_MD* digest, const unsigned char** id, std::size_
   return *out == nullptr ? 0 : 1;
 }
 
-// Server: finds the cluster key with the client's id. If there is none, the handshake continues, and then
-// fails because there is no certificate.
+// Server: finds the cluster key whose id the client has offered. For an unknown id, OpenSSL falls back to a
+// handshake with certificates, which fails because this server has no certificate.
 int find_key(SSL* ssl, const unsigned char* id, std::size_t size, SSL_SESSION** out) {
   auto& session = session_of(ssl);
   const std::string_view wanted(reinterpret_cast<const char*>(id), size);
@@ -260,8 +260,8 @@ int find_key(SSL* ssl, const unsigned char* id, std::size_t size, SSL_SESSION** 
   return *out == nullptr ? 0 : 1;
 }
 
-// Server: detects a hello from this same process. Otherwise a man in the middle could make a member believe
-// that it is talking to another member (the Selfie attack on PSKs).
+// Server: refuses a hello from this same process. Otherwise an attacker could reflect a member's connection
+// back to that member, which would take itself for another member (the Selfie attack on PSKs).
 int check_instance(SSL* ssl, int*, void*) {
   auto& session = session_of(ssl);
   const char* name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
@@ -424,7 +424,7 @@ void TlsSession::end() {
 }
 
 void TlsSession::take_output(std::string& ciphertext) {
-  impl_->advance();  // the dialling side starts the handshake
+  impl_->advance();  // on the dialling side, the first call produces the ClientHello
   const std::string_view bytes = written_to(impl_->out);
   if (bytes.empty()) return;
   ciphertext += bytes;

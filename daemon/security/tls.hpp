@@ -68,14 +68,14 @@ class TlsSession {
   [[nodiscard]] std::size_t read(char* to, std::size_t room);
   void write(std::string_view plaintext);  // encrypts for take_output(); call it after the handshake
   void end();                              // sends close_notify after the last plaintext
-  // Appends the ciphertext to send. The dialling side begins with this call.
+  // Appends the ciphertext to send. On the dialling side, the first call starts the handshake.
   void take_output(std::string& ciphertext);
 
   [[nodiscard]] State state() const noexcept;
   [[nodiscard]] boost::system::error_code error() const noexcept;
   // error() with details, for the log: "...; the id of its key is 1a2b3c4d".
   [[nodiscard]] std::string why() const;
-  [[nodiscard]] Protocol protocol() const noexcept;  // valid between members, in State::open
+  [[nodiscard]] Protocol protocol() const noexcept;  // valid only in State::open, and not for HTTPS
   // The DNS names in the other side's certificate, after the handshake; empty with cluster keys.
   [[nodiscard]] const std::vector<std::string>& peer_names() const noexcept;
 
@@ -84,7 +84,7 @@ class TlsSession {
 };
 using TlsSessionPtr = std::unique_ptr<TlsSession>;
 
-struct CertificateFiles {  // PEM texts, and the names of their files for errors
+struct CertificateFiles {  // the PEM texts, and their file names for use in error messages
   std::string ca, cert, key;
   std::string ca_file, cert_file, key_file;
 };
@@ -112,7 +112,7 @@ class Tls {
                                                              const std::string& ca_file);
   explicit Tls(Impl);
 
-  // `name`: the dialled member, if known. With certificates the other side must have that name.
+  // Starts a session to the member `name` (empty: unknown). With certificates, the peer must have that name.
   [[nodiscard]] TlsSessionPtr dial(Protocol, const std::string& name = {}) const;
   // Connects to an HTTPS server, whose certificate must be valid for this name or IP address.
   [[nodiscard]] TlsSessionPtr dial_server(const std::string& host) const;

@@ -1,6 +1,6 @@
-// The API's tokens. A file holds one per line: `ROLE TOKEN`, or only a token for the role app. Each role can
-// have up to limits::api_tokens_per_role tokens, so that a token can be replaced while the old one is valid.
-// Only digests are kept. Immutable and thread-safe.
+// The API's tokens. Each line of the token file is `ROLE TOKEN`; without a ROLE, the role is `app`. Each role
+// can have up to limits::api_tokens_per_role tokens, so that a token can be replaced while the old one is
+// valid. Only the tokens' digests are kept. Immutable and thread-safe.
 #pragma once
 
 #include <memory>
@@ -28,7 +28,7 @@ class Tokens {
 };
 using TokensPtr = std::shared_ptr<const Tokens>;
 
-// The token that is sent to the app: the only line of its file. An error message never quotes the token.
+// The token sent to the app, which is the only line of security.app_token_file. Errors never quote the token.
 using AppTokenPtr = std::shared_ptr<const std::string>;
 [[nodiscard]] Result<AppTokenPtr, std::string> parse_app_token(std::string_view text);
 

@@ -37,7 +37,7 @@ class EventQueue {
   static bool later(const Event& a, const Event& b) {
     return a.at != b.at ? a.at > b.at : a.sequence > b.sequence;
   }
-  std::vector<Event> heap_;  // the earliest in front
+  std::vector<Event> heap_;  // binary heap with the earliest event in front
   std::uint64_t planned_ = 0;
 };
 

@@ -54,7 +54,7 @@ class KeySample {
   };
   struct Key {
     std::uint32_t hash;
-    std::vector<Place> servers;  // the nearest first
+    std::vector<Place> servers;  // all servers, in ascending distance from the key
   };
   std::vector<Key> keys_;
   std::uint32_t points_;

@@ -1,7 +1,7 @@
-// The links between the simulated hosts, as calls over TCP see them: a message arrives after a delay, or
-// never (loss that TCP could not hide, a cut link), and then its caller times out. Cuts are one-way. Other
-// faults are decided per message: extra delay (and so reordering), duplication, a connection reset, or
-// refusal by a firewall.
+// The links between the simulated hosts, modelled on calls over TCP. A message arrives after a delay, or is
+// lost (loss that TCP could not hide, or a cut link), in which case the call times out. A cut blocks one
+// direction. Other faults are decided per message: extra delay (and so reordering), duplication, a connection
+// reset, or refusal by a firewall.
 #pragma once
 
 #include <algorithm>
@@ -23,7 +23,7 @@ class Network {
  public:
   explicit Network(Rng rng) : rng_(rng) {}
 
-  // Rates per 1,000 messages.
+  // These set how many of 1,000 messages suffer each fault.
   void set_loss_per_mille(std::uint32_t loss) { loss_per_mille_ = loss; }
   void set_resets_per_mille(std::uint32_t resets) { resets_per_mille_ = resets; }
   void set_duplicates_per_mille(std::uint32_t duplicates) { duplicates_per_mille_ = duplicates; }

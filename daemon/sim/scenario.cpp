@@ -1,4 +1,4 @@
-// See scenario.hpp. The rings are compared once per simulated second, if one has changed.
+// See scenario.hpp. After a ring change, the nodes' rings are compared each simulated second until all agree.
 #include "daemon/sim/scenario.hpp"
 
 #include <algorithm>
@@ -206,7 +206,7 @@ class Run {
     }
     const auto* change = std::get_if<swim::MemberChanged>(&notice);
     if (change == nullptr || change->before == change->after) return;
-    if (!change->before) return;  // the observer first hears of this member, so it has not lost it
+    if (!change->before) return;  // a member that is new to the observer is no detection and no false alarm
     const bool faulty = change->after == Status::faulty;
     if (!faulty && change->after != Status::suspect) return;
     if (const auto dead = dying_.find(change->address); dead != dying_.end())
@@ -261,14 +261,14 @@ class Run {
   World world_;
   Rng rng_;
   KeySample sample_;
-  std::vector<HostId> hosts_;  // indexed by the server numbers of sample_
+  std::vector<HostId> hosts_;  // all hosts ever added; a host's index is its server number in sample_
   Duration began_{};
   Report report_;
   std::map<std::string, std::size_t> dying_;  // address of a killed node -> index in report_.detections
   std::set<HostId> frozen_;
   Duration next_freeze_{}, next_churn_{};
   std::vector<std::pair<Duration, HostId>> leavers_;  // leaving hosts, with the time each began to leave
-  std::optional<std::size_t> first_side_;             // number of hosts on the first side of the cut
+  std::optional<std::size_t> first_side_;             // hosts below this index form one side of the partition
   bool cut_ = false;
   bool rings_changed_ = false, disagreed_ = false;
 };

@@ -21,9 +21,9 @@ struct Scenario {
   std::size_t nodes = 10;
   std::uint32_t loss_per_mille = 0;
   std::size_t kill = 0;                // number of nodes killed for good, at times spread over the run
-  std::uint32_t freeze_per_mille = 0;  // share of the nodes frozen at any time, five seconds each
+  std::uint32_t freeze_per_mille = 0;  // share of the nodes that are paused; chosen anew every five seconds
   struct Partition {
-    std::uint32_t percent = 50;  // share of the nodes on the first side
+    std::uint32_t percent = 50;  // share of the nodes that are cut off from the rest
     Duration at{}, lasts{};
   };
   std::optional<Partition> partition;
@@ -38,8 +38,8 @@ struct Scenario {
 struct Detection {  // how soon a killed node was detected, counted from its death; empty: never
   std::string name;
   Duration killed{};
-  std::optional<Duration> suspected;    // time until the first node suspected it
-  std::optional<Duration> first, last;  // time until the first and the last node removed it from their rings
+  std::optional<Duration> suspected;    // time until any node first suspected the killed node
+  std::optional<Duration> first, last;  // time until the first and the last ring dropped the killed node
 };
 
 struct Disagreement {  // an interval in which nodes disagree about owners
@@ -51,14 +51,14 @@ struct Report {
   std::optional<Duration> cold_start;  // time until all nodes first agree; empty: not within two minutes
   std::vector<Detection> detections;
   std::size_t joined = 0, left = 0;  // nodes that joined and left through churn
-  std::size_t suspicions = 0;        // times that any node suspected a running node, not frozen or cut off
+  std::size_t suspicions = 0;        // times that any node suspected a healthy node (not frozen or cut off)
   std::size_t false_alarms = 0;      // times that any node declared such a healthy node faulty
   std::size_t unreachable_lost = 0;  // times that any node declared a frozen or cut-off node faulty
   std::uint64_t gossip_bytes = 0;    // size of the message bodies that all nodes sent after the cold start
   std::uint64_t node_seconds = 0;    // sum of the nodes' running times
   std::uint64_t ring_changes = 0;    // ring changes after the cold start, summed over all nodes
   std::vector<Disagreement> disagreements;
-  // Time from the end until convergence; empty: not within settle_limit; zero: converged at the end.
+  // Time that the nodes needed to converge after Scenario::time; zero: none; empty: more than settle_limit.
   std::optional<Duration> agreed_after;
   std::size_t running_at_end = 0;
   Duration simulated{};
@@ -66,7 +66,7 @@ struct Report {
   std::uint64_t trace_hash = 0;
 };
 
-// The time allowed for activity in progress at the end, such as a suspicion, to finish.
+// Extra time after the run in which the nodes may still converge, for example by resolving a suspicion.
 inline constexpr Duration settle_limit = std::chrono::seconds(10);
 
 struct Watcher {

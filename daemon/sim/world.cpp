@@ -14,7 +14,7 @@ constexpr WallTime first_day{std::chrono::sys_days{std::chrono::year(2026) / 1 /
 // The kinds of events that are mixed into the trace hash.
 enum class Step : std::uint8_t { start, kill, send, arrive, reply, complete, wake, notice, app };
 
-// --- Messages and notices as an integer for the trace hash and as a readable line.
+// --- Conversion of messages and notices to integers for the trace hash, and to readable trace lines.
 
 template <class... Fs>
 struct Overloaded : Fs... {
@@ -270,7 +270,7 @@ Now World::now_at(HostId id) const {
 
 void World::when_awake(HostId id, EventQueue::Action action) {
   Host& h = host(id);
-  if (h.frozen_until > now_) {  // retries after the freeze, when the host may be frozen again or still busy
+  if (h.frozen_until > now_) {  // checks again when the freeze ends: the host may then be frozen anew or busy
     queue_.plan(h.frozen_until,
                 [this, id, action = std::move(action)]() mutable { when_awake(id, std::move(action)); });
     return;
@@ -333,7 +333,7 @@ void World::let_in(HostId to, EventQueue::Action arrival) {
   const Host& h = host(to);
   const bool stalled = h.stalled_until > now_;
   if (!stalled && h.frozen_until <= now_) return when_awake(to, std::move(arrival));
-  // Delivers just after a freeze ends. The host then handles timers before messages, which is the worse case.
+  // Delivers when a stall ends, or 1 us after a freeze ends, so that overdue timers run first (worst case).
   queue_.plan(stalled ? h.stalled_until : h.frozen_until + std::chrono::microseconds(1),
               [this, to, arrival = std::move(arrival)]() mutable { let_in(to, std::move(arrival)); });
 }

@@ -44,11 +44,11 @@ class World {
   void stall(HostId id, Duration time) { host(id).stalled_until = now_ + time; }
   void slow(HostId id, Duration per_event) {
     host(id).per_event = per_event;
-  }  // each event takes `per_event`
+  }  // slow(): the host needs `per_event` to handle each event
   void set_clock_offset(HostId id, Millis offset) { host(id).clock_offset = offset; }  // shifts wall time
   void stop_gossip(HostId id) { host(id).node->stop_gossip(); }
   void leave(HostId id);
-  void set_app(HostId id, swim::App app);  // the host must be running; start() uses Config::app_state
+  void set_app(HostId id, swim::App app);  // sets a running host's app state; start() uses Config::app_state
 
   // Cuts the links between two groups, in both directions.
   void cut(std::span<const HostId> some, std::span<const HostId> others);
@@ -84,7 +84,7 @@ class World {
 
   // Violations of the contract that node.hpp defines between a node and its shell.
   [[nodiscard]] const std::vector<std::string>& broken_promises() const { return broken_promises_; }
-  // The number of calls in flight, and of unanswered requests.
+  // The number of the host's outgoing calls in flight, and of incoming requests that it has not answered.
   [[nodiscard]] std::size_t open_calls(HostId id) const { return host(id).open.size(); }
   [[nodiscard]] std::size_t unanswered(HostId id) const { return host(id).asked.size(); }
 
@@ -98,7 +98,7 @@ class World {
     std::string address;
     swim::Config config;
     std::unique_ptr<swim::Node> node;  // null: not running
-    bool dark = false;                 // without power
+    bool dark = false;                 // powered off: calls time out instead of being refused
     std::vector<std::string> seeds;
     std::uint32_t life = 0;  // number of starts; used to drop answers to calls made before a restart
     Instant wake_at = never;
@@ -141,7 +141,7 @@ class World {
   Rng rng_;
   Network network_;
   std::vector<Host> hosts_;
-  std::map<std::string, HostId> places_;  // the host that has or last had an address
+  std::map<std::string, HostId> places_;  // address -> the host that has it, or had it last
   swim::Outbox outbox_;
 };
 

@@ -49,7 +49,7 @@ using OnRow = std::function<void(const ResultRow&)>;
 keys::Row row_of(const ResultRow&);           // reads key, version, value, type, expires, alarm
 KeyedResponse response_of(const ResultRow&);  // reads key, id, answer, expires
 
-// The columns that a write sets, in this order: key, version, was, value, type, expires, changed, alarm.
+// The number of columns that a write sets: key, version, was, value, type, expires, changed, alarm, in order.
 inline constexpr std::size_t columns = 8;
 std::array<Parameter, columns> columns_of(const keys::Write&, std::string_view encoded_key, WallTime now);
 
@@ -72,8 +72,8 @@ class SqlStore : public Store {
   virtual Answer<void> before_write(WallTime now) = 0;  // called once for each batch, before any bisection
   // Writes rows in one transaction. If a row makes it fail (Failure::obstacle is set), no row is stored.
   virtual Answer<std::vector<keys::Written>> write_together(std::span<const keys::Write>, WallTime now) = 0;
-  // `sql` is a literal. SQLite numbers $1, $2, ... by their first use, so they must appear in this order.
-  // PostgreSQL prepares the statement under `name`, unless that is empty.
+  // Runs a query. `sql` must be a string literal in which $1, $2, ... first appear in ascending order, since
+  // SQLite numbers them by first use. If `name` is not empty, PostgreSQL prepares the query under that name.
   virtual Answer<void> select(const char* name, const char* sql, std::initializer_list<Parameter>,
                               const OnRow&) = 0;
 };

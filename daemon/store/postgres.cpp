@@ -20,8 +20,8 @@ using keys::Obstacle;
 using keys::Row;
 using keys::Written;
 
-constexpr std::size_t rows_at_once = 1000;  // per statement; PostgreSQL allows 65,535 parameters
-constexpr std::size_t rows_prepared = 32;   // larger statements are not prepared: their sizes seldom repeat
+constexpr std::size_t rows_at_once = 1000;  // most rows per INSERT; PostgreSQL allows 65,535 parameters
+constexpr std::size_t rows_prepared = 32;   // most rows in a prepared INSERT; larger row counts seldom repeat
 constexpr int swept_at_once = 1000;         // rows per DELETE; more would delay reads and writes
 constexpr int most_tries = 10;              // attempts of a transaction that conflicts with another one
 constexpr const char* replace_answer =
@@ -41,8 +41,8 @@ std::string insert_answers_text(std::size_t first) {
 }
 
 // Returns the SQL that writes `rows` rows. With `with_answers`, four arrays of responses follow the row
-// parameters; responses of refused rows are not stored. `condition` is run for its side effect and must be
-// true. It is evaluated in the first row, because a WHERE clause is slower.
+// parameters; responses of refused rows are not stored. `condition` is an always-true SQL expression with a
+// side effect (see limit_lock_wait_). It is part of the first row's values, because a WHERE clause is slower.
 std::string insert_text(std::size_t rows, bool with_answers, const std::string& condition) {
   std::string sql = with_answers ? "WITH stored AS (" : "";
   sql += "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm) VALUES ";
@@ -164,7 +164,7 @@ class Postgres final : public SqlStore {
   Answer<Millis> maintain(WallTime now) override {
     if (auto there = connect(); !there) return std::move(there).error();
     if (auto indexed = add_key_index(); !indexed) return std::move(indexed).error();
-    // The outer condition rechecks a row that another transaction has written since it was selected.
+    // The outer WHERE repeats the condition, since another transaction may write a row after the subquery.
     const PgRows removed = connection_.ask(
         R"(DELETE FROM ringside_state
            WHERE expires > 0 AND expires < $1 AND alarm = 0 AND key IN (SELECT key FROM ringside_state
@@ -220,9 +220,9 @@ class Postgres final : public SqlStore {
     return {"PostgreSQL: " + message + "; " + std::string(rejection_remedy), false, Obstacle::rejected};
   }
 
-  // If rows are locked, finds them with one query and writes the others. An operator's UPDATE can lock
-  // thousands of rows, and bisection (SqlStore::write) would wait for each. Only bisection finds locked
-  // responses, and rows that another transaction is inserting.
+  // Writes the batch. After a lock timeout, finds the locked rows with one query and writes the rest. An
+  // operator's UPDATE can lock thousands of rows, and bisection (SqlStore::write) would wait for each. The
+  // query misses locked responses and rows that another transaction is inserting; bisection finds those.
   Answer<std::vector<Written>> write_together(std::span<const keys::Write> writes, WallTime now) override {
     auto all = write_with_retries(writes, now);
     if (all || all.error().obstacle != Obstacle::locked || writes.size() == 1) return all;
@@ -262,7 +262,7 @@ class Postgres final : public SqlStore {
     const bool is_one = writes.size() <= rows_at_once && std::ranges::none_of(writes, &keys::Write::erases);
     if (is_one) return writes.empty() || write_some(writes, keys, now, results);
     if (!connection_.ask("BEGIN")) return false;
-    // If this host vanishes before COMMIT, the server would keep the rows locked until its TCP timeout.
+    // Without this timeout, a host that vanishes before COMMIT leaves its rows locked until TCP times out.
     bool is_good = bool(connection_.ask("SET LOCAL idle_in_transaction_session_timeout = '10s'"));
     for (std::size_t from = 0; is_good && from < writes.size(); from += rows_at_once) {
       const std::size_t count = std::min(rows_at_once, writes.size() - from);
@@ -310,7 +310,7 @@ class Postgres final : public SqlStore {
     const auto parameters = PgParameters::of(encoded, Bytes{keys::erased_response}, ids);
     const std::string unerased = " WHERE key = $1 AND answer <> $2 AND id <> ALL($3)";
     if (!connection_.ask("UPDATE ringside_answers SET answer = $2" + unerased, parameters)) return false;
-    // Checks that all were erased, because a trigger or a policy can skip rows without an error.
+    // Checks that no response was missed, because a trigger or a policy can skip rows without an error.
     const PgRows left = connection_.ask("SELECT 1 FROM ringside_answers" + unerased + " LIMIT 1", parameters);
     if (left && left.size() > 0) connection_.reject(not_erased);
     return left && left.size() == 0;
@@ -324,8 +324,8 @@ class Postgres final : public SqlStore {
     }
     if (is_prepared_) return {};
     if (!connection_.await_abandoned()) return connection_.failure();
-    // Limits the wait for table locks, so that no statement stays blocked on the server. If opening fails,
-    // this store is destroyed, and no later await_abandoned() would wait for that statement.
+    // Limits the wait for table locks, so that no statement stays blocked on the server. await_abandoned() is
+    // not enough here: if open() fails, this store is destroyed and forgets its abandoned statement.
     if (!connection_.ask("SET lock_timeout = '2500ms'") && !connection_.is_open())
       return connection_.failure();
     auto checked = prepare_tables();
@@ -378,7 +378,7 @@ class Postgres final : public SqlStore {
                "CREATE INDEX IF NOT EXISTS ringside_answers_expires ON ringside_answers (expires)") &&
            connection_.ask(index_answers);
   }
-  // Adds the key index that older tables lack. It only speeds up erasure, so connect() does not wait for it.
+  // Adds the key index that older tables lack. The index only speeds up erasure, so connect() skips it.
   // Creation is tried only once, because the server continues a statement after its client has timed out.
   Answer<void> add_key_index() {
     if (has_tried_index_) return {};
@@ -420,7 +420,7 @@ class Postgres final : public SqlStore {
 
   PgConnection connection_;
   std::string app_;
-  // An always-true SQL condition that sets lock_timeout for its transaction. This saves a round trip.
+  // An always-true SQL condition that sets lock_timeout for its transaction, without the round trip of a SET.
   std::string limit_lock_wait_;
   bool is_prepared_ = false;  // the tables have been checked over this connection
   std::string id_;

@@ -158,7 +158,7 @@ bool PgConnection::connect() {
   return true;
 }
 
-// Detects a connection that the server has closed. The caller then knows that its statement was never sent.
+// Reads pending input to detect a close by the server. The caller then knows its statement was never sent.
 bool PgConnection::is_open() {
   if (!connection_) return false;
   pollfd socket{libpq()->PQsocket(connection_.get()), POLLIN, 0};
@@ -180,7 +180,7 @@ bool PgConnection::await_abandoned() {
              AND wait_event_type IS DISTINCT FROM 'Client' AND pid <> pg_backend_pid())",
         PgParameters::of(abandoned_));
     if (!connection_) return false;
-    if (!rows || rows.size() == 0) break;  // an error counts as ended: some servers lack these columns
+    if (!rows || rows.size() == 0) break;  // an error ends the wait too: some servers lack these columns
     if (polls == abandoned_polls) {
       const std::string waits = std::string(rows.text(0, 0));
       fail("", "an earlier statement still runs in the process " + std::to_string(abandoned_) +

@@ -99,12 +99,12 @@ class PgConnection {
 
   // Details of the last failed call.
   [[nodiscard]] const Failure& failure() const { return failure_; }
-  [[nodiscard]] const std::string& message() const { return message_; }  // without prefix and remedy
+  [[nodiscard]] const std::string& message() const { return message_; }  // error text, no prefix or remedy
   [[nodiscard]] std::string_view sqlstate() const { return sqlstate_; }
-  // The failed statement has changed nothing, and a retry may succeed.
+  // Whether the failure was a serialization failure or deadlock: nothing has changed and a retry may succeed.
   [[nodiscard]] bool may_repeat() const { return sqlstate_ == "40001" || sqlstate_ == "40P01"; }
   [[nodiscard]] bool met_lock() const { return sqlstate_ == "55P03"; }
-  // Whether a row, not the connection or the server's state, may be the cause. If so, nothing was changed.
+  // Whether a row may have caused the failure, not the connection or the server. If so, nothing was changed.
   [[nodiscard]] bool may_be_of_row() const;
 
   [[nodiscard]] std::string database() const;  // database and host, for error messages

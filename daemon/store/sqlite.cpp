@@ -30,10 +30,10 @@ namespace {
 using keys::Row;
 using keys::Written;
 
-// How long a write waits for another ringside, or for another program such as a backup.
+// How long a write waits for a lock held by another ringside, or by another program such as a backup.
 constexpr Millis lock_timeout{3000};
 constexpr Millis file_check_pause{100};
-constexpr int log_pages = 1000;  // a checkpoint starts when the log has this many pages (4 MB)
+constexpr int log_pages = 1000;  // write-ahead log size in pages (4 MB) above which a checkpoint starts
 
 // flock() has no timeout, and only a signal ends its wait. An Interrupter periodically signals the thread
 // that created it. The signal is SIGURG, which is ignored by default and has no other use in ringside.
@@ -53,7 +53,7 @@ class Interrupter {
     sigevent event{};
     event.sigev_notify = SIGEV_THREAD_ID;
     event.sigev_signo = SIGURG;
-    event._sigev_un._tid = ::gettid();  // older glibc lacks this field's name sigev_notify_thread_id
+    event._sigev_un._tid = ::gettid();  // this is sigev_notify_thread_id, a name that older glibc lacks
     exists_ = ::timer_create(CLOCK_MONOTONIC, &event, &timer_) == 0;
   }
   ~Interrupter() {
@@ -71,7 +71,7 @@ class Interrupter {
 
  private:
   timer_t timer_{};
-  bool exists_ = false;  // whether timer_ exists; at RLIMIT_SIGPENDING it does not, and waits have no timeout
+  bool exists_ = false;  // false: timer_create() failed (RLIMIT_SIGPENDING), so lock waits have no timeout
 };
 
 // An exclusive lock between processes and threads (flock(2)), with a timeout. Waiters sleep in the kernel, so
@@ -258,7 +258,7 @@ class File final : public SqlStore {
   Answer<Millis> maintain(WallTime now) override {
     if (auto there = check_files(now); !there) return std::move(there).error();
     const bool often = options_.fsync > Millis::zero();
-    if (!run("SELECT id FROM ringside_store")) return failure();  // a read opens the write-ahead log
+    if (!run("SELECT id FROM ringside_store")) return failure();  // opens the write-ahead log for xSync
     sqlite3_file* log = nullptr;
     if (often &&
         sqlite()->sqlite3_file_control(db_.get(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &log) == SQLITE_OK &&
@@ -303,8 +303,8 @@ class File final : public SqlStore {
             "; its holder (see lslocks) is stopped, or waits for a slow disk or for another program"};
   }
 
-  // Detects a deleted database or log, into which SQLite would silently commit. The check is periodic:
-  // one for each batch would slow writes measurably, and a deletion loses the latest changes anyway.
+  // Detects a deleted or replaced database or log, into which SQLite would silently commit. The check is
+  // periodic: one per batch would slow writes measurably, and a deletion loses the latest changes anyway.
   [[nodiscard]] Answer<void> check_files(WallTime now) {
     if (std::chrono::abs(now - files_checked_) < file_check_pause) return {};
     for (const auto& [path, inode] : files_)
@@ -413,7 +413,7 @@ class File final : public SqlStore {
     if (!execute(cached("UPDATE ringside_answers SET answer = ?2 WHERE key = ?1 AND answer <> ?2"),
                  parameters))
       return failure_with_rows();
-    bool has_more = false;  // a response is still unerased: a trigger can skip rows without an error
+    bool has_more = false;  // whether a response is still unerased: a trigger can skip rows without an error
     if (!execute(cached("SELECT 1 FROM ringside_answers WHERE key = ?1 AND answer <> ?2 LIMIT 1"), parameters,
                  [&](const ResultRow&) { has_more = true; }))
       return failure_with_rows();

@@ -4,14 +4,14 @@
 // threads (key_service/store_threads.hpp).
 //
 //   ringside_state  key      text     percent-encoded where it is not plain ASCII (%XX)
-//                   version  bigint   keys/row.hpp
-//                   was      bigint   the version that it replaced
+//                   version  bigint   change count and random bits (keys::Version in keys/row.hpp)
+//                   was      bigint   the row's version before the last write
 //                   value    bytes    null: deleted
-//                   type     text     media type; empty: not said
+//                   type     text     media type of the value; empty: not specified
 //                   expires  bigint   milliseconds since 1970; 0: never
 //                   changed  bigint   time of the last write, in milliseconds since 1970
 //                   alarm    bigint   when the app gets a request for the key; ms since 1970; 0: never
-//   ringside_answers  id, key, answer, expires   one keys::StoredResponse per row; key index for erasure
+//   ringside_answers  id, key, answer, expires   one keys::StoredResponse per row; indexed by key for erasure
 //   ringside_store  id, format, app   one row: random store name, table version, and the app that owns it
 #pragma once
 
@@ -34,7 +34,7 @@ struct Failure {
   std::string text;
   bool is_lasting = false;  // permanent error, such as a wrong password or a later format
   keys::Obstacle obstacle =
-      keys::Obstacle::none;  // any other value: the store works, and only a row caused the failure
+      keys::Obstacle::none;  // if not `none`, the store works: a locked or rejected row caused the failure
 };
 template <class T>
 using Answer = Result<T, Failure>;
@@ -49,7 +49,7 @@ struct KeyedResponse {
   keys::StoredResponsePtr answer;
 };
 
-// One connection, for one thread.
+// A connection to the database. Each thread needs a Store of its own.
 class Store {
  public:
   virtual ~Store() = default;
@@ -82,8 +82,8 @@ class Store {
 
 struct Options {
   std::string where{};   // file:/path or postgres://...
-  std::string app{};     // owner of the state; a store of another app is refused. Empty: not checked
-  Millis fsync{1000};    // SQLite: sync interval, whose writes a power failure may lose; 0: sync each commit
+  std::string app{};     // id of the app that owns the state; another app's store is refused. Empty: no check
+  Millis fsync{1000};    // SQLite: time between syncs; a power cut may lose unsynced writes. 0: each commit
   Millis lock_wait{10};  // PostgreSQL: how long a write waits for a locked row, delaying all other writes
 };
 

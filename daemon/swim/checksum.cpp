@@ -33,8 +33,8 @@ std::string node_text(std::span<const ChecksumLine> lines) {
   return text;
 }
 
-// ringpop-go sorts whole lines: ":30000alive" comes before ":3000alive". Lines sorted by address usually have
-// this order already, so they are sorted only if necessary.
+// ringpop-go sorts whole lines, so port 30000 (":30000alive") comes before port 3000 (":3000alive"). The
+// input is sorted by address, which is usually the same order, so it is sorted again only if necessary.
 std::string go_text(std::span<const ChecksumLine> lines) {
   std::string text;
   text.reserve(lines.size() * 48);

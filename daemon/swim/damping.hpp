@@ -2,10 +2,10 @@
 // kept out for a while. Each return adds points, which decay by half in half_life (RFC 2439 does the same to
 // routes).
 //
-// All members must have the same ring, so no member judges another one: a member damps itself, declares
-// `leave` with a label that says why, and gossip tells all others (decision 0021). A restart loses the
-// member's own score, so the others report it in their join answers. Integers only: floats would make
-// compilers disagree. Control thread only.
+// All members must have the same ring, so a member damps only itself: it declares `leave` with a label that
+// says why, and gossip tells all others (decision 0021). A member loses its own score when it restarts, so
+// the others report that score in their join answers. Integers only: floats would make compilers disagree.
+// Control thread only.
 #pragma once
 
 #include <cstddef>

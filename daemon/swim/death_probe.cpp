@@ -8,7 +8,7 @@ namespace {
 
 constexpr int pings_max = 4;
 constexpr int refusals_alone = 2;
-// Two helpers must be refused too: a firewall rule may block the target for one member, but hardly for three.
+// Proof of death needs two refused helpers: a firewall may block the target for one member, hardly for three.
 constexpr int refused_helpers_wanted = 2;
 
 }  // namespace

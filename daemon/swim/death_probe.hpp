@@ -18,8 +18,8 @@ class DeathProbe {
  public:
   enum class PingResult : std::uint8_t {
     alive,
-    refused,  // no process of this member listens at its address
-    lost,     // the connection broke; no proof, since it may have been a stale connection
+    refused,  // no process of the probed member listens at its address
+    lost,     // the connection broke; this proves no death, since the connection may have been stale
     silent,   // no valid answer in time
   };
   enum class Next : std::uint8_t {
@@ -33,7 +33,7 @@ class DeathProbe {
     inconclusive,
   };
 
-  // `incarnation`: the member's current incarnation. The result says nothing about a later one.
+  // `incarnation`: the probed member's current incarnation. The verdict does not apply to later incarnations.
   DeathProbe(std::uint64_t number, std::int64_t incarnation) : number_(number), incarnation_(incarnation) {}
 
   // Returns the next step after a ping. Without helpers (`alone`), two refusals in a row prove the death.
@@ -43,7 +43,7 @@ class DeathProbe {
   [[nodiscard]] Instant next_ping() const { return next_ping_; }  // `never` unless on_ping() said to wait
   void pinging() { next_ping_ = never; }
 
-  [[nodiscard]] std::uint64_t number() const { return number_; }  // tells this probe from earlier ones
+  [[nodiscard]] std::uint64_t number() const { return number_; }  // id that matches answers to this probe
   [[nodiscard]] std::int64_t incarnation() const { return incarnation_; }
   [[nodiscard]] bool refused() const { return refusals_ > 0; }            // a ping by this node was refused
   [[nodiscard]] int refused_helpers() const { return refused_helpers_; }  // helpers that were refused

@@ -51,7 +51,7 @@ class Dissemination {
     int sends = 0;
   };
   using Changes = std::map<std::string, Recorded, std::less<>>;  // by address
-  Changes::iterator count_send(Changes::iterator at);  // erases `at` once sent limit_ times; returns the next
+  Changes::iterator count_send(Changes::iterator at);  // erases `at` after limit_ sends; returns next entry
 
   Changes changes_;
   std::uint64_t last_serial_ = 0;
@@ -83,8 +83,8 @@ class UrgentGossip {
 // Limits the whole member lists that are sent in answers to pings (full syncs, spec D.3; decision 0049).
 class FullSyncs {
  public:
-  // `at_once`: the burst size for sent lists, as when many members start together. `pause`: the interval
-  // between two sent lists, per row of the list.
+  // `at_once`: how many lists may be sent in a burst, as when many members start together. After a burst, the
+  // interval between two lists is `pause` times the number of rows in the list.
   FullSyncs(int at_once, Millis pause) : at_once_(at_once), pause_(pause) {}
 
   bool may_send(Instant now, std::size_t rows) {

@@ -18,8 +18,8 @@ namespace ringside::swim {
 
 struct Joining {                 // what the seeds have answered so far
   bool named_ourselves = false;  // one of the seeds is this node itself
-  bool turned_away = false;      // a seed has rejected this node, and no seed has answered since
-  std::string last_error;        // why the last failed seed failed: one sentence with its address
+  bool turned_away = false;      // a seed has rejected this node, and no seed has accepted it since
+  std::string last_error;        // the latest failure of a seed: one sentence with the seed's address
 };
 
 // Seeds are asked in parallel groups, those on other hosts first, with a back-off between groups, until
@@ -32,7 +32,7 @@ class Joiner {
   // Starts the join, or replaces its seeds. This node's own address is skipped. During a join, an unchanged
   // list has no effect. With a changed list, all seeds count as untried, except those being asked right now.
   void set_seeds(Instant now, std::string_view self, std::span<const std::string> seeds);
-  // Adds a peer that called this node during a back-off as a seed. The peer is alive, so it is asked at once.
+  // Adds as a seed a peer that has called this node during a back-off. Being alive, it is asked at once.
   void offer(Instant now, std::string_view self, std::string_view address, std::size_t seeds_max);
   // Ends the join early, when this node has got a member list in another way.
   void stop() { phase_ = Phase::idle; }
@@ -77,7 +77,7 @@ class Joiner {
   Phase phase_ = Phase::idle;
   std::optional<Instant> began_;
   int rounds_ = 0;
-  std::vector<std::string> listed_;  // as given to set_seeds()
+  std::vector<std::string> listed_;  // addresses given to set_seeds(), without duplicates and this node
   std::vector<Seed> seeds_;          // listed_ and the offered peers
   Instant next_group_ = never;
   Millis backoff_cap_{0};
@@ -110,7 +110,7 @@ class CatchUp {
     --left_;
   }
 
-  std::string last_peer;  // skipped by the next fetch: verification needs two peers' lists (newcomers.hpp)
+  std::string last_peer;  // asked last, so skipped next: verifying a member takes two peers (newcomers.hpp)
 
  private:
   void plan(Instant now) {

@@ -14,7 +14,7 @@ namespace ringside::swim {
 
 struct Member {
   ringpop::Status status = ringpop::Status::alive;
-  std::int32_t label_checksum = 0;  // cached checksum of `labels`; incoming changes are compared with it
+  std::int32_t label_checksum = 0;  // cached checksum of `labels`; breaks ties in precedence.hpp
   std::int64_t incarnation = 0;
   ringpop::Labels labels;
   bool unverified = false;       // known by gossip only, not reached yet (newcomers.hpp)
@@ -69,7 +69,7 @@ inline constexpr const char* store_label = "__store";
 // The label that names the actor types of the member's app (Config::actor_types).
 inline constexpr const char* actors_label = "__actors";
 
-// The label of a member with a weight other than 1: a number in digits. Anything else counts as 1.
+// The label that holds a member's weight in digits, unless that is 1. A missing or invalid value counts as 1.
 inline constexpr const char* weight_label = "__weight";
 [[nodiscard]] inline int weight_of(const ringpop::Labels& labels) {
   const std::string_view text = label_of(labels, weight_label);

@@ -170,7 +170,7 @@ bool Membership::set_self(ringpop::Status status, std::int64_t incarnation, cons
 void Membership::move_self(const std::string& address, std::int64_t incarnation) {
   assert(incarnation > me_->incarnation && find(address) == nullptr);
   const Member present = *me_;
-  // An old row with status `leave` becomes a tombstone: at the same incarnation, `faulty` would lose.
+  // A row with status `leave` becomes a tombstone: `faulty` cannot override `leave` at the same incarnation.
   me_->status = reachable(present.status) ? ringpop::Status::faulty : ringpop::Status::tombstone;
   count(*me_, 1);
   me_ = &rows_.add(address).member;
@@ -203,7 +203,7 @@ bool Membership::give_up_places(std::string_view name) {
   return changed;
 }
 
-// Smoothed as in TCP (RFC 6298 section 2): each sample counts an eighth, the first one fully.
+// Smooths the round-trip time as TCP does (RFC 6298 section 2): each sample after the first has weight 1/8.
 void Membership::measured(std::string_view address, Duration took) {
   constexpr std::int64_t most = std::numeric_limits<std::uint32_t>::max();
   Rows::Row* const row = rows_.find(address);

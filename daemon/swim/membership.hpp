@@ -77,7 +77,7 @@ struct Applied {
   std::vector<Update> updates;
   std::size_t newcomers = 0;
   bool ring_changed = false;
-  // The highest incarnation in wrong gossip about this node. The refutation needs a higher one (spec C.4).
+  // The highest incarnation in wrong gossip about this node. The refutation must exceed it (spec C.4).
   std::optional<std::int64_t> refute_above;
   bool called_faulty = false, called_alive = false;  // the statuses that wrong gossip gave this node
   ChangesRefused refused;
@@ -109,7 +109,7 @@ class Membership {
   void measured(std::string_view address, Duration took);
   // Changes this node's row, with a higher incarnation. Returns whether the ring changed.
   bool set_self(ringpop::Status status, std::int64_t incarnation, const ringpop::Labels& labels);
-  // Moves this node to an address that no row has. The old row becomes faulty, or a tombstone if it had left.
+  // Moves this node to an unlisted address. The old row becomes faulty, or a tombstone if this node had left.
   void move_self(const std::string& address, std::int64_t incarnation);
   void evict(std::string_view address);
   // Returns the dead members to remove to make room for the new live members of this batch. Tombstones come
@@ -137,7 +137,7 @@ class Membership {
 
  private:
   [[nodiscard]] bool may_enter(const ringpop::Change& change, bool too_many, ChangesRefused& refused) const;
-  void count(const Member& member, int sign);  // adds another member to the counts (1) or removes it (-1)
+  void count(const Member& member, int sign);  // updates the *_count_ fields; sign: 1 adds, -1 removes
   void write(const ringpop::Change& change, const Standing& incoming, Newcomers newcomers, Applied& applied);
   [[nodiscard]] bool shares_its_name(std::string_view address, std::string_view name) const;
 
@@ -152,7 +152,7 @@ class Membership {
     ChecksumDialect dialect;
     std::uint32_t checksum;
   };
-  mutable std::optional<Cache> cache_;  // reset by every change, filled on demand
+  mutable std::optional<Cache> cache_;  // the list's checksum; reset by every change, computed on demand
 };
 
 }  // namespace ringside::swim

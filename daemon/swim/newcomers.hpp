@@ -33,7 +33,7 @@ class NewcomerQuota {
     std::size_t taken;
     [[nodiscard]] bool over(Instant now) const { return now - began >= std::chrono::minutes(1); }
   };
-  [[nodiscard]] bool full(Instant now) const;  // no room for another sender; the cap limits forged senders
+  [[nodiscard]] bool full(Instant now) const;  // no room for another sender; capped, as senders can be forged
 
   std::size_t per_minute_;
   std::map<std::string, Minute, std::less<>> minutes_;
@@ -57,12 +57,12 @@ class Unverified {
   [[nodiscard]] bool vouched(std::string_view address, std::string_view sender);
   // Returns the next member to ping now. Call it until it returns nullopt.
   [[nodiscard]] std::optional<std::string> take(Instant now);
-  void failed(Instant now, std::string_view address);  // the ping after take() has failed
+  void failed(Instant now, std::string_view address);  // schedules a retry of the ping from take()
   bool remove(Instant now, std::string_view address);  // returns whether the member was present
 
-  // Records that a dead member with this name keeps its place in the ring for this successor.
+  // Records that the dead member called `name` stays in the ring until the first ping to `successor` ends.
   void set_place(std::string_view successor, std::string name);
-  [[nodiscard]] std::string take_place(std::string_view successor);  // takes set_place()'s name, or ""
+  [[nodiscard]] std::string take_place(std::string_view successor);  // removes and returns that name, or ""
 
   [[nodiscard]] Instant next_deadline() const;
   [[nodiscard]] bool is_promising(std::string_view address) const;  // no ping to the member has failed yet
@@ -74,7 +74,7 @@ class Unverified {
     Instant next{};
     Duration pause{};
     bool pinging = false;
-    std::string voucher{};   // the first member whose list marked this one as reached
+    std::string voucher{};   // address of the first peer whose list marked the new member as reached
     std::string place_of{};  // name of the dead member that stays in the ring until the first ping ends
   };
   void end_ping(Instant now, Entry& entry);
@@ -94,7 +94,7 @@ class UntrustedReporters {
   explicit UntrustedReporters(Millis lasts) : lasts_(lasts) {}  // time of distrust after a return; 0: off
 
   void returned(Instant now, const std::string& address);  // a suspect or faulty member is alive again
-  // Returns a copy in which deaths reported by untrusted members are `suspect`; empty if there are none.
+  // Returns `changes` with deaths from untrusted reporters turned into `suspect`; empty if none is affected.
   [[nodiscard]] std::vector<ringpop::Change> soften(Instant now, const Membership& members,
                                                     std::span<const ringpop::Change> changes) const;
 

@@ -46,7 +46,7 @@ Node::Node(std::string self, Config config, Rng rng, Now now)
            config_.app_state == App::ready,
            DampScore(config_.damping.half_life),
            OwnReach(config_.verify_newcomers)} {
-  dissemination_.record(change_of(members_.self(), me()));  // the first pings carry only this row (spec D.5)
+  dissemination_.record(change_of(members_.self(), me()));  // this node's first pings announce it (spec D.5)
 }
 
 bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how, std::string_view sender,
@@ -111,7 +111,7 @@ void Node::follow_up(Now now, const Update& update, Learned how, Newcomers newco
       unverified_.add(now.steady, change.address, how == Learned::by_catch_up && !change.unverified);
   }
   if (update.returned) flaps_.returned(now.steady, name);
-  // Distrusts the death reports of a formerly accused member for a while, even if it returns as `leave`.
+  // Distrusts for a while the death reports sent by a formerly accused member, even if it is now `leave`.
   const bool was_accused =
       update.before && update.before != ringpop::Status::alive && update.before != ringpop::Status::leave;
   const bool is_cleared = change.status == ringpop::Status::alive || change.status == ringpop::Status::leave;
@@ -301,7 +301,8 @@ void Node::leave(Now now, Outbox& out) {
 
 void Node::rejoin(Now now, Outbox& out) {
   own_.yielded = own_.left = false;
-  // Pings members with status `leave` soon. If all members had left, each would otherwise form its own ring.
+  // Schedules pings to the members that have left: they may have rejoined too. Otherwise, after all had left,
+  // each would form its own ring.
   left_members_.ping_all_soon(now.steady);
   update_self(now, out);
 }

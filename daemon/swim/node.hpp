@@ -40,7 +40,7 @@ namespace ringside::swim {
   return std::chrono::duration_cast<std::chrono::microseconds>(time).count();
 }
 
-// Ringpop's answer to a ping of another cluster.
+// Ringpop's error message for a ping that comes from another cluster.
 inline constexpr std::string_view other_cluster_message = "Pinged ringpop has a different app name";
 
 class Node {  // not thread-safe; does no I/O, reads no clock and invokes no callbacks
@@ -64,8 +64,8 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void leave(Now, Outbox&);
   // Returns to the ring after leave(), if the app is ready.
   void rejoin(Now, Outbox&);
-  // Without a ready app this node has status `leave`, with a label for the reason, and gossip continues. A
-  // change within app_pause of the last one is delayed until the pause ends.
+  // Sets the app's state. Without a ready app this node has status `leave`, with a label for the reason, and
+  // still gossips. A change within app_pause of the previous change is delayed until the pause ends.
   void set_app(Now, App, Outbox&);
 
   void set_app_life(Now, std::string life, Outbox&);      // sets Config::app_life
@@ -97,7 +97,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   [[nodiscard]] const std::string& self() const { return members_.self(); }
   [[nodiscard]] ringpop::Status status() const { return me().status; }  // this node's own status
   [[nodiscard]] bool left() const { return own_.left; }                 // leave() was called
-  // If this node has left the ring because a live member has the same name, returns that member; else empty.
+  // Returns the live member's address if this node left the ring because both have the same name; else empty.
   [[nodiscard]] std::string yielded_to() const;
   [[nodiscard]] std::int64_t incarnation() const { return me().incarnation; }
   [[nodiscard]] std::vector<MemberRow> members() const;  // sorted by address, including this node
@@ -127,7 +127,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
     std::uint32_t checksum = 0;
     bool again = false;  // the target is being pinged a second time, over a fresh connection
   };
-  // Why a call was made: the function that takes its answer, and what this function needs to know.
+  // Why a call was made: the handler for the call's answer, and the data that the handler needs.
   struct Purpose {
     void (Node::*on_answer)(Now, const Call&, const Answer&, Outbox&);
     std::uint64_t number = 0;  // identifies the probe, reachability check or heal that made the call
@@ -137,7 +137,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   struct Call : Purpose {
     std::string to;
     Instant sent;
-    Dissemination::Mark carried;  // changes that the request carried
+    Dissemination::Mark carried;  // serial number of the latest gossip change when the call was sent
   };
 
   // Returns nullptr if the call has failed or the response has another type.
@@ -168,7 +168,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void detect_pause(Now now, Outbox& out);
   Send& send(Now now, Purpose purpose, const std::string& to, ringpop::Request body, Duration wait,
              Outbox& out);
-  Send& request_list(Now now, Purpose purpose, const std::string& to, Outbox& out);  // sends a join
+  Send& request_list(Now now, Purpose purpose, const std::string& to, Outbox& out);  // sends a Join request
   [[nodiscard]] const Member& me() const { return members_.me(); }
   // The member's row as a change with this node as the source.
   [[nodiscard]] ringpop::Change change_of(const std::string& address, const Member& member) const;
@@ -179,7 +179,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void start_period(Now now, Outbox& out);
   void end_period(Now now, Outbox& out, bool reached = true);
   [[nodiscard]] Duration ping_wait() const;   // the adaptive ping timeout
-  [[nodiscard]] bool unheard(Now now) const;  // no recent message from any peer: probably cut off
+  [[nodiscard]] bool unheard(Now now) const;  // no recent message from any peer: this node may be cut off
   void send_ping(Now now, Purpose purpose, const std::string& target, Duration wait, Outbox& out);
   // Processes the answer to a ping of any kind. Returns false unless the pinged member answered validly.
   bool take_pong(Now now, const Call& call, const Answer& answer, Outbox& out, Stat time = Stat::ping_time);
@@ -206,7 +206,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   bool continue_as_death_probe(Now now, const Prober::Target& target, DeathProbe::PingResult result,
                                Outbox& out);
   void advance(Now now, const std::string& address, DeathProbe& probe, DeathProbe::Next next, Outbox& out);
-  // Returns nullptr if the member has a death probe already or too many run; normal probes then cover it.
+  // Returns nullptr if the member has a death probe already or too many run. Normal probes check it anyway.
   [[nodiscard]] DeathProbe* start_death_probe(const std::string& address, std::int64_t incarnation);
   [[nodiscard]] DeathProbe* find_death_probe(const std::string& address, std::uint64_t number);
   void run_death_probes(Now now, Outbox& out);
@@ -248,7 +248,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void end_damping(Now now, Outbox& out);
   void check_own_reach(Now now, Outbox& out);
   void on_reach_help(Now now, const Call& call, const Answer& answer, Outbox& out);
-  [[nodiscard]] bool is_kept_out() const;  // out of the ring because no member can connect
+  [[nodiscard]] bool is_kept_out() const;  // this node is out of the ring: no member can connect to it
   // Whether `member` is another member that is in the ring and has this node's name.
   [[nodiscard]] bool is_namesake(const std::string& address, const Member& member) const;
   [[nodiscard]] std::vector<std::string> namesakes() const;
@@ -286,13 +286,13 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   Unverified unverified_{limits::newcomer_pings};
   UntrustedReporters reporters_{config_.heal.doubt};
   FlapMemory flaps_{config_.damping.half_life, config_.members_max};  // other members' flap scores
-  std::map<std::string, std::int64_t> met_;  // members with this node's name -> incarnation last compared
-  std::set<std::string> other_dialect_;      // peers already reported for their checksum format
+  std::map<std::string, std::int64_t> met_;  // last incarnation seen at each address with this node's name
+  std::set<std::string> other_dialect_;      // peers for which an OtherDialect notice was issued
 
   // Joining
   Joiner joiner_{config_};
   CatchUp catch_up_{config_.catch_up, config_.period};
-  struct {  // what the join answers said about this node, and their highest incarnation (a timestamp)
+  struct {  // from the join answers: the highest incarnation (a timestamp) of any row, and this node's past
     std::int64_t highest_incarnation = 0;
     std::vector<int> damp_scores;
     bool was_faulty = false;
@@ -314,7 +314,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   struct Heal {  // one attempt to merge partitions
     std::optional<TicketId> ticket;
     std::vector<std::string> seeds;
-    std::vector<std::string> targets{};  // still to be tried; taken from the back
+    std::vector<std::string> targets{};  // addresses still to be tried; taken from the back
     std::vector<std::string> reached{};
     std::vector<std::string> errors{};
   };

@@ -25,8 +25,8 @@ void Node::connection_lost(Now now, const std::string& address, Outbox& out) {
     advance(now, address, *probe, DeathProbe::Next::ping, out);
 }
 
-// The ping of a protocol period was refused or its connection broke: it counts as the first ping of a death
-// probe. Returns false if no death probe can start.
+// Starts a death probe after a protocol period's ping was refused or lost its connection. That ping counts as
+// the death probe's first. Returns false if no death probe can start.
 bool Node::continue_as_death_probe(Now now, const Prober::Target& target, DeathProbe::PingResult result,
                                    Outbox& out) {
   if (!may_probe_death(target.address)) return false;
@@ -85,7 +85,7 @@ void Node::advance(Now now, const std::string& address, DeathProbe& probe, Death
   using Next = DeathProbe::Next;
   const Member* member = members_.find(address);
   if (!members_.pingable(address) || member->incarnation != probe.incarnation()) {
-    death_probes_.erase(address);  // the member has come back or left, so the probe is obsolete
+    death_probes_.erase(address);  // obsolete probe: the member is dead, has left or has a new incarnation
     return;
   }
   if (next == Next::wait) return;

@@ -92,10 +92,10 @@ void Node::on_heal_list(Now now, const Call& call, const Answer& answer, Outbox&
   }
   note_dialect(call.to, *response, out);
   attempt.reached.push_back(call.to);
-  // Targets that are live in this member's list belong to the same partition, so they are skipped.
+  // Skips the targets that are live in the received list: they are in the same partition as its sender.
   for (const ringpop::Change& row : response->membership)
     if (lives(row.status, row.labels)) std::erase(attempt.targets, row.address);
-  if (!ready_) {  // no seed has answered, and an operator has named this member instead
+  if (!ready_) {  // no seed has answered, so this node joins through the target that an operator named
     take_first_list(now, call.to, *response, out);
     joiner_.stop();
     become_ready(now, 1, out);

@@ -36,7 +36,7 @@ void Node::on_seed_list(Now now, const Call& call, const Answer& answer, Outbox&
     error = seed + ": " + answer.error().message();
   } else if (const auto* rejection = std::get_if<ringpop::Rejection>(&*answer)) {
     is_ourselves = rejection->type == "ringpop.self-join";
-    // Another member at a remembered address is no sign that the cluster runs, so turned_away stays false.
+    // turned_away implies that the cluster runs. Another member at a remembered address does not prove that.
     turned_away = rejection->type != other_member_rejection;
     error = seed + ": " + rejection->message;
   } else if (const auto* response = std::get_if<ringpop::JoinResponse>(&*answer)) {
@@ -82,7 +82,7 @@ void Node::note_dialect(const std::string& peer, const ringpop::JoinResponse& re
 
 void Node::become_ready(Now now, int joined, Outbox& out) {
   out.notices.emplace_back(JoinComplete{joined});
-  if (ready_) return;  // this node was alone and has found others
+  if (ready_) return;  // a repeated join: this node was ready but alone
   ready_ = true;
   out.measures.push_back({Stat::join_time, micros(now.steady - joiner_.began().value_or(now.steady))});
   catch_up_.start(now.steady);

@@ -33,14 +33,15 @@ void Node::start_period(Now now, Outbox& out) {
   send_ping(now, {&Node::on_probe_pong, probe}, *target, wait, out);
 }
 
-// Returns the ping timeout: ten times the usual duration of a probe with its ping-reqs, within the limits.
+// Returns the ping timeout: ten times the usual duration of a probe (including its ping-reqs), clamped to
+// [ping_timeout_min, ping_timeout].
 Duration Node::ping_wait() const {
   const Duration least = std::min(config_.ping_timeout_min, config_.ping_timeout);
   return std::clamp<Duration>(10 * prober_.usual_time(), least, config_.ping_timeout);
 }
 
-// A cut-off node uses short timeouts, because otherwise each failing probe would last many seconds. This
-// accuses no member, since no helper answers. Frequent pings restore contact once the network is back.
+// Whether this node seems cut off. It then uses short timeouts, or each probe would last many seconds. No
+// member is accused, since no helper answers. Frequent pings restore contact once the network is back.
 bool Node::unheard(Now now) const {
   constexpr auto a_while = 3s;
   return config_.ping_timeout_min < config_.ping_timeout && now.steady - heard_at_ > a_while;
@@ -62,7 +63,7 @@ void Node::end_period(Now now, Outbox& out, bool reached) {
 
 void Node::send_ping(Now now, Purpose purpose, const std::string& target, Duration wait, Outbox& out) {
   std::vector<ringpop::Change> changes = dissemination_.all();
-  // Buddy system (Lifeguard): a suspect is notified by every ping, even after the retransmit limit.
+  // Buddy system (Lifeguard): every ping to a suspect carries the suspicion, even after the retransmit limit.
   const Member* member = config_.lifeguard.buddy ? members_.find(target) : nullptr;
   if (member != nullptr && member->status == ringpop::Status::suspect &&
       std::ranges::find(changes, target, &ringpop::Change::address) == changes.end())
@@ -74,8 +75,8 @@ void Node::send_ping(Now now, Purpose purpose, const std::string& target, Durati
 
 // Addresses are reused, so an answer counts only if it comes from the member that was pinged.
 bool Node::take_pong(Now now, const Call& call, const Answer& answer, Outbox& out, Stat time) {
-  // "Not ready" is the answer of a member that has just started: it is alive and will gossip soon. Ringpop
-  // would suspect it, which only makes it refute.
+  // A member that has just started answers "not ready". That counts as success: the member is alive and will
+  // gossip soon. Ringpop would suspect the member, which only causes a refutation.
   const auto* rejection = body_of<ringpop::Rejection>(answer);
   if (rejection == nullptr || rejection->type != "ringpop.not-ready") {
     const auto* response = body_of<ringpop::PingResponse>(answer);
@@ -218,7 +219,7 @@ void Node::not_reached(Now now, const std::string& newcomer, Outbox& out) {
   give_up_place(newcomer, out);
 }
 
-// The first ping to the successor has ended: the dead member with its name leaves the ring.
+// Removes from the ring the dead member whose name `successor` took, once the successor's first ping is over.
 void Node::give_up_place(std::string_view successor, Outbox& out) {
   const std::string name = unverified_.take_place(successor);
   if (!name.empty() && members_.give_up_places(name)) out.notices.emplace_back(RingInputChanged{});

@@ -118,7 +118,7 @@ void Node::end_damping(Now now, Outbox& out) {
   update_self(now, out);
 }
 
-// Asks helpers to ping this node. They are verified members or, if there are none, any live members.
+// Asks helpers to ping this node. The helpers are verified members or, if there are none, any live members.
 void Node::check_own_reach(Now now, Outbox& out) {
   std::vector<const std::string*> helpers = pick_others("", config_.ping_req_size);
   if (helpers.empty()) {
@@ -199,10 +199,10 @@ void Node::meet_namesake(Now now, const std::string& address, Outbox& out) {
   if (other == nullptr || !is_namesake(address, *other) || !reachable(me().status)) return;
   const std::int64_t incarnation = other->incarnation;
   const auto [last, is_new] = met_.try_emplace(address, incarnation);
-  if (!is_new && last->second >= incarnation) return;  // nothing has changed
+  if (!is_new && last->second >= incarnation) return;  // this incarnation has been handled already
   last->second = incarnation;
 
-  // Compares with this node's first incarnation, because a refutation may have raised the current one.
+  // is_past compares with this node's first incarnation: a refutation may have raised the current one.
   const bool is_past = std::tie(incarnation, address) < std::tie(own_.born, self());
   const bool other_is_later = std::tie(incarnation, address) > std::tie(me().incarnation, self());
   if (is_new && is_past) return declare(now, address, ringpop::Status::faulty, incarnation, out);

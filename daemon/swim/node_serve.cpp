@@ -112,7 +112,7 @@ void Node::fetch_list(Now now, const std::string& peer, Outbox& out) {
 
 void Node::on_fetched_list(Now now, const Call& call, const Answer& answer, Outbox& out) {
   const auto* response = body_of<ringpop::JoinResponse>(answer);
-  // After a failure, the next ping with another checksum tries again.
+  // A failed fetch is repeated when the next ping with a different checksum arrives.
   if (response == nullptr) return out.measures.push_back({Stat::full_sync_pull_failed});
   note_dialect(call.to, *response, out);
   out.notices.emplace_back(FullSync{call.to, true, response->membership.size()});

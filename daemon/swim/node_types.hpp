@@ -24,14 +24,14 @@ struct Config : Settings {
   std::string actor_types{};   // the app's actor types, as the value of actors_label; empty: none
   std::string app_life{};      // changes whenever the app loses its memory; empty: not gossiped
   Millis join_timeout{1000};
-  int join_size = 3;  // answers wanted from a join round
+  int join_size = 3;  // number of seeds whose answers complete a join
   int join_parallelism = 2;
   Millis join_backoff_min{100};
   Millis join_backoff_max{60 * 1000};
   int full_syncs_max = limits::full_syncs;
   std::size_t members_max = limits::members;
   int heal_base_probability = 3;   // expected heal attempts per heal period in the whole cluster
-  int heal_failures_max = 10;      // unreachable targets after which an attempt ends
+  int heal_failures_max = 10;      // a heal attempt ends after this many unreachable targets
   int evict_ping_percent = 40;     // share of the members notified of a self-eviction
   Millis app_pause{2000};          // minimum time between two status changes caused by the app
   Millis left_ping_pause{10'000};  // ping interval for a `leave` member that is silent or gone for good
@@ -42,7 +42,7 @@ struct Send {
   std::string to;  // the destination's ip:port
   ringpop::Request body;
   Instant deadline;
-  // The name of the member that is known at that address. Any other member must reject the call with
+  // The name of the member that is expected at `to`. Any other member must reject the call with
   // other_member_rejection (decision 0081). Empty: any member at the address may answer.
   std::string addressee{};
   bool is_from_join = false;  // `to` is a seed given to join(), not a peer added by Joiner::offer()

@@ -35,12 +35,12 @@ struct ProbeFailed {  // a direct ping got no valid answer
 struct ProbeInconclusive {  // no helper could tell whether the target is alive
   std::string target;
 };
-struct DeathProved {  // the target's host refused this node and `witnesses` helpers
+struct DeathProved {  // the host at `address` refused connections from this node and from `witnesses` helpers
   std::string address;
   std::int64_t incarnation = 0;
   int witnesses = 0;
 };
-struct Refuted {  // gossip about this member was wrong; `incarnation` is the new one
+struct Refuted {  // this node has refuted wrong gossip about itself; `incarnation` is its new incarnation
   std::int64_t incarnation = 0;
   bool was_alive = false;  // gossip said `alive` at an unknown incarnation: another process has this address
 };
@@ -49,7 +49,7 @@ struct FullSync {
   bool reverse = false;  // true: this node received the member list; false: it sent the list
   std::size_t members = 0;
 };
-struct Damped {  // this member leaves the ring until its score has decayed
+struct Damped {  // this node leaves the ring for `millis`, until its flap score has decayed
   int score = 0;
   std::int64_t millis = 0;
 };
@@ -61,7 +61,7 @@ struct NameConflict {  // two live members use one name
 struct OwnAddressJudged {
   std::string address;
   bool reachable = false;
-  std::string helper;    // the member that tried last
+  std::string helper;    // the member whose answer completed the check
   bool refused = false;  // the helper's connection was refused
 };
 struct MemberUnreachable {  // another member reports itself unreachable
@@ -96,8 +96,8 @@ enum class Stat : std::uint8_t {
   changes_applied,
   changes_declared,  // changes that this node itself declared
   // The value is a count.
-  changes_issued,    // records in one message
-  changes_filtered,  // records not sent back to their source
+  changes_issued,    // changes sent in one message
+  changes_filtered,  // changes left out of an answer because the requester declared them
   changes_refused,
   members_reachable,
   piggyback_limit,

@@ -26,7 +26,7 @@ class OwnReach {
 
   explicit OwnReach(bool enabled) : enabled_(enabled) {}
 
-  // Requests a check: now, or when the pause after the last one is over.
+  // Schedules a check: for now, or for `pause` after the end of the previous check if that is later.
   void request(Instant now) {
     if (enabled_ && next_ == never && left_ == 0) next_ = std::max(now, ended_ + pause);
   }
@@ -40,7 +40,7 @@ class OwnReach {
     abort_check();
     unreachable_ = false;
   }
-  // Called when this node's ping timed out. Discards the helpers' timeouts, which may have the same cause.
+  // Call when a ping sent by this node times out. Discards the helpers' timeouts: the cause may be the same.
   void own_ping_failed() { silences_ = 0; }
   [[nodiscard]] Instant next_deadline() const { return next_; }
 

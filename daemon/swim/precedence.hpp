@@ -25,7 +25,7 @@ enum class Verdict : std::uint8_t {
   if (incoming.incarnation != known.incarnation) return incoming.incarnation > known.incarnation;
   if (incoming.status != known.status)
     return incoming.status > known.status;  // the enum is in order of precedence
-  // Signed as in ringpop-go: "no labels" is 0 and wins against a negative checksum.
+  // The checksums are compared as signed, as in ringpop-go: "no labels" is 0 and beats a negative checksum.
   return incoming.label_checksum > known.label_checksum;
 }
 

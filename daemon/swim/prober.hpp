@@ -115,7 +115,7 @@ class Prober {
   enum class Outcome : std::uint8_t { reachable, unreachable, inconclusive };
   struct Target {
     std::string address;
-    std::int64_t incarnation = 0;  // as of the probe's start, so that a later refutation wins
+    std::int64_t incarnation = 0;  // the target's incarnation when the probe began; a later refutation wins
   };
 
   explicit Prober(Millis least_period);
@@ -127,7 +127,7 @@ class Prober {
   // When the next period starts or overdue() becomes true. `never`: the probe in progress has to end first.
   [[nodiscard]] Instant next_deadline() const;
 
-  // Starts a probe; only while resting. Returns its number, which identifies late answers.
+  // Starts a probe; call only while resting(). Returns the probe's number, used to recognize late answers.
   std::uint64_t begin(Instant now, Target target, Instant answer_due);
   [[nodiscard]] bool pinging(std::uint64_t probe) const {
     return phase_ == Phase::pinging && probe == number_;
@@ -139,8 +139,8 @@ class Prober {
   // Returns the verdict as soon as it is certain. If no helper could tell anything the probe is inconclusive:
   // the network may lose the helpers' answers.
   std::optional<Outcome> on_helper(Instant now, const std::string& helper, HelperSays says);
-  // Whether a helper has failed to reach the target and the other helpers have had twice its response time.
-  // They may be down too, so their answers are no longer awaited and the target is unreachable.
+  // Whether a helper has failed to reach the target, and the other helpers have had twice as long to answer.
+  // Those helpers may be down too, so they are no longer awaited and the target counts as unreachable.
   [[nodiscard]] bool overdue(Instant now) const { return phase_ == Phase::asking && now >= hurry_until_; }
   void stop_waiting() { silent_helpers_ += static_cast<int>(helpers_left_); }
   [[nodiscard]] const Target& target() const { return target_; }
@@ -153,7 +153,7 @@ class Prober {
   // Replaces end() while this node is cut off: the next period starts soon, and no duration is recorded.
   void end_unheard(Instant now);
   [[nodiscard]] std::span<const Duration> times() const { return took_; }  // durations of recent periods
-  // Median duration of the periods so far; the minimum period until there are three.
+  // Median duration of the recent periods in took_; the minimum period until three have been recorded.
   [[nodiscard]] Duration usual_time() const;
   [[nodiscard]] Duration last_time() const { return last_; }
   [[nodiscard]] Duration delay() const { return delay_; }

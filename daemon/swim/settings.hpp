@@ -16,7 +16,7 @@ enum class ChecksumDialect : std::uint8_t { go, node };
 struct Lifeguard {
   int health_max = 3;      // highest local health score; period and ping_timeout are multiplied by 1 + score
   int confirmations = 2;   // this many confirmations shorten a suspicion to suspect_timeout
-  int suspect_factor = 6;  // an unconfirmed suspicion lasts this many times as long; the paper's value
+  int suspect_factor = 6;  // unconfirmed suspicions last this many suspect_timeouts; the paper's value
   bool buddy = true;       // every ping tells a suspect that it is suspected
   bool oversleep = true;   // responses that were missed while this process was paused cause no suspicion
 };
@@ -48,7 +48,7 @@ struct Settings {
     Millis doubt{10'000};  // for this long after a member returns, its death reports only cause suspicion
   } heal;
   bool catch_up = true;        // after the join, fetch whole member lists until the checksums agree
-  int death_fanout = 5;        // members that are told of a join or a death immediately
+  int death_fanout = 5;        // number of members that are told of a join or a death immediately
   int retransmit_mult = 10;    // a change is sent retransmit_mult * ceil(log10(members)) times
   Millis full_sync_pause{10};  // pause between sending two full lists, per row of the list
   Lifeguard lifeguard;
@@ -56,11 +56,11 @@ struct Settings {
   Damping damping;
   int newcomers = 60;            // most new members accepted per minute from one sender; 0: no limit
   bool verify_newcomers = true;  // a member learned by gossip gets keys after it has answered a ping
-  bool label_nonce = true;       // an internal label keeps the checksum of the labels positive
+  bool label_nonce = true;       // adds a label that keeps the label checksum positive; see own_labels()
 };
 
-// Ringpop's message pattern: its timeouts and repetitions, and no message besides probes, joins and full
-// syncs. For gossip.profile, the simulator, and tests that count messages.
+// Selects Ringpop's message pattern: its timeouts and repetitions, and no message besides probes, joins and
+// full syncs. Used by gossip.profile, the simulator, and tests that count messages.
 inline void use_ringpop_messages(Settings& settings) {
   settings.ping_timeout_min = settings.ping_timeout;
   settings.heal.lonely_period = settings.heal.doubt = Millis(0);

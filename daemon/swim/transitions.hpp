@@ -62,8 +62,8 @@ class Transitions {
   bool confirm(std::string_view address, std::int64_t incarnation, std::string_view accuser);
   // Shortens the timeout as if all wanted confirmations had come.
   void confirm_all(std::string_view address, std::int64_t incarnation);
-  // Called after a pause of this process. Extends the suspects' timers by the pause and leaves them at least
-  // `grace`, since their refutations may still be unread.
+  // Called after this process was paused for `late`. Extends each suspect's timer by `late`, and to at least
+  // `grace` from now, since the suspect's refutation may still be unread.
   void paused(Instant now, Duration late, Duration grace);
   // Takes a timer that is due, if any; the caller applies the transition.
   std::optional<Due> pop_due(Instant now);

@@ -38,9 +38,9 @@ struct Load {
 struct Tally {
   std::uint64_t requests = 0;
   std::uint64_t failed = 0;                        // no response, a 5xx, or a response from ringside itself
-  std::map<std::string, std::uint64_t> results{};  // by status and code: "200", "503 no_owner", "no answer"
+  std::map<std::string, std::uint64_t> results{};  // request counts by result: "200", "503 no_owner", ...
   std::map<std::string, std::uint64_t> owners{};   // response counts by Ringside-Owner
-  Latencies latencies{};                           // of requests with a response
+  Latencies latencies{};                           // response times; omits requests with "no answer"
 
   void add(const HttpResponse& response, Duration took) {
     const std::string code = response.field("Ringside-Error"), owner = response.field("Ringside-Owner");

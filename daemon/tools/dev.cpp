@@ -41,7 +41,7 @@ constexpr Millis load_pause = 40ms;  // pause of each load thread between two re
 constexpr std::uint64_t load_threads = 4;
 constexpr std::size_t messages_shown = 6;
 constexpr char interrupt_key = 3, escape_key = 27;
-constexpr std::array state_names{"running", "stopped", "draining", "ended"};  // by NodeState
+constexpr std::array state_names{"running", "stopped", "draining", "ended"};  // indexed by NodeState
 constexpr const char* keys_help =
     "1-9 select  k kill  s stop  c continue  p partition  h heal  l load  + add  - drain  q quit";
 
@@ -59,7 +59,7 @@ struct Sample {
   struct Member {
     std::string status, app;
     double share = 0;        // the member's share of the ring, 0 to 1
-    bool from_self = false;  // only the member itself has reported this, and it never suspects itself
+    bool from_self = false;  // only the member itself has reported this row; it never suspects itself
   };
   std::map<int, std::uint64_t>
       requests;  // by responding node: the requests that its app got since the daemon started
@@ -106,7 +106,7 @@ Sample take_sample(const Nodes& nodes) {
 }
 
 // Makes the nodes of `side` and the others drop what they send to each other; an empty side connects all.
-// Returns what failed, as one sentence; empty: nothing.
+// Returns the failures as one sentence; empty on success.
 std::string apply_partition(const Nodes& nodes, const std::set<int>& side) {
   std::string faults;
   for (const auto& [number, at] : nodes) {
@@ -166,7 +166,7 @@ class LoadGenerator {
   std::vector<std::jthread> threads_;  // declared last, because the threads use the other members
 };
 
-// Makes the terminal deliver single keystrokes without echo while it exists. Does nothing without a terminal.
+// While this object exists, the terminal delivers single keystrokes without echo. No-op without a terminal.
 class KeyInput {
  public:
   KeyInput() {
@@ -214,7 +214,7 @@ class TempFolder {
 struct Host {
   run::Command daemon, app;
   std::string api;              // URL of the daemon's API
-  std::array<pid_t, 2> pids{};  // by Child; 0: not running
+  std::array<pid_t, 2> pids{};  // process ids, indexed by Child; 0: not running
   bool ready = false;           // the node's API has responded since its start
   bool partitioned = false;     // the current partition has been sent to the node
   std::uint64_t requests = 0;   // the node's request count at the last sample
@@ -292,7 +292,7 @@ class Dev {
     wanted ? input(*wanted) : say(wanted.error());
   }
 
-  // An arrow key is an escape, '[' and a letter.
+  // Handles keystrokes. An arrow key arrives as three bytes: escape, '[' and a letter.
   void take_keys(std::string_view typed) {
     for (std::size_t i = 0; i < typed.size(); ++i) {
       const char key = typed[i];
@@ -362,7 +362,7 @@ class Dev {
       for (;;)
         if (const std::uint16_t port = run::free_port(); take_port(port)) return port;
     };
-    // The flags were checked without the node's name, so loading them with it cannot fail.
+    // This load cannot fail: dev() has validated the same flags, apart from those added above.
     const auto loaded = config::load(flags, cli_.environment, config::read_file);
     const auto plan = plan_instance({flags, *loaded, cli_.environment, "dev", "dev", "", number, seeds_file},
                                     {take_port, any_port});
@@ -477,10 +477,10 @@ class Dev {
   TempFolder folder_;
   bool has_dev_flag_;
   DevCluster cluster_;
-  run::Descriptor signals_;    // blocks the signals, so it must precede the threads below
+  run::Descriptor signals_;    // declared before the threads below, so that they inherit the blocked signals
   std::map<int, Host> hosts_;  // by node number
   std::set<std::uint16_t> ports_;
-  std::string typed_;  // an incomplete line
+  std::string typed_;  // input after the last complete command line
   bool input_open_ = true;
   Instant next_sample_ = Clock::now(), sampled_ = Clock::now();
   Sample sample_;
@@ -490,7 +490,7 @@ class Dev {
   std::optional<int> code_;
   LoadGenerator load_;
   std::future<Sample> sampling_;
-  std::future<std::string> partitioning_;  // one at a time, so that the nodes get the changes in order
+  std::future<std::string> partitioning_;  // the running apply_partition(); only one, so changes stay ordered
   bool partition_changed_ = false;         // the partition has changed since partitioning_ began
 };
 

@@ -83,7 +83,7 @@ class DevCluster {
   // These nodes are disconnected from the others; empty: all are connected.
   [[nodiscard]] const std::set<int>& partition() const { return partition_; }
   [[nodiscard]] NodeState state(int node) const { return nodes_[static_cast<std::size_t>(node - 1)].state; }
-  [[nodiscard]] const std::vector<Node>& nodes() const { return nodes_; }  // the first is number 1
+  [[nodiscard]] const std::vector<Node>& nodes() const { return nodes_; }  // index 0 is node n1
 
  private:
   [[nodiscard]] int count() const { return static_cast<int>(nodes_.size()); }

@@ -13,7 +13,7 @@ struct TarFile {
 };
 inline constexpr std::size_t tar_block = 512;
 
-// Writes `value` into a zero-filled header field of `width` bytes, as octal digits before a zero byte.
+// Writes `value` into a zero-filled header field of `width` bytes, as octal digits followed by a zero byte.
 inline void put_octal(std::string& head, std::size_t at, std::size_t width, std::size_t value) {
   for (std::size_t i = width - 1; i-- > 0; value /= 8) head[at + i] = static_cast<char>('0' + value % 8);
 }

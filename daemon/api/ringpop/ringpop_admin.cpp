@@ -16,7 +16,7 @@ namespace {
 using PlainJson = nlohmann::json;
 
 constexpr std::array<std::pair<std::string_view, RingpopCommand>, 20> command_names{{
-    {"/admin/gossip", RingpopCommand::gossip_start},  // ringpop-go toggles; here it must be idempotent
+    {"/admin/gossip", RingpopCommand::gossip_start},  // only starts, to be idempotent; ringpop-go toggles
     {"/admin/gossip/start", RingpopCommand::gossip_start},
     {"/admin/gossip/stop", RingpopCommand::gossip_stop},
     {"/admin/gossip/status", RingpopCommand::gossip_status},
@@ -225,7 +225,7 @@ RingpopAnswer damp_scores(std::string_view body, const View& view) {
                    "the body must have a list of flappers");
   if (!request["flappers"].is_array())
     return refused("ringpop.server.damp-req.bad-request.flappers-array", "flappers must be a list");
-  // Uses a binary search per entry: a 64 KiB body can name thousands, and this runs on the gossip thread.
+  // member_at() is a binary search: a 64 KiB body can name thousands of members, and must not delay gossip.
   std::set<const MemberView*> asked;
   for (const PlainJson& entry : request["flappers"]) {
     if (!entry.is_string()) continue;

@@ -62,7 +62,7 @@ enum class RingpopCommand : std::uint8_t {
   trace_remove,
 };
 
-// Accepts deprecated names too. Returns nullopt if the endpoint is not a command.
+// Returns the command that an endpoint names, also by a deprecated name; nullopt if there is none.
 std::optional<RingpopCommand> ringpop_command(std::string_view endpoint);
 // False for read-only commands.
 [[nodiscard]] bool changes_something(RingpopCommand) noexcept;

@@ -14,7 +14,7 @@ using api::AppState;
 
 AppHealth::AppHealth(const config::AppSettings& settings, Now now) {
   move(settings, now);
-  app_.answers = 0;  // move() has counted the initial state as a change; undo that
+  app_.answers = 0;  // move() has counted the initial state as a state change; reset the counter
 }
 
 void AppHealth::move(const config::AppSettings& settings, Now now) {

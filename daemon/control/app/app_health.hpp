@@ -7,7 +7,7 @@
 //
 // While the app restarts, its member stays in the ring and requests wait (worker/request/restart_queue). In
 // `down` and `starting` the member is out of the ring. Probes run every interval while the app is up. They
-// run faster once a connection is refused or the app is known to be down, so that both its failure and its
+// run faster once a connection is refused or the app is known to be down, so that the app's failure and
 // recovery are detected quickly.
 //
 // An app may accept connections but never respond: it is stopped, deadlocked or out of threads. So it must
@@ -52,7 +52,7 @@ struct AppSigns {
   std::uint64_t heard = 0;     // increases whenever data arrives from the app
   std::uint64_t timeouts = 0;  // requests that timed out
   std::int64_t open = 0;       // requests in flight at the app
-  bool untaken = false;        // the kernel reports that the app has picked up none of the `open` requests
+  bool untaken = false;        // per the kernel, all `open` requests are still unaccepted or unread
 };
 
 class AppHealth {
@@ -60,10 +60,10 @@ class AppHealth {
   AppHealth(const config::AppSettings&, Now);
 
   // Switches to another app, to other probe settings, or to no app (an empty address). An app that was up is
-  // treated as restarting, so its member stays in the ring while the new one is probed.
+  // treated as restarting, so this node stays in the ring while the new app is probed.
   void move(const config::AppSettings&, Now);
 
-  // Both return whether app() changed.
+  // on_probe() and on_time() return whether app() changed.
   [[nodiscard]] bool on_probe(Now, const AppSigns&, Probed);
   [[nodiscard]] bool on_time(Now, const AppSigns&);  // call it when next_deadline() is reached
   // A request's connection was refused. The next probe is due at once, and its result is reported even if the
@@ -76,9 +76,9 @@ class AppHealth {
 
   [[nodiscard]] const api::AppView& app() const { return app_; }
   [[nodiscard]] const config::AppSettings& settings() const { return settings_; }
-  // Whether the member may be in the ring.
+  // Whether the app's health allows this node to be in the ring.
   [[nodiscard]] bool has_place() const;
-  // Probe results so far. A late probe is counted as failed repeatedly.
+  // Numbers of passed and failed probes so far. An overdue probe can add one failure per interval.
   struct Tally {
     std::uint64_t passed = 0, failed = 0;
   };
@@ -106,7 +106,7 @@ class AppHealth {
     Instant late_at = never;  // when the pending probe next counts as a failure
     bool late = false;
   } probe_;
-  bool asked_ = false;  // a refused request is waiting for a probe result
+  bool asked_ = false;  // the app refused a request's connection; the request awaits a probe result
   bool again_ = false;  // a request was refused during a probe, whose result may be stale: probe again
   Instant next_probe_ = never;
   Instant grace_ends_ = never;

@@ -117,7 +117,7 @@ class AppProbe {
   }
 
   // Whether a close without a response passes the probe. Some working apps fail on GET / or never respond to
-  // it, but a live app closes the connection at the latest when the probe half-closes it.
+  // that request, but a live app closes the connection at the latest after the probe's half-close.
   [[nodiscard]] bool passes_when_closed() const {
     return settings_.health.path.empty() && settings_.protocol == AppProtocol::http1;
   }
@@ -160,7 +160,7 @@ AppWatch::AppWatch(boost::asio::io_context& io, const config::AppSettings& setti
 
 AppWatch::~AppWatch() = default;
 
-// Cancels the probe of the previous app, because its result is stale.
+// Switches to another app. Cancels any probe of the previous app, because the result would be stale.
 void AppWatch::move(const config::AppSettings& to) {
   host_.follow(address_of(to));
   probe_.reset();
@@ -238,7 +238,7 @@ void AppWatch::note(AppState before) {
     process_ = find_life();
     if (before != AppState::restarting) life_ = process_;
   }
-  // Clearing life_ ends the app's sessions now, also on a draining member, which does not gossip `down`.
+  // An empty life() ends the app's sessions at once, even on a draining member, which never gossips `down`.
   if (state == AppState::down && !has_place()) life_.clear();
   if (state != before) metrics_.control.app_changes.add();
   if (state != before && state == AppState::up) {

@@ -30,11 +30,11 @@ class AppWatch {
 
   void start() { advance(); }
   void move(const config::AppSettings&);  // switches to another app; an empty address: no app
-  void refused();                         // a request's connection was refused
-  void use_token(security::AppTokenPtr token) { token_ = std::move(token); }  // for probes; may be null
+  void refused();                         // reports that the app refused a request's connection
+  void use_token(security::AppTokenPtr token) { token_ = std::move(token); }  // sent in probes; may be null
   [[nodiscard]] const security::AppTokenPtr& token() const { return token_; }
   [[nodiscard]] const api::AppView& app() const { return health_.app(); }
-  // The app's addresses, starting with the last one that responded (api::View::app_at).
+  // The app's addresses, for api::View::app_at. The address that responded most recently comes first.
   [[nodiscard]] const std::vector<Address>& addresses() const { return host_.addresses(); }
   [[nodiscard]] const config::AppSettings& settings() const { return health_.settings(); }
   [[nodiscard]] bool has_place() const { return health_.has_place(); }

@@ -24,7 +24,7 @@ namespace ip = boost::asio::ip;
 
 constexpr const char* remedy = "; set advertise (--advertise) to the ip:port that the other hosts can reach";
 
-// Connecting a UDP socket sends nothing; it makes the kernel choose the source address.
+// Returns the local address for packets to `there`. A UDP connect sends nothing, but selects that address.
 std::optional<ip::address> source_towards(const ip::address& there) {
   boost::asio::io_context io;
   boost::system::error_code error;
@@ -46,7 +46,7 @@ bool is_loopback_host(const std::string& host) {
 
 // The source address of the default route, else of the first non-loopback interface. Prefers IPv6.
 std::optional<std::string> usual_host(bool v6_too) {
-  // Any address outside will do to find the default route; these two are reserved for documentation.
+  // Any external address finds the default route. The two below are reserved for documentation.
   std::vector<std::string> outside{"192.0.2.1:9"};
   if (v6_too) outside.insert(outside.begin(), "[2001:db8::1]:9");
   if (auto here = host_towards(outside)) return here;
@@ -134,7 +134,7 @@ AddressKeeper::AddressKeeper(boost::asio::io_context& io, Address now, bool chos
 void AddressKeeper::check() {
   start();
   const auto hosts = network_.own_hosts();
-  if (hosts.empty()) return;  // the list cannot be read, for example without a free descriptor
+  if (hosts.empty()) return;  // getifaddrs() failed, for example because no descriptor was free
   const bool gone = had_it_ && !has(hosts, now_.host);
   if (gone && chosen_) {
     auto other = host_towards(network_.members());
@@ -202,7 +202,7 @@ void AddressKeeper::try_next() {
   for (const std::string& host : candidates)
     if (has(hosts, host) && is_better(host) && !tried_.contains(host))
       return take(host, "other members cannot connect to the previous address");
-  tried_.clear();  // all were tried: start over, since networks change
+  tried_.clear();  // all candidates were tried: allow them again, because the network may change
 }
 
 void AddressKeeper::take(const std::string& host, std::string_view why) {

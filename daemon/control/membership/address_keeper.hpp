@@ -38,18 +38,18 @@ namespace ringside::control {
 
 // The addresses of this machine that are up and that others could dial, loopback ones too; without ports.
 [[nodiscard]] std::vector<std::string> own_hosts();
-// The kernel's source address for the first of these (ip:port) that has a route. Entries that are not IP
-// literals are skipped.
+// Returns the local IP from which the kernel reaches the first routable entry of `addresses` (ip:port).
+// Entries that are not IP literals are skipped.
 [[nodiscard]] std::optional<std::string> host_towards(const std::vector<std::string>& addresses);
 class AddressKeeper {
  public:
   struct Network {
-    std::function<std::vector<std::string>()> members;       // the others' ip:port, to find a route to them
+    std::function<std::vector<std::string>()> members;       // other members' ip:port, for route lookups
     std::function<std::vector<std::string>()> connected_at;  // local IPs that members are connected to
     std::function<void(const std::string& address)> move;    // sets this node's new ip:port
     std::function<std::vector<std::string>()> own_hosts;     // control::own_hosts; replaced in tests
   };
-  // `now`: the current address. `chosen`: ringside chose it, so it may change; false: it was configured.
+  // `now` is the current address. `chosen` is true if ringside chose it; a configured address never changes.
   AddressKeeper(boost::asio::io_context&, Address now, bool chosen, Network);
 
   void start() { timer_.after(limits::own_address_time); }
@@ -57,7 +57,7 @@ class AddressKeeper {
   void on_seeds(const std::vector<std::string>& seeds);
   // Reports the local IP address of a connection on which a seed responded or a peer joined.
   void on_connected(const std::string& host);
-  // Whether the other members report that they can connect to the current address.
+  // Reports whether the other members can connect to the current address. If not, another may be tried.
   void on_judged(bool reachable);
 
  private:
@@ -71,7 +71,7 @@ class AddressKeeper {
   Network network_;
   net::Timers timers_;
   net::Timer timer_{timers_, [this] { check(); }};
-  bool named_by_seeds_ = false;  // the address is in join.seeds, so connections do not change it
+  bool named_by_seeds_ = false;  // the current address is in join.seeds, so on_connected() keeps it
   bool had_it_ = false;          // this machine had the advertised address at the last check
   bool unreachable_ = false;
   Instant moved_{};

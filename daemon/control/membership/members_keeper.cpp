@@ -34,7 +34,7 @@ std::string checksum_line(std::string_view text) {
   return std::string(checksum_field) + hex(tchannel::crc32c(0, text), 8) + "\n";
 }
 
-// Parses the lines between the first line and the checksum, which has been verified.
+// Parses the lines between the first line and the checksum line. The caller has verified the checksum.
 Result<MembersFile, std::string> read_fields(std::string_view lines) {
   MembersFile file;
   while (!lines.empty()) {
@@ -56,7 +56,7 @@ Result<MembersFile, std::string> read_fields(std::string_view lines) {
   return file;
 }
 
-// Reads at most one byte more than a valid file has. The error is an errno value.
+// Reads up to the size limit plus one byte, so that an oversized file is detected. The error is an errno.
 Result<std::string, int> read_file(const std::string& path) {
   const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
   if (file < 0) return errno;
@@ -134,7 +134,7 @@ MembersKeeper::~MembersKeeper() {
 void MembersKeeper::read() {
   const auto text = read_file(path_);
   if (!text) {
-    if (text.error() == ENOENT) return;  // the first start
+    if (text.error() == ENOENT) return;  // no file yet, which is normal at the first start
     return obs::log(Level::warn, "members_file_unreadable",
                     {{"file", path_},
                      {"cause", std::strerror(text.error())},

@@ -19,11 +19,11 @@
 
 namespace ringside::control {
 
-using MemberNames = std::map<std::string, std::string>;  // by address; members without a name are left out
+using MemberNames = std::map<std::string, std::string>;  // address -> name; unnamed members are left out
 
 // The format of the file in node.data_dir that lists the members to contact after a restart. It holds the
 // addresses of all known members, including faulty ones, because after a power cut all others may be faulty.
-// It is never trusted as membership, so it contains neither status nor incarnation.
+// The file only says whom to contact, not who is a member, so it contains neither status nor incarnation.
 //
 //   ringside members 1
 //   cluster: shop
@@ -33,7 +33,7 @@ using MemberNames = std::map<std::string, std::string>;  // by address; members 
 //   checksum: 72fe9003
 //
 // A name belongs to the member before it.
-// The checksum is CRC-32C of all lines before its own. Unknown fields from later releases are skipped. A
+// The checksum is the CRC-32C of all preceding lines. Unknown fields from later releases are skipped. A
 // release that changes a field's meaning changes the number in the first line.
 struct MembersFile {
   std::string cluster;                 // the cluster's name: printable, without spaces
@@ -57,10 +57,10 @@ class MembersKeeper {
   [[nodiscard]] bool keeps() const { return disk_.has_value(); }
   // The members' addresses that the file held at startup.
   [[nodiscard]] const std::vector<std::string>& remembered() const { return remembered_.addresses; }
-  [[nodiscard]] std::string remembered_name(const std::string& address) const;  // empty: none
-  // Whether the file held a member with this name, or one with this address.
+  [[nodiscard]] std::string remembered_name(const std::string& address) const;  // "" if the file had none
+  // Whether the file, at startup, held a named member with this name or with this address.
   [[nodiscard]] bool remembers(std::string_view name, const std::string& address) const;
-  // Schedules a write of the other members, in order. An empty list is ignored: the join may be incomplete.
+  // Saves the other members' ordered addresses soon. Ignores an empty list: the join may be incomplete.
   void keep(std::vector<std::string> addresses, MemberNames = {});
 
  private:
@@ -75,10 +75,10 @@ class MembersKeeper {
   obs::ControlMetrics& metrics_;
   MembersFile remembered_;
   MembersFile current_;    // the latest content, written or waiting to be written
-  std::string complaint_;  // the last error, logged once
+  std::string complaint_;  // the last write error, kept so that a repeat is not logged
   net::Timers timers_{io_};
-  net::Timer write_timer_{timers_, [this] { write(); }};  // runs while a write is pending
-  std::optional<boost::asio::thread_pool> disk_;          // one thread; none when nothing is kept
+  net::Timer write_timer_{timers_, [this] { write(); }};  // armed while a change waits to be written
+  std::optional<boost::asio::thread_pool> disk_;          // the writer thread; absent without node.data_dir
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -17,16 +17,16 @@ namespace ringside::control {
 
 class PeerKinds {
  public:
-  // Returns true if the table changed.
+  // Records the peer's kind and version. Returns true if the table changed.
   bool learn(const net::TchannelIdentity&);
   [[nodiscard]] PeerKind of(std::string_view address) const;
   [[nodiscard]] std::string version_of(std::string_view address) const;  // empty: not met, or no ringside
-  // Whether any known peer is a Ringpop node. Only then are the kinds of the others worth querying.
+  // Whether any known peer is a Ringpop node. Only then are members dialled just to learn their kind.
   [[nodiscard]] bool any_ringpop() const;
-  // Up to `max` members whose kind is unknown. Each is returned only once.
+  // Returns up to `max` of `members` whose kind is unknown. Later calls do not return these addresses again.
   std::vector<std::string> strangers(const std::vector<std::string>& members, std::size_t max);
   [[nodiscard]] bool full() const;
-  void keep_only(const std::vector<std::string>& members);  // forgets all others; `members` is sorted
+  void keep_only(const std::vector<std::string>& members);  // forgets peers not in the sorted `members`
 
  private:
   struct Peer {

@@ -13,7 +13,7 @@ constexpr std::size_t first_bytes_max = 8 * 1024;  // enough bytes to detect the
 constexpr std::string_view plain_refusal =
     "this member speaks TLS only: give yours the same security.cluster_key_file";
 
-// Tells relayed calls from gossip by the init message. A malformed init goes to gossip, which reports it.
+// Distinguishes relayed calls from gossip by the init message. The gossip code reports a malformed init.
 PeerProtocol tell_tchannel(std::string_view bytes) {
   if (net::init_too_large(bytes)) return PeerProtocol::tchannel;
   const auto step = tchannel::next_frame({reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size()});

@@ -23,10 +23,10 @@ namespace ringside::control {
 
 enum class PeerProtocol : std::uint8_t {
   undecided,
-  tls,       // regardless of the inner protocol
+  tls,       // TLS, with any protocol inside
   http2,     // forwarded requests
   tchannel,  // gossip
-  calls,     // TChannel too: relayed calls
+  calls,     // TChannel calls that another ringside's worker relays
 };
 [[nodiscard]] PeerProtocol tell_protocol(std::string_view first_bytes);
 
@@ -41,7 +41,7 @@ class PeerPort {
   };
   struct Events {
     std::function<bool(const std::string& remote)> allows{};  // whether `remote` may connect; null: all may
-    // The receiver owns the descriptor. All protocols but `tchannel` are for the workers.
+    // Takes over a connection and owns its descriptor. All protocols but `tchannel` go on to the workers.
     std::function<void(PeerProtocol, net::Stream::Released, std::string remote)> adopt;
     std::function<void(TurnedAway, const std::string& remote)> turned_away = [](auto...) {};
   };

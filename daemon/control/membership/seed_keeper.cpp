@@ -69,7 +69,7 @@ void SeedKeeper::on_resolved(const net::Resolved& resolved) {
   addresses_ = resolved.addresses;
   auto found = others(resolved);
   add_remembered(found);
-  // An empty result is retried sooner. A result with only this node is normal for a cluster's first member.
+  // Retries sooner if no seed resolved. Finding only this node is no failure: it may be the first member.
   timer_.after(resolved.addresses.empty() ? std::exchange(retry_, std::min(2 * retry_, refresh_)) : refresh_);
   if (std::exchange(looked_up_, true) && found.empty()) return;
   found_(found);
@@ -99,7 +99,7 @@ void SeedKeeper::ask(Found answer) {
   if (!answering_) answer_waiting();
 }
 
-// Resolves for the waiting ask() calls. Later calls get a new lookup: this one may have read an older file.
+// Runs one lookup for the waiting ask() calls. Later calls get a new lookup, as a seed file may have changed.
 void SeedKeeper::answer_waiting() {
   answering_ = true;
   asked_resolver_.resolve(seeds_,

@@ -19,7 +19,7 @@ namespace ringside::control {
 
 // The peer at the other end of a connection.
 struct Speaker {
-  std::string address;             // its listen address, as announced or as dialled
+  std::string address;             // the peer's listen address, as it announced it or as it was dialled
   std::vector<std::string> names;  // the names in its certificate; empty: no certificate, nothing is checked
 };
 // The name of the member at an address; empty: unknown.
@@ -61,7 +61,7 @@ class SwimTransport {
   Events events_;
   bool silent_ = false;
   std::uint64_t next_reply_ = 1;
-  // Calls that await the core's reply. The core always replies, so the connections' limits bound this map.
+  // Calls that await swim::Node's reply. Each gets a reply, so the connections' call limits bound this map.
   std::map<ReplyId, net::CallResponder> waiting_;
 };
 

@@ -1,5 +1,5 @@
 // The control thread's part of /proxy/req on connections to Ringpop peers. Incoming requests get
-// ringpop-node's checks, in its order, and are posted to a worker. Outgoing requests have lower priority than
+// the same checks in the same order as in ringpop-node, and go to a worker. Outgoing requests yield to
 // gossip. Bodies are not inspected here. Control thread.
 #pragma once
 
@@ -35,8 +35,8 @@ class RingpopProxy {
   obs::ControlMetrics& metrics_;
   std::function<void(net::ProxiedRequest)> serve_;
   std::size_t in_flight_ = 0;
-  std::size_t held_bytes_ = 0;                              // body bytes of the requests in flight
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>();  // responses after the destructor are dropped
+  std::size_t held_bytes_ = 0;                              // total body bytes of incoming requests in flight
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>();  // lets late callbacks detect the destruction
 };
 
 }  // namespace ringside::control

@@ -26,7 +26,7 @@ std::uint64_t rss_bytes() {
 void send_trace(net::TchannelPeers& peers, const api::TraceSink& sink, const std::string& report) {
   if (sink.kind == api::TraceSink::Kind::log)
     return obs::log(sink.level, "trace", {{"message", sink.message}, {"report", report}});
-  // Not retried: the next change supersedes this report.
+  // A failed call is not retried, because the report of the next checksum change supersedes this report.
   const auto done = [address = sink.address](const net::CallResult& result) {
     if (!result)
       obs::log(obs::Level::debug, "trace_failed", {{"peer", address}, {"cause", result.error().message}});

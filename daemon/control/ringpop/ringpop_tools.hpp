@@ -20,7 +20,7 @@ class ControlPlane;
 // The few subscribers to membership checksum changes, each with an expiry (proto/spec/ringpop.md, B.4). Pure.
 class TraceStore {
  public:
-  // Returns false if the store is full. An existing sink is renewed.
+  // Adds a subscription, replacing any with the same sink. Returns false if the store is full.
   [[nodiscard]] bool add(WallTime now, const api::TraceOrder& order) {
     remove(order.sink);
     if (current(now).size() >= limits::traces) return false;
@@ -47,8 +47,8 @@ class RingpopTools {
 
   // Handles a call of a Ringpop tool. Returns false, without responding, for any other endpoint.
   [[nodiscard]] bool serve(const net::IncomingCall&);
-  // Reports a new membership checksum to the sinks of traces, as a log line or a fire-and-forget call. Call
-  // it with each new view.
+  // Call with each new view. Reports a changed membership checksum to each subscriber in the TraceStore, as a
+  // log line or a fire-and-forget call.
   void on_view(WallTime now, const api::View&);
 
  private:

@@ -19,7 +19,7 @@ constexpr int ticks_between_checksums = 5;                     // as in ringpop-
 constexpr Duration looked_up_again = std::chrono::minutes(1);  // a typical TTL of a DNS record
 constexpr Duration look_up_retry = std::chrono::seconds(5);
 
-// Statistics that reuse a counter of the metric catalog.
+// Maps a counter of the workers' metrics to the Ringpop statistic under which it is exported.
 struct WorkerStat {
   obs::Counter WorkerMetrics::* counter;
   RingpopStat stat;

@@ -53,7 +53,7 @@ class StatsdExporter {
   std::optional<std::uint32_t> checksum_;
   ring::SnapshotPtr ring_;
   std::uint32_t replica_checksum_ = 0;
-  std::map<std::string_view, std::uint64_t> counted_;  // counter values at the last read
+  std::map<std::string_view, std::uint64_t> counted_;  // statistic's name -> counter's total at last read
 };
 
 }  // namespace ringside::control

@@ -85,7 +85,7 @@ class Redis {
     if (kind == '*') {
       for (std::int64_t i = 0; i < size; ++i) reply.parts.push_back(read(depth + 1));
     } else if (size >= 0) {
-      std::string& text = reply.text.emplace(static_cast<std::size_t>(size) + 2, '\0');  // a line end follows
+      std::string& text = reply.text.emplace(static_cast<std::size_t>(size) + 2, '\0');  // + 2 for the CRLF
       stream_.read(text.data(), size + 2);
       expect_more();
       expect_protocol(text.ends_with("\r\n"));
@@ -123,7 +123,7 @@ DaprStore parse_dapr_store(const Context& cli, std::string_view text, std::uint1
   return source;
 }
 
-// Each master of a Redis Cluster lists its own keys only, so each has to be a source.
+// Finds the masters of a Redis Cluster that were not given as sources. Each master lists only its own keys.
 struct RedisMasters {
   std::map<std::string, std::string> addresses;  // each master's address, by its Redis node id
   std::set<std::string> read;
@@ -235,7 +235,7 @@ void read_postgres(const std::string& url, const std::string& app, dapr::Import&
   };
   must(connection.check());
   checked(connection.connect());
-  // With this setting, a policy that would hide rows raises an error instead.
+  // Makes a query fail if a row security policy would hide rows, so that none are skipped silently.
   if (!connection.is_cockroach()) checked(connection.ask("SET row_security = off"));
   const store::PgRows version = checked(connection.ask(
       "SELECT count(*)::int8 FROM information_schema.columns WHERE table_name = 'state' AND column_name = "
@@ -258,7 +258,7 @@ void read_postgres(const std::string& url, const std::string& app, dapr::Import&
     }
 }
 
-// Imports the etcd page that starts at `from`. Returns the next start; empty: last page; nullopt: invalid.
+// Imports a page of etcd keys. Returns the next page's `from`; empty: no next page; nullopt: invalid `body`.
 std::optional<std::string> read_etcd_page(const std::string& body, const std::string& from,
                                           dapr::Import& import) try {
   const Json page = Json::parse(body);
@@ -422,7 +422,7 @@ void import_actors(const Context& cli) {
   cli.err << actors << " of " << *app << ": " << plural(counts.values, "value") << ", "
           << plural(counts.reminders, "reminder") << "\n";
   if (counts.expired > 0) cli.err << "left out: " << counts.expired << " that are over\n";
-  // Prints the problems that are new. It is called after each step, because the next step may throw.
+  // Prints the problems not printed yet. Called after each step, because the next step may throw.
   std::set<std::string> printed;
   const auto print_problems = [&] {
     for (const std::string& problem : import.problems())

@@ -50,7 +50,7 @@ void ActorStorage::cancel() {
   if (std::exchange(saving_, false)) lose_actor();
 }
 
-// A save has failed or may fail. The app's instance contains the change, so it must be deactivated.
+// Deactivates the actor after a save that failed or may fail: the app's cached state already has the change.
 void ActorStorage::lose_actor() {
   sidecar_.service.use(key_, [this](Actors& actors) { actors.lose(key_, Clock::now()); });
 }

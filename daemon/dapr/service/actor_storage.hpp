@@ -52,7 +52,7 @@ class ActorStorage final : public KeyCall {
   Encoding encoding_ = Encoding::json;
   std::vector<Operation> operations_;
   bool saving_ = false;      // a transaction is in flight
-  std::uint64_t stamp_ = 0;  // the stamp of the state after that transaction
+  std::uint64_t stamp_ = 0;  // the Document::stamp that the transaction in flight writes
   Reminder reminder_;
   bool overwrites_ = true;
   std::string answer_;          // the JSON body of the response; empty: status 204

@@ -20,7 +20,7 @@ struct AppActors final : api::AdapterView, AppConfig {
 
 class ActorTypes final : public control::AppObserver {
  public:
-  // `changed` is called when the app reports another configuration. It receives the result of label_of().
+  // `changed` is called with the new gossip label (label_of()) when the app's configuration has changed.
   ActorTypes(boost::asio::io_context&, const control::AppWatch&,
              std::function<void(std::string types)> changed);
 

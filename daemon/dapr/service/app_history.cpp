@@ -8,7 +8,7 @@
 namespace ringside::dapr {
 namespace {
 
-// A member's history row expires unless it is refreshed, because a rollout may give the members new names.
+// A member's history row expires unless refreshed, so members renamed by a rollout leave no rows behind.
 constexpr Millis lifetime = std::chrono::days(30), refresh_time = std::chrono::days(1);
 constexpr Millis dropped_pause = std::chrono::seconds(10);
 
@@ -29,7 +29,7 @@ void AppHistory::write() {
   row_.start(
       std::string(key_prefix) + "/" + context_.view->name, RowEdit::Kind::change,
       [this](const keys::Seen& seen) {
-        // If either process is unknown, assume the same process, which may still have actor instances.
+        // If the stored or current process is unknown, assume no app restart: old instances may remain.
         const bool is_same = seen.value != nullptr && (seen.value->bytes == *process_ ||
                                                        seen.value->bytes.empty() || process_->empty());
         if (history_ == History::unknown) history_ = is_same ? History::inherited : History::fresh;

@@ -24,7 +24,7 @@ class AppHistory {
   Service& service_;
   Context& context_;
   std::optional<std::string> process_;  // AppConfig::process; nullopt: the app has not been up yet
-  Actors::History history_ = Actors::History::unknown;  // set by the first read of the row
+  Actors::History history_ = Actors::History::unknown;  // determined by the first read of the history row
   RowEdit row_;
   net::Timer again_;
 };

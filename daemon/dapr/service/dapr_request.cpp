@@ -18,7 +18,7 @@ namespace {
 constexpr std::string_view api_version = "1.16.0+ringside." RINGSIDE_VERSION;  // reported as Dapr's version
 constexpr std::size_t error_bytes = 8 * 1024;  // most bytes of an app's response quoted in an error
 
-// gRPC clients refuse a head above 8 KiB, and the encoding of grpc-message may triple the size.
+// Most bytes of a gRPC error text. Clients refuse a head above 8 KiB, and encoding may triple the text.
 constexpr std::size_t rpc_error_bytes = 2 * 1024;
 
 http::ResponseHead rpc_head() {
@@ -60,7 +60,7 @@ bool is_of_this_hop(const http::Field& field, bool is_rpc) {
                     field.known == http::Name::te || field.name.starts_with("grpc-"));
 }
 
-// Returns the callback if `target` is /actors/TYPE/ID/method/remind/... or .../method/timer/...; else null.
+// Detects paths that only ringside may call: /actors/TYPE/ID/method/{remind,timer}/... Null: another path.
 const routes::Callback* callback_among_methods(std::string_view target) {
   static const routes::Callbacks callbacks{routes::Callback::below("listen.dapr", "/method/remind/"),
                                            routes::Callback::below("listen.dapr", "/method/timer/")};
@@ -136,7 +136,7 @@ void DaprRequest::serve(const http::RequestHead& head, bool end) {
   wait_for_host();
 }
 
-// Waits for a member to announce the actor's type, because its app may have just been started.
+// Waits for a member to announce the actor's type, because an app with that type may just be starting.
 void DaprRequest::wait_for_host() {
   phase_ = Phase::waiting;
   give_up_at_ = Clock::now() + limits::actor_type_time;
@@ -168,7 +168,7 @@ bool DaprRequest::find_route(const http::RequestHead& head) {
   return place_of_actor(*context_.view, route_.key).rule != keys::Place::Rule::no_host;
 }
 
-// Sets route_ for a call to an app. Returns false if it has refused the request.
+// Sets route_ for a service invocation. Returns false after sending an error response to the client.
 bool DaprRequest::find_app(const http::RequestHead& head) {
   const std::string_view own = api::app_id_of(*context_.view);
   const bool is_own = target_.name == own;
@@ -218,7 +218,7 @@ void DaprRequest::start(const http::RequestHead& head, bool end) {
   if (calls) {
     if (sent.framing.kind == http::BodyKind::none) sent.framing = {http::BodyKind::length, 0};
     sent.fields.push_back(
-        {"Ringside-Retry", "0", http::Name::ringside_retry});  // an actor call is not idempotent
+        {"Ringside-Retry", "0", http::Name::ringside_retry});  // no retries: calls are not idempotent
     if (!http::find(sent.fields, http::Name::actor_chain)) {
       chain_ = hex(context_.rng.next(), 16) + hex(context_.rng.next(), 16);
       sent.fields.push_back({"Dapr-Reentrancy-Id", chain_});

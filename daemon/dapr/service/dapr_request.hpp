@@ -45,7 +45,7 @@ class DaprRequest final : public AdapterRequest, Downstream {
   enum class Phase : unsigned char {
     none,
     gathering,  // the message of a gRPC call is being received
-    waiting,    // no member has actors of this type yet
+    waiting,    // waits until some member announces the actor's type
     asked,      // the request has been passed to the exchange
   };
 
@@ -77,7 +77,7 @@ class DaprRequest final : public AdapterRequest, Downstream {
   OwnedHead head_;  // a copy of the request head, kept while the phase is `gathering` or `waiting`
   Route route_;
   std::string chain_;
-  http::RequestHead sent_;  // the head that is passed to the exchange; a member, so that its memory is reused
+  http::RequestHead sent_;  // the head passed to the exchange; kept here so that its memory is reused
 
   bool is_rpc_ = false;
   std::string rpc_name_, message_;  // the gRPC method, and the request message with its length prefix
@@ -86,7 +86,7 @@ class DaprRequest final : public AdapterRequest, Downstream {
 
   // The state of a response that is buffered to be translated into Dapr's format.
   bool gathers_ = false;
-  bool of_ringside_ = false, too_deep_ = false;  // set from the response's Ringside-Error field
+  bool of_ringside_ = false, too_deep_ = false;  // the response has a Ringside-Error; that error is `loop`
   bool is_cut_ = false;                          // reply_ is truncated
   int status_ = 0;
   std::string reply_;

@@ -11,7 +11,7 @@ namespace ringside::dapr {
 OtherApps::OtherApps(worker::Context& context) {
   for (const auto& [name, address] : context.config.dapr.apps) {
     App& app = apps_.try_emplace(name, context, address).first->second;
-    app.host.follow(*parse_address(address));  // checked when the configuration was loaded
+    app.host.follow(*parse_address(address));  // cannot fail: validated when the configuration was loaded
   }
 }
 

@@ -1,5 +1,5 @@
-// Connections of one worker to the ringsides of other apps (dapr.apps): HTTP/2 to their listen.dapr, which
-// knows where the app runs. All requests for an app share one connection while it accepts more streams.
+// One worker's HTTP/2 connections to listen.dapr of other apps' ringsides (dapr.apps), which know where their
+// app runs. All requests for an app share one connection as long as that connection accepts more streams.
 #pragma once
 
 #include <map>

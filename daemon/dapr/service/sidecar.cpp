@@ -17,7 +17,7 @@ bool was_cancelled(const OwnResult& result) {
 
 }  // namespace
 
-// Without listen.dapr, normal placement applies unless the owner lacks the type and another member has it.
+// Without listen.dapr, overrides normal placement only if the actor's host differs from the key's owner.
 std::optional<keys::Place> Sidecar::place(std::string_view key) const {
   if (!is_actor(key)) return std::nullopt;
   const keys::Place place = place_of_actor(*context.view, key);
@@ -113,7 +113,7 @@ void Sidecar::send_reminder(Delivery& delivery, const Reminder& reminder) {
       .timeout = turn_factor * context.config.forward.timeout};
   call_actor(delivery, request, path, [this, &delivery, reminder, path](const OwnResult& result) {
     warn_of(path, result);
-    // The failure policy counts only attempts that the app may have got.
+    // An attempt that certainly did not reach the app does not count for the reminder's failure policy.
     if (result.was_not_run) return delivery.finish(keys::AlarmEnd::failed);
     if (result.end == OwnResult::End::stale) return delivery.finish();
     store_next_time(delivery, reminder, result);
@@ -121,7 +121,7 @@ void Sidecar::send_reminder(Delivery& delivery, const Reminder& reminder) {
 }
 
 void Sidecar::store_next_time(Delivery& delivery, const Reminder& reminder, const OwnResult& result) {
-  // Another reminder may be due at the same time. The row's alarm is then unchanged, so it has to fire again.
+  // If another reminder is due at the same time, the row's alarm stays unchanged and must fire again.
   const auto is_due_again = std::make_shared<bool>(false);
   const auto edit = [=](const keys::Seen& seen) -> std::optional<keys::Change> {
     auto document = document_in(seen);

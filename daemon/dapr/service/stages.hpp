@@ -15,7 +15,7 @@ namespace ringside::dapr {
 }
 
 // Runs before the actor's turn. It handles requests that are not for this node's app: those for an actor's
-// state, reminders and timers, and those for another app. For the others it configures the actor's turn.
+// state, reminders and timers, and those for another app. For actor calls it configures the actor's turn.
 class DestinationStage final : public Stage {
  public:
   DestinationStage(HttpExchange& exchange, Sidecar& sidecar, GateStage& gate)
@@ -64,7 +64,7 @@ class DestinationStage final : public Stage {
   }
 
   // Calls of one chain have the same Dapr-Reentrancy-Id, which replaces the tickets of Ringside-Call-Chain.
-  // Only calls through listen.dapr and this node's own requests have that field. Any other request comes from
+  // Only calls through listen.dapr and this node's own requests have that id. Any other request comes from
   // an ordinary client that has chosen an actor's key, and is refused.
   Next join_chain() {
     if (!request_.has_key()) return Next::go;
@@ -147,7 +147,7 @@ class InstanceStage final : public Stage {
     return Next::go;
   }
 
-  // Ends a call without a response. If the app certainly did not get it, Actors is told 503 (not delivered).
+  // Ends a call that got no response. A call that certainly missed the app is reported to Actors as 503.
   void on_end() override {
     leave(forwarding_.routing().executed_maybe() ? std::nullopt : std::optional(503));
   }

@@ -146,7 +146,7 @@ void Watch::end() {
       leave();
       return downstream_.send_reply_end({});
     case api::Later::no:
-    case api::Later::stats: return;  // the statistics are already being collected
+    case api::Later::stats: return;  // the response follows as soon as the statistics are collected
   }
 }
 

@@ -23,7 +23,7 @@ namespace ringside::worker {
 
 class ApiRequest {
  public:
-  // Both return false if the body is, or will be, larger than limits::api_body_bytes.
+  // begin() and add() return false if the body is, or will be, larger than limits::api_body_bytes.
   [[nodiscard]] bool begin(const http::RequestHead&, const Client&);
   [[nodiscard]] bool add(std::string_view body);
   // What has happened since a response was deferred: the long poll has waited, or statistics have arrived.
@@ -93,10 +93,10 @@ class Watch {
   std::optional<api::Subscription> subscription_;
   std::optional<obs::LogTap> log_;
   std::uint64_t index_;          // index of the view that a long poll's client already has
-  bool quiet_ = true;            // for a stream: nothing was written since the last check
-  std::size_t backlog_ = 0;      // unread output at the last check, in bytes
+  bool quiet_ = true;            // nothing was written to the stream since look_after_stream() last ran
+  std::size_t backlog_ = 0;      // bytes of unread output when look_after_stream() last ran
   Instant stuck_since_ = never;  // since when the reader has made no progress
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // reset at the end, to skip posted callbacks
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // reset by leave(), to skip posted callbacks
   net::Timer timer_;
 };
 

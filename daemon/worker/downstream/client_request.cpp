@@ -127,7 +127,8 @@ void ClientRequest::check_body() {
   const bool app_is_slow =
       body_room() == 0 || (exchange()->active() && exchange()->forwarding().awaits_continue());
   const Instant now = Clock::now();
-  // HTTP/2 returns the window in large steps, so a client may have to wait although there is some room.
+  // Time in which the client has to wait is no pause of the body. HTTP/2 returns the window in large steps,
+  // so with any backlog the client may have to wait although there is some room.
   if (app_is_slow || exchange()->attempt().body_backlog() > 0) body_moved_ = now;
   if (const Millis most = context_.config.forward.idle_timeout; now - body_moved_ >= most)
     return fail(
@@ -240,7 +241,7 @@ bool ClientRequest::client_ended() {
     case Kind::none:
     case Kind::api:
     case Kind::scatter:
-    case Kind::watch: return false;  // a client that half-closes wants no more updates
+    case Kind::watch: return false;  // for a watch, a half-close means that the client wants no more updates
   }
   return false;
 }

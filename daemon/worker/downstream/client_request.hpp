@@ -48,9 +48,9 @@ class ClientRequest {
   ClientRequest(Context&, Downstream& connection);
 
   // --- from the connection
-  // Begins the next request. `end`: it has no body. The head's views are needed only during the call.
+  // Begins the next request. `end`: it has no body. The head's strings must stay valid only during the call.
   void begin(const http::RequestHead&, const Client&, bool end);
-  void begin_for_peer(const http::RequestHead&, bool end);  // a request from a ringside
+  void begin_for_peer(const http::RequestHead&, bool end);  // begins a request from another member
   // Answers a request whose head could not be read. It is also written to the access log.
   void refuse_unread(const Client&, const api::Problem&, bool to_head);
 
@@ -60,7 +60,7 @@ class ClientRequest {
   [[nodiscard]] std::size_t body_room() const;  // bytes that body() takes now
   void body(std::string_view);
   void body_end(const http::Trailers&);
-  // Fails the request because its body is invalid, so that the app cannot mistake the body for complete.
+  // Fails a request whose body is invalid, too large or too slow, so the app cannot take it for complete.
   void fail(api::Problem);
 
   void drained();  // the connection has room for more of the response
@@ -125,7 +125,7 @@ class ClientRequest {
   bool tunnel_ = false;  // the connection has been upgraded
   std::uint64_t body_bytes_ = 0;
   Instant body_since_{};             // when the body began to be awaited
-  Instant body_moved_{};             // when a piece last arrived, or the client last had to wait
+  Instant body_moved_{};             // when body bytes last arrived, or the app last held the client up
   std::unique_ptr<ApiRequest> api_;  // only for a request for the API; usually null
   PendingCommand command_;
   std::unique_ptr<Watch> watch_;             // kept until the next request begins

@@ -125,7 +125,7 @@ bool ClientSession::read_proxy_header() {
   stream_.consume(header.length);
   const bool secured = client_.secured;
   const auto number = client_.number;
-  // Without an address in the PROXY header the client is treated as untrusted.
+  // Only the balancer's own connections keep its identity. A client without an address is untrusted.
   if (header.from != From::balancer)
     client_ = client_of_ingress(context_.config, header.from == From::client ? header.source : "unknown");
   client_.secured = secured;
@@ -134,7 +134,7 @@ bool ClientSession::read_proxy_header() {
   return true;
 }
 
-// A plain-HTTP request on a TLS port gets a plain-HTTP error.
+// Starts the TLS handshake. A plain-HTTP request on a TLS port gets a plain-HTTP error instead.
 bool ClientSession::begin_tls() {
   if (stream_.buffered().empty()) return false;
   state_ = State::head;
@@ -157,7 +157,7 @@ bool ClientSession::read_head() {
   auto step = parser_.next(bytes);
   if (std::holds_alternative<http1::NeedMore>(step)) {
     if (!head_timed_)
-      timer_.after(context_.client_limits.head_time);  // for the whole head, not for each read
+      timer_.after(context_.client_limits.head_time);  // one timeout for the whole head, not one per read
     head_timed_ = true;
     return false;
   }
@@ -179,7 +179,7 @@ bool ClientSession::read_head() {
   return true;
 }
 
-// Returns true once the first bytes are known not to be the HTTP/2 preface. They stay in the buffer.
+// Returns true once the buffered bytes rule out the HTTP/2 preface. Hands HTTP/2 connections to on_http2_.
 bool ClientSession::is_http1() {
   if (!on_http2_) return true;
   switch (http2::tell_preface(stream_.buffered())) {
@@ -277,7 +277,7 @@ void ClientSession::send_reply(const http::ResponseHead& reply, bool end) {
   chunked_reply_ = !end && !measured && !http10_;
   if (!measured && (chunked_reply_ || head.framing.kind != http::BodyKind::none))
     head.framing.kind = http::BodyKind::chunked;
-  // After the response, the rest of the request's body is not awaited.
+  // The connection closes after this response if the request was refused or its body is not fully read.
   keep_alive_ = keep_alive_ && !body_left_ && !request_.refused();
   head.keep_alive = keep_alive_;
   http1::write(stream_.out(), head, http10_);
@@ -392,7 +392,7 @@ void ClientSession::end() {
   close();
 }
 
-// A connection without a request so far stays open: its client will probably send one.
+// A connection that has had no request yet stays open for linger_time: a request is probably on its way.
 void ClientSession::drain() {
   if (!idle()) return;
   if (asked_) return end();
@@ -439,8 +439,8 @@ void ClientSession::await_response() {
   timer_.after(limits::half_closed_time);
 }
 
-// A response continues as long as it makes progress. If the client is the slow side, the exchange enforces
-// the timeout.
+// Runs periodically after the client's half-close, and ends the request unless the response makes progress.
+// If the client is slow to read, the exchange enforces the timeout instead.
 void ClientSession::check_response() {
   if (std::exchange(reply_moved_, false) || stream_.backlog() > 0)
     return timer_.after(limits::half_closed_time);

@@ -92,8 +92,8 @@ class ClientSession final : public Downstream,
   http1::RequestParser parser_;
   http1::BodyReader body_;
   State state_ = State::greeting;
-  bool head_timed_ = false;  // the head's deadline is running
-  bool secured_ = false;     // the TLS handshake is over
+  bool head_timed_ = false;  // the timeout for reading the request head is running
+  bool secured_ = false;     // the TLS handshake has succeeded
   bool asked_ = false;       // at least one request has begun on this connection
 
   // --- state of the current request
@@ -112,7 +112,7 @@ class ClientSession final : public Downstream,
 // turn_away() refuses a newly accepted connection that exceeds the worker's limit. Each refusal is counted,
 // and at most one a second is logged.
 
-// An HTTP client gets a 503 with Retry-After, unless it has yet to begin TLS.
+// Sends an HTTP client a 503 with Retry-After. A client of a TLS listener gets no response.
 void turn_away(Context&, net::Socket, const Client&);
 
 // Counts and logs a refused TChannel connection of a client or of another member.

@@ -153,7 +153,7 @@ std::size_t ServedStream::reply_backlog() const {
 }
 
 // Returns how many reply bytes are accepted now. A spliced body waits in its source socket, because queuing
-// it costs three copies. At most a short piece is queued, and more only once that is sent.
+// costs three copies. So only one short piece may be queued, and nothing is accepted until it is sent.
 std::size_t ServedStream::reply_room() const {
   if (!spliced_ || gone_) return Downstream::reply_room();
   if (reply_backlog() > 0) return 0;
@@ -310,7 +310,7 @@ void Http2Server::on_broken(boost::system::error_code) {
   close();
 }
 
-// Requests have their own timeouts. A connection without requests is closed when nothing happens on it.
+// Idle timer: closes a connection with no active request and no traffic. Requests have their own timeouts.
 void Http2Server::rest() {
   const bool busy =
       std::any_of(streams_.begin(), streams_.end(), [](const auto& entry) { return entry.second->active(); });
@@ -328,8 +328,8 @@ void Http2Server::close() {
   on_closed_(*this);
 }
 
-// Returns true if too much output is unread. Responses that ringside generates are held completely in memory,
-// so a client that does not read them gets no more.
+// Returns true if too much output is unread. The client's API requests are then refused, because responses
+// that ringside generates are held completely in memory.
 bool Http2Server::crowded() const {
   std::size_t unread = stream_.backlog();
   for (const auto& [id, stream] : streams_) unread += session_.queued(id);

@@ -65,8 +65,8 @@ class ServedStream final : public Downstream {
   http::OwnedTrailers trailers_;  // given to the request after `pending_`
   bool body_ended_ = false;       // the sender has sent the whole body
   bool gone_ = false;
-  bool spliced_ = false;        // the reply passes from socket to socket, to a peer
-  bool wants_continue_ = true;  // a 100 is still owed; a peer always wants one, as the sign of acceptance
+  bool spliced_ = false;        // the reply body is spliced from its source socket to a peer's socket
+  bool wants_continue_ = true;  // 100 Continue is not sent yet; peers always want it as a sign of acceptance
 
   ClientRequest request_;
 };
@@ -91,8 +91,8 @@ class Http2Server final : public net::StreamEvents,
   [[nodiscard]] bool plain() const { return stream_.tls() == nullptr; }
   void drain();   // sends GOAWAY: finishes the current requests, accepts no new ones
   void cut(Cut);  // ends the current requests that the Cut selects
-  // Call on a peer's connection after a view change. If the peer is dead or the connection stale, silence
-  // closes the connection. Otherwise a half-sent request would hold its key's turn until TCP gives up.
+  // Call on a peer's connection after a view change. A stale connection, or one from a dead peer, is closed
+  // if it stays silent. Otherwise a half-sent request would hold its key's turn until TCP gives up.
   void on_view();
 
   void on_bytes() override;
@@ -137,7 +137,7 @@ class Http2Server final : public net::StreamEvents,
   http2::Session session_;
   net::Stream stream_;
   boost::unordered_flat_map<http2::StreamId, std::unique_ptr<ServedStream>> streams_;
-  std::vector<std::unique_ptr<ServedStream>> closed_streams_;  // may still be on the stack until flush()
+  std::vector<std::unique_ptr<ServedStream>> closed_streams_;  // kept until flush(): may still be in a call
   std::vector<std::unique_ptr<ServedStream>> spent_;           // ended streams, kept for reuse
   net::Timer timer_;                                           // closes a client's idle connection
   bool moved_ = false;  // bytes were received or sent since the timer was set
@@ -145,7 +145,7 @@ class Http2Server final : public net::StreamEvents,
 
   std::string_view origin_ = context_.self_address;  // this node's address when it accepted the connection
   std::string remote_host_ = sender_ == Sender::peer ? stream_.remote_host() : std::string();
-  std::string member_address_, member_;  // the sender's address and name; empty: not identified by its IP
+  std::string member_address_, member_;  // the peer's address and name; empty: its IP did not identify it
   PeerWatch watch_{context_.timers, *this};
 };
 

@@ -23,7 +23,7 @@ class ScatterCall::Part final : public Downstream {
     answers,  // the response head has arrived
     whole,
     broken,  // the response was truncated
-    failed,  // no app has answered
+    failed,  // the request has ended without a response from the app
   };
 
   explicit Part(ScatterCall& call) : call_(call), exchange_(call.context_, *this) {}
@@ -126,7 +126,7 @@ void ScatterCall::Part::complete(State state) {
   call_.wake();
 }
 
-// Called at the deadline.
+// Called at the scatter call's deadline. Ends this part's request if it is still in flight.
 void ScatterCall::Part::expire() {
   if (state_ != State::asked && state_ != State::refused && state_ != State::answers) return;
   leave();
@@ -245,7 +245,7 @@ void ScatterCall::end() {
 
 void ScatterCall::cut(Cut what) {
   for (const auto& part : parts_) part->cut(what);
-  if (what == Cut::all) timer_.after({});  // no further app is called
+  if (what == Cut::all) timer_.after({});  // expires the deadline now, so that no further app is called
 }
 
 // --- the head
@@ -319,7 +319,7 @@ bool ScatterCall::write_some() {
   if (written != Part::Written::all) return written == Part::Written::some;
   ++(writing_->state() == Part::State::whole ? answered_ : failed_);
   std::exchange(writing_, nullptr)->free();
-  wake();  // another app can be asked
+  wake();  // the freed part can now call the next target
   return true;
 }
 

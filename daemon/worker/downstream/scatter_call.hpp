@@ -69,7 +69,7 @@ class ScatterCall {
   std::deque<Part*> complete_;                                   // finished parts whose line has not begun
   Part* writing_ = nullptr;                                      // the part whose line is being written
   std::size_t answered_ = 0, failed_ = 0;                        // finished lines, by outcome
-  std::string out_;                                              // lines for the client
+  std::string out_;                                              // output not yet given to the client
   std::shared_ptr<bool> awake_ = std::make_shared<bool>(false);  // step() has been posted
   net::Timer timer_;
 };

@@ -62,7 +62,7 @@ void TlsAcceptor::enter(net::Socket socket, std::string_view first_bytes, std::s
       number, std::make_unique<Handshake>(*this, number, std::move(socket), first_bytes, std::move(remote)));
 }
 
-// The handshake may be on the stack, so it is destroyed at the end of the event loop iteration.
+// The caller may be a callback of `handshake`, so that object lives until the event loop iteration ends.
 void TlsAcceptor::leave(Handshake& handshake) {
   handshake.stop();
   auto node = handshakes_.extract(handshake.number());

@@ -3,8 +3,8 @@
 // TChannel relay, or the control thread again, for gossip. The handshake runs on a worker, so that a flood of
 // handshakes does not delay pings.
 //
-// At most limits::tls_handshakes run at once; one more closes the oldest. Each has
-// limits::tls_handshake_time. A refused peer is logged, at most one each second.
+// At most limits::tls_handshakes handshakes run at once; a further one closes the oldest. Each must finish
+// within limits::tls_handshake_time. At most one refused peer a second is logged.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +29,7 @@ class TlsAcceptor {
   TlsAcceptor(Context&, Exits);
   ~TlsAcceptor();
 
-  // `first_bytes` were read from the socket. If this node does not use TLS, the socket is closed.
+  // Starts a handshake; `first_bytes` were already read from the socket. Closes the socket if TLS is off.
   void enter(net::Socket, std::string_view first_bytes, std::string remote);
 
  private:

@@ -86,7 +86,7 @@ class Attempt {
     upstream.cancel();
   }
 
-  // The Dispatcher sets these two for each attempt at another member.
+  // The Dispatcher sets the next two fields for each attempt that is sent to another member.
   std::string address;     // the member that the attempt is sent to
   bool is_detour = false;  // that member relays the request, because this node cannot reach the owner
 
@@ -99,7 +99,7 @@ class Attempt {
 // Finds an Upstream for each attempt (worker/upstream/connections.hpp), or tells the exchange why it cannot.
 class Dispatcher {
  public:
-  // `is_resent`: the attempt has been given to another connection before.
+  // Sends the attempt to this node's app. `is_resent`: the attempt was given to another connection before.
   virtual void to_app(HttpExchange&, bool is_resent) = 0;
   virtual void to_member(HttpExchange&, std::string_view owner_address) = 0;
   virtual void after_delay(HttpExchange&, bool lost) = 0;  // a delay injected by /v1/faults is over

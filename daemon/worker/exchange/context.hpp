@@ -92,7 +92,7 @@ struct Load;
 
 // Selects the in-flight requests that this node aborts.
 enum class Cut : std::uint8_t {
-  hanging,  // reads at this node's unresponsive app; they move to the next owner
+  hanging,  // read requests at this node's unresponsive app; they move to the next owner
   at_app,   // requests that are at this node's app or wait for it
   all,
 };
@@ -102,7 +102,7 @@ struct Parts {
   Control* control = nullptr;             // the control thread
   Dispatcher* dispatcher = nullptr;       // connections to this node's app and to other members
   AppQueue* app_queue = nullptr;          // limits the requests at this node's app
-  Breakers* breakers = nullptr;           // members whose connections fail repeatedly
+  Breakers* breakers = nullptr;           // circuit breakers for members whose connections fail repeatedly
   Relay* relay = nullptr;                 // TChannel: connections and calls
   RestartQueue* restart_queue = nullptr;  // holds requests while the app restarts
   Watches* watches = nullptr;             // API requests that wait for a change
@@ -126,7 +126,7 @@ struct Credentials {
 // Rate limits for log lines that untrusted parties can trigger.
 struct StrangersLog {
   obs::LogPace bad_proxy_headers, bad_handshakes, turned_away, large_heads;
-  std::array<obs::LogPace, 256> response_fields;  // indexed by a hash of the field's name and the cause
+  std::array<obs::LogPace, 256> response_fields;  // for response fields; indexed by a hash of name and cause
 };
 
 // Memory that is reused for each request.
@@ -143,7 +143,7 @@ struct Waiting {
 
   WaitingLimit waiting_limit;  // limits the requests that wait for an owner or for the app
   RingWaiters ring_waiters;
-  Instant owner_until = Clock::now() + limits::owner_expected;  // requests await a first owner until then
+  Instant owner_until = Clock::now() + limits::owner_expected;  // deadline for awaiting the first owner
   // Tunnels, event streams and long polls, which end when their key moves. Each knows its index in this list.
   std::vector<OpenEndedStage*> open_ended;
   forward::PastRings past_rings;  // recent rings, to tell whether this node owned a key
@@ -204,7 +204,7 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
            differ(ours.member, peer.member);
   }
 
-  // Returns the fault to inject into traffic to that member; null: none.
+  // Returns the fault to inject into traffic to the member at `address`; null: none.
   [[nodiscard]] const Fault* fault_towards(std::string_view address) const {
     return view->faults ? view->faults->of(address) : nullptr;
   }
@@ -229,7 +229,7 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
   forward::RetryBudget retry_budget;
   api::ViewPtr view;                    // latest membership and ring; replaced only between handlers
   std::string_view self_address;        // this node's address in the ring, as of `view`
-  std::set<std::string> own_addresses;  // all addresses this node has had; keeps views of them valid
+  std::set<std::string> own_addresses;  // all addresses this node has had; backs string_views of them
   bool draining = false;
 };
 

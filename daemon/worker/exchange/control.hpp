@@ -19,7 +19,7 @@ class Control {
   virtual void run(api::Command, api::Reply) = 0;
   virtual void proxy(net::ProxyCall) = 0;       // sends a request to a ringpop-node member
   virtual void receive(net::IncomingCall) = 0;  // handles a TChannel call to this node itself
-  // Gives the control thread a peer's gossip connection after the TLS handshake. That thread then owns it.
+  // Transfers ownership of a peer's gossip connection to the control thread, after the TLS handshake.
   virtual void adopt_gossip(net::Stream::Released, std::string remote) = 0;
   virtual void app_refused() = 0;                          // nothing listens at the app's address
   virtual void peer_lost(const std::string& address) = 0;  // a connection to that member broke or was refused

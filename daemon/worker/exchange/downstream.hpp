@@ -32,7 +32,7 @@ class Downstream {
   virtual void send_reply_body(std::string_view) {}
   virtual void send_reply_body_of(net::Pipe& pipe) { send_reply_body(content_of(pipe)); }
   virtual void send_reply_end(const http::Trailers&) {}
-  virtual void abort_reply() {}  // the client must not take the unfinished response for complete
+  virtual void abort_reply() {}  // breaks off the response, so that the client sees it as incomplete
   // Returns the bytes of the response that the client has not read yet.
   [[nodiscard]] virtual std::size_t reply_backlog() const { return 0; }
   // Returns how many more bytes of the response can be sent now.

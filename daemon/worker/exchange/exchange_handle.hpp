@@ -1,4 +1,4 @@
-// The owners of an HttpExchange.
+// The classes that own an HttpExchange: ExchangeHandle and DetachedRequests.
 //
 // A request that the app is running in its key's turn does not end when its client leaves or times out.
 // Otherwise the key's next request would run concurrently with it, and its change would be lost. The handle
@@ -20,8 +20,8 @@ class ExchangeHandle {
 
   HttpExchange* operator->() const { return exchange_.get(); }  // never null
   void leave();  // the Downstream wants no response, and gets no more calls for this request
-  // For a body that is in memory: sends as much of `rest` as the exchange accepts, then the end of the body.
-  // Call it again from Downstream::more_body().
+  // For a body that is in memory: sends and removes as much of `rest` as the exchange accepts, and ends the
+  // body once `rest` is empty. Call this function again from Downstream::more_body().
   void send_body(std::string_view& rest);
 
   [[nodiscard]] Downstream& downstream() const { return downstream_; }

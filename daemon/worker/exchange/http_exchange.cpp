@@ -218,7 +218,7 @@ bool HttpExchange::may_run_twice() const {
 
 // --- the response
 
-// RFC 9110 15.2: interim responses are passed on, a 100 only to a client that waits for it.
+// RFC 9110 15.2: interim responses are passed on if there is room; a 100 only if the client waits for one.
 void HttpExchange::interim(http::ResponseHead& head) {
   if (stages_->in_reverse(&Stage::on_interim, head) == Next::stop) return;
   if (head.status == 100 && forwarding_.awaits_continue()) return carry_out(forward::AllowBody{});
@@ -369,7 +369,7 @@ void HttpExchange::finish() {
   stages_->in_reverse(&Stage::on_end);
   body_.free_memory();
   if (!has_client()) context_.detached->ended(*this);
-  // The response may still point into the upstream head, which stays valid until another request takes it.
+  // The response may still point into the upstream head. A pooled head stays valid until it is reused.
   context_.upstream_heads->give_back(std::move(upstream_head_));
 }
 

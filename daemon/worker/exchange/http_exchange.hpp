@@ -27,7 +27,7 @@ class HttpExchange final : public net::Deletable {
   // needed only during the call.
   void start_from_client(const http::RequestHead&, const Route& route, const Client&, bool end);
   void start_from_peer(const http::RequestHead&, bool end);
-  // For a request from the ringpop-node at `from`. Only this node's app serves it. `key` may be empty.
+  // Starts a request from the ringpop-node at `from`, to be served by this node's app. `key` may be empty.
   void start_from_ringpop(const http::RequestHead&, std::string key, std::string from, Instant deadline,
                           bool end);
   void start_from_node(const OwnRequest&);
@@ -35,13 +35,13 @@ class HttpExchange final : public net::Deletable {
   void body(std::string_view);                  // at most body_room() bytes
   void body_end(const http::Trailers&);
   void reply_drained();  // the Downstream has room for more of the response
-  // For ExchangeHandle::leave(). Returns true if the request continues with `nobody` as its Downstream.
-  // Otherwise it has ended.
+  // Called by ExchangeHandle::leave(). Returns true if the request continues with `nobody` as its Downstream,
+  // and false if the request has ended.
   [[nodiscard]] bool outlive_client(Downstream& nobody);
   // The client has half-closed its connection and may be gone. Returns false if it was waiting for events (a
   // long poll, an event stream); the response is then no longer needed.
   [[nodiscard]] bool client_ended();
-  void cut(Cut);  // ends the request if the Cut covers it
+  void cut(Cut);  // ends or reroutes the request if it is of the kind that the Cut selects
 
   [[nodiscard]] bool active() const { return forwarding_.active(); }
   [[nodiscard]] bool body_finished() const { return body_.ended(); }
@@ -53,13 +53,13 @@ class HttpExchange final : public net::Deletable {
   void compose(UpstreamHead::Towards);
   [[nodiscard]] http::RequestHead& head() { return upstream_head_->get(); }
   void send_buffered_body();          // call after Upstream::attach()
-  void accepted();                    // the request runs or a member accepted it; the whole body may follow
+  void accepted();                    // the upstream has accepted the request; the whole body may follow
   void interim(http::ResponseHead&);  // an interim response of the app, except 101
-  void reply(http::ResponseHead&, bool end);       // passes on the response head, and modifies it
+  void reply(http::ResponseHead&, bool end);       // passes on the response head; stages may modify it
   [[nodiscard]] std::size_t reply_room() const;    // response bytes that fit now; at most reply_window()
   [[nodiscard]] std::size_t reply_window() const;  // response bytes that the upstream may send ahead
   void reply_body(std::string_view);
-  void reply_body_of(net::Pipe&);  // the pipe's whole content, at most reply_room() bytes
+  void reply_body_of(net::Pipe&);  // passes on the pipe's whole content, at most reply_room() bytes
   void reply_end(const http::Trailers&);
   void reply_broken();                                  // the response body was truncated
   void body_drained();                                  // the upstream has room for more of the request body
@@ -76,7 +76,7 @@ class HttpExchange final : public net::Deletable {
 
   [[nodiscard]] forward::Facts facts() const;  // the current state, as input for forwarding()'s events
   void act(const forward::Action&);            // carries out an action that forwarding() returned
-  void set_timer();                            // call after an event that returns no action
+  void set_timer();                            // call after a forwarding() event that returns no action
   void send_continue();                        // tells the client to send its body
   void renew_routing();  // restarts the routing after request() has been directed to another member
   void note_failure(std::string_view why) { last_failure_ = why; }  // quoted in the final error
@@ -109,20 +109,20 @@ class HttpExchange final : public net::Deletable {
   void carry_out(const forward::AllowBody&);
   void carry_out(const forward::Abort&);
   void carry_out(const forward::GiveUp& end) { answer(problem_of(end)); }
-  void carry_out(const auto&) {}  // the other actions are for stages
+  void carry_out(const auto&) {}  // only stages handle the other actions (Stage::on_action)
   void on_timer();
   void pass_on(const Response&);
   [[nodiscard]] bool may_run_twice() const;
   [[nodiscard]] api::Problem problem_of(const forward::GiveUp&) const;
 
   Context& context_;
-  ExchangeHandle* handle_;  // the owner; null: owned by DetachedRequests
+  ExchangeHandle* handle_;  // owns this exchange; null: DetachedRequests owns it
   Downstream* downstream_;
   Attempt attempt_{*this};  // stays active while the response is passed on
   IncomingRequest request_;
   RequestBody body_;
   forward::Request forwarding_;
-  std::unique_ptr<UpstreamHead> upstream_head_;  // only while active
+  std::unique_ptr<UpstreamHead> upstream_head_;  // borrowed from the pool; null between requests
   std::string last_failure_;                     // why the last attempt failed
   Instant started_{};
   net::Timer timer_;

@@ -67,7 +67,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
     metadata.response_timeout = route->rule.timeout;
     metadata.stays = route->rule.stay && wanted.kind == Route::Kind::key;
     const bool less = metadata.response_timeout && metadata.timeout > response_time(context);
-    if (less) metadata.timeout = {};  // the route's timeout is shorter than the caller's
+    if (less) metadata.timeout = {};  // drops the caller's timeout, because the route's is shorter
   }
   if (wanted.of_state) take_state_call();
   metadata.held = is_held();
@@ -154,8 +154,8 @@ Millis IncomingRequest::response_time(const Context& context) const {
                                                      : Millis(limits::timeout_max);
 }
 
-// How often the request is retried if it may have run. A peer sends the remaining number, which already
-// reflects the limit of the route or configuration and that of the caller.
+// Returns the number of retries allowed after attempts that may have run. A peer sends the remaining number,
+// which already reflects the caller's limit and the limit of the route or configuration.
 int IncomingRequest::retries(const Context& context) const {
   if (from_member && metadata.retries >= 0) return std::min(metadata.retries, limits::retries);
   const bool own = route != nullptr && route->rule.retry;
@@ -163,7 +163,7 @@ int IncomingRequest::retries(const Context& context) const {
   return metadata.retries >= 0 ? std::min(most, metadata.retries) : most;
 }
 
-// A browser's request for an event stream has this type first in Accept (HTML, server-sent events).
+// A browser that requests an event stream puts text/event-stream first in Accept (HTML, server-sent events).
 bool IncomingRequest::is_event_stream() const {
   if (http().method != "GET") return false;
   const auto accept = http::find(http().fields, http::Name::accept);
@@ -228,7 +228,7 @@ forward::Place IncomingRequest::place(const Context& context) const {
 
 // --- members that the request names
 
-// Resolves the address once. Only a session's request follows its member to another address (SessionStage).
+// The member's address is looked up only once. Only requests of a session follow a new one (SessionStage).
 void IncomingRequest::find_node(const api::View& view, const std::string& name) {
   const api::MemberView* member = api::find_member(view, name);
   here_only = name == view.name || (member != nullptr && member->self);
@@ -270,7 +270,7 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
 const routes::Callback* IncomingRequest::forbidden_callback(const api::View& view) const {
   if (is_own_ || metadata.of_state || !other_app.empty()) return nullptr;
   const routes::Callback* callback = routes::find_callback(view.callbacks, http());
-  // The adapter adds the actor_chain field to each actor call. The entry removes it from all other requests.
+  // actor_chain proves an actor call: the adapter adds it, and the entry strips it from other requests.
   const bool calls_actor = callback != nullptr && callback->path() == routes::actors_folder &&
                            http::find(http().fields, http::Name::actor_chain);
   return calls_actor ? nullptr : callback;

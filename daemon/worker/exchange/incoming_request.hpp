@@ -29,7 +29,7 @@ struct OwnRequest {
 };
 
 struct IncomingRequest {
-  // Each of these loads a new request. The head's views are needed only during the call.
+  // Each from_*() function loads a new request. The head's views are needed only during the call.
   void from_client(Context&, const http::RequestHead&, const Route&, const Client&);
   void from_peer(const api::View&, const http::RequestHead&);
   // Loads a request that the ringpop-node at `sender` has forwarded for a client. `key_text` may be empty.
@@ -37,11 +37,11 @@ struct IncomingRequest {
                     Instant deadline);
   void from_node(Context&, const OwnRequest&);
 
-  // The timeout for the response head, counted from the last piece of the body.
+  // The timeout for the response head, counted from the last piece of the request body.
   [[nodiscard]] Millis response_time(const Context&) const;
   // Whether the caller has set a timeout. That timeout counts from the start of the request.
   [[nodiscard]] bool is_limited() const { return metadata.timeout > Millis::zero(); }
-  // Whether this is a long poll (held), or a read without a timeout. A retry of it could lose events.
+  // Whether this is a long poll, an event stream or a read without a timeout. A retry could lose events.
   [[nodiscard]] bool waits_for_events(const Context&) const;
   [[nodiscard]] bool is_event_stream() const;  // the client requests an event stream
   // Whether the request is for the current owner of its key rather than for a specific member.
@@ -51,7 +51,7 @@ struct IncomingRequest {
   [[nodiscard]] bool runs_in_circle(std::string_view own_name) const;
   // Renews `forwarding` with the limits and the destination of this request.
   void prepare(forward::Request& forwarding, const Context&, Instant started, bool awaits_continue) const;
-  // Whether the key stays at its holder. A session goes to its host or, if that is gone, to its id's holder.
+  // Whether the key stays at its holder. For a session, whose id is the key, only once its host is gone.
   [[nodiscard]] bool stays() const { return metadata.stays && follows_ring(); }
   [[nodiscard]] bool has_key() const { return !key.empty() && !metadata.keyless; }  // false if generated
   [[nodiscard]] bool keeps_state(const Context& context) const {
@@ -82,19 +82,19 @@ struct IncomingRequest {
   Metadata metadata;
   Overrides overrides;       // per-request options of an API client
   std::string key;           // empty: the request is for a member, not for a key
-  bool from_member = false;  // another ringside has sent it
+  bool from_member = false;  // another ringside has sent the request
   bool here_only = false;    // for this node's app, regardless of the key's owner
   // The key is placed at a member other than its ring owner (keys::Place::Rule::host). The attempt names that
   // member in Ringside-Node, because an older ringside would otherwise pass the request on to the ring owner.
   bool goes_to_host = false;
   std::string node, node_address;        // the remote member that the request names; empty: none
   std::string other_app;                 // id of another app that the adapter calls; empty: none
-  const routes::Entry* route = nullptr;  // the matched route; null: none, or sent by another member
+  const routes::Entry* route = nullptr;  // the matched route; null: none matched, or from_member
   std::string path_prefix;               // prefix of the client's path that the app does not see
   std::optional<WallTime> alarm;         // if the request is an alarm: its due time
   std::uint64_t timer = 0;               // the adapter's id of the timer that is due; 0: none
-  std::string session_host, session_id;  // set at the entry node; no host: a new session, or host not found
-  // At the entry node: the sessions of all routes, and the client's ids for them (views into `head`).
+  std::string session_host, session_id;  // set at the entry; empty host: a new session, or host not found
+  // At the entry node: the session settings of all routes, and the client's ids (views into `head`).
   std::span<const routes::Session> sessions;
   std::vector<routes::MarkedId> sent_ids;
 
@@ -104,7 +104,7 @@ struct IncomingRequest {
   void follow_detour(const api::View&);
   void find_session(Context&, const Client&);
   void hide_marks(const routes::Table&);
-  // Selects the host of the first of these ids whose member still serves the session.
+  // Directs the request to the first host named by these ids that still serves its sessions. False: none.
   [[nodiscard]] bool find_session_host(const api::View&, std::span<const routes::MarkedId>);
   // Returns the app's callback that the request would reach without permission; nullptr: none.
   [[nodiscard]] const routes::Callback* forbidden_callback(const api::View&) const;

@@ -43,7 +43,7 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
                   const forward::Routing& routing) {
   const api::View& view = *context.view;
   // If an earlier attempt may have run, `executed: no` would be wrong, whatever stopped the later attempts. A
-  // stale alarm keeps its code, because its caller is this node, which needs the cause.
+  // stale alarm is exempt: this node's scheduler has sent it, and recognises it by the error code.
   const bool is_stale_alarm = request.alarm && problem.code == Code::state_differs;
   if (routing.executed_maybe() && !api::row(problem.code).executed_maybe && !is_stale_alarm) {
     problem.code = Code::app_error;

@@ -7,7 +7,7 @@
 
 namespace ringside::worker {
 
-// The head's string views point into the response. No body follows if the response has none.
+// Builds the head for a response, with views into that response. An empty body is framed as no body.
 [[nodiscard]] http::ResponseHead head_of(const api::Response&);
 // Sends a complete response, with `more` fields. `to_head`: the request was a HEAD, so the body is omitted.
 void send_whole(Downstream&, const api::Response&, bool to_head, std::span<const http::Field> more = {});
@@ -22,7 +22,7 @@ void add_routing_fields(std::vector<http::Field>&, const api::View&, const Incom
                                     const forward::Routing&, const std::string& last_failure);
 // Names the member that the last attempt was for, as in "the owner b".
 [[nodiscard]] std::string receiver_of(const IncomingRequest&, const forward::Routing&);
-// Sends an error in the request's protocol, after adding the key and the routing to it.
+// Adds the key and the routing details to the problem, and sends it as an HTTP or gRPC error.
 void send_problem(Downstream&, api::Problem, Context&, const IncomingRequest&, const forward::Routing&);
 
 }  // namespace ringside::worker

@@ -31,7 +31,7 @@ void RestartQueue::hold() {
 }
 
 bool RestartQueue::enter(AppWaiter& waiter, std::size_t bytes) {
-  // A waiter that was released too early keeps its position in the queue.
+  // A waiter that was released but has to wait again gets its former position in the queue.
   const bool again = waiter.restart_place.where_ == RestartPlace::Where::released;
   if (again && releasing_) {
     --out_;
@@ -76,7 +76,7 @@ void RestartQueue::release() {
   releasing_ = holding_ = false;  // new requests need not wait
 }
 
-// Calls `tell` for each current waiter. One call may make other waiters leave.
+// Calls `tell` for each current waiter. Iterates over a copy, because `tell` may make other waiters leave.
 template <class Tell>
 void RestartQueue::for_each_waiting(Tell tell) {
   std::vector<std::uint64_t> tickets;

@@ -16,7 +16,7 @@
 
 namespace ringside::worker {
 
-// A waiter's place in the queue. Only the queue uses it.
+// A waiter's position in the queue. Only RestartQueue accesses the fields.
 class RestartPlace {
   friend class RestartQueue;
   enum class Where : std::uint8_t { outside, waiting, released };
@@ -25,7 +25,7 @@ class RestartPlace {
   std::size_t bytes_ = 0;
 };
 
-// A request that can wait for the app. None of the calls may destroy another waiter.
+// A request that can wait for the app. Its callbacks must not destroy another waiter.
 class AppWaiter {
  public:
   virtual void app_is_back() = 0;     // try the app now
@@ -69,7 +69,7 @@ class RestartQueue {
   std::uint64_t last_ticket_ = 0;
   bool holding_ = false;
   bool releasing_ = false;
-  std::uint64_t answers_seen_ = 0;  // AppView::answers when the queue began to hold
+  std::uint64_t answers_seen_ = 0;  // AppView::answers when holding began; a release needs a new count
   std::size_t out_ = 0, out_max_ = 0;
   net::Timer next_;  // defers releases to the next loop iteration, when a connection may be free
 };

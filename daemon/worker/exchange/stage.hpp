@@ -22,7 +22,7 @@ struct Response {
   http::ResponseHead& head;
   bool end;            // no body follows
   ReplyNotes notes{};  // values of received fields, which ReportStage reads before it removes Ringside-*
-  std::string_view served_by{};  // the member whose app has responded; set by ReportStage too
+  std::string_view served_by{};  // the member whose app has responded; set by ReportStage
   std::string_view repeat{};     // the Ringside-Repeat value that this node adds; empty: none
   bool is_endless = false;       // an event stream or gRPC, which may be silent indefinitely
   LinkStore values{};            // owns the values of added fields
@@ -42,7 +42,7 @@ class Stage {
   // Called before an attempt at this node's app. After a stage has paused the attempt and reported the end of
   // its wait to forward::Request, all stages are called again. So this hook must be idempotent.
   virtual Next on_app() { return Next::go; }
-  virtual void on_send(UpstreamHead&) {}  // the head for this node's app; fields may be added
+  virtual void on_send(UpstreamHead&) {}  // may add fields to the request head for this node's app
   virtual Next on_body(std::string_view) { return Next::go; }
   virtual Next on_body_end() { return Next::go; }
   virtual Next on_timeout(const forward::Facts&) { return Next::go; }
@@ -58,7 +58,7 @@ class Stage {
   virtual Next on_interim(http::ResponseHead&) { return Next::go; }
   virtual Next on_response(Response&) { return Next::go; }
   virtual void on_trailers(http::Trailers&) {}  // called only for trailers with a Ringside-* field
-  virtual void on_end() {}  // gives back what the stage holds; also called if on_start() was not
+  virtual void on_end() {}  // releases the stage's resources; runs even if on_start() was skipped
 
   // --- only for the stage that was given to HttpExchange::divert()
   virtual Next on_response_body(std::string_view) { return Next::go; }
@@ -77,7 +77,7 @@ class Stage {
   forward::Request& forwarding_;
 };
 
-// Owns the stages of one HttpExchange, and lists those of its current request.
+// Owns the stages of one HttpExchange, and lists the stages that the current request passes.
 class Pipeline {
  public:
   virtual ~Pipeline() = default;

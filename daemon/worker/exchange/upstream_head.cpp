@@ -109,8 +109,8 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
   if (hops > 1 || !metadata.via.empty()) head_.fields.push_back({"Via", via_, http::Name::via});
 }
 
-// Adds the remainder of the caller's limits. For limits that the caller did not set, the next member uses its
-// own configuration.
+// Adds the time and the retries that are left of the caller's limits. If a field is omitted, the next member
+// uses its own configuration.
 void UpstreamHead::add_limits(const IncomingRequest& request, const Context& context,
                               const forward::Request& state) {
   if (request.is_limited()) {
@@ -150,7 +150,7 @@ void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
     deadline_ = context.deadlines.at(state.deadline());
     add("Ringside-Deadline", deadline_);
   }
-  // The app needs this member's mark for session ids that it puts into bodies and URLs.
+  // The app needs this member's mark (routes/session.hpp) to append to session ids in bodies and URLs.
   if (request.metadata.session)
     if (const auto mark = api::session_mark_of(view, view.name); !mark.empty())
       add("Ringside-Session-Mark", mark);

@@ -51,7 +51,7 @@ class UpstreamHead {
   friend class UpstreamHeads;
   http::RequestHead head_;
   std::size_t client_fields_ = 0;  // how many of the leading fields of `head_` are the client's
-  // The View used by compose(). The head points into it, and may be written after the worker gets a new View.
+  // Keeps compose()'s View alive: the head points into it, and may be sent after the worker gets a new View.
   api::ViewPtr view_;
   // Storage for the field values of `head_`.
   std::string key_, binary_key_, via_, hops_, timeout_, passport_, retry_, response_timeout_, check_,

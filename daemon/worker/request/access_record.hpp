@@ -47,7 +47,7 @@ class AccessLog final : public net::Flushable {
 
   // Returns null if there is no access log, or if sampling skips this request.
   std::unique_ptr<AccessRecord> begin(const http::RequestHead&, const Client&, Rng&) const;
-  // Writes the record and resets the pointer. Does nothing if it is null.
+  // Queues the record's log line and resets the pointer. Does nothing if the pointer is null.
   void end(std::unique_ptr<AccessRecord>&, AccessRecord::End);
   void flush() override;
 

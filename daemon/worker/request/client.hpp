@@ -1,4 +1,4 @@
-// What is known about a client when its connection is accepted. It is the same for all its requests.
+// What is known about a client when its connection is accepted. All requests of the connection share it.
 #pragma once
 
 #include <cstddef>
@@ -65,12 +65,12 @@ enum class Listener : std::uint8_t {
 struct Client {
   Listener listener = Listener::api;
   config::ForwardedFields forwarded =
-      config::ForwardedFields::replace;  // how its X-Forwarded-* fields are treated
+      config::ForwardedFields::replace;  // how the client's X-Forwarded-* fields are treated
   std::string address;                   // "unix" for a unix socket, "unknown" if a PROXY header has none
   bool announced = false;                // the connection begins with a PROXY header
-  bool secured = false;                  // it uses TLS
-  const WebGuard* guard = nullptr;       // the listener's guard; null: every request is allowed
-  const ApiAccess* access = nullptr;     // the listener's roles; null: every request has all rights
+  bool secured = false;                  // the connection uses TLS
+  const WebGuard* guard = nullptr;       // refuses foreign web pages; null: every request is allowed
+  const ApiAccess* access = nullptr;     // assigns roles to requests; null: every request has all rights
   ApiAccess::Caller caller{};
   std::uint64_t number = 0;  // random id of this connection
 };

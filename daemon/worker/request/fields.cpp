@@ -84,7 +84,7 @@ constexpr std::array<Word<config::ForwardCheck>, 3> checks = {{{"key", config::F
                                                                {"view", config::ForwardCheck::view},
                                                                {"none", config::ForwardCheck::none}}};
 
-// Reads a field whose value is one of `words`. If it is repeated or unknown, `fault` names it and the words.
+// Reads a field whose value is one of `words`. If repeated or invalid, `fault` names the field and the words.
 template <class Words, class Value>
 void take_word(std::string_view field, std::string_view text, const Words& words, std::optional<Value>& value,
                std::string& fault) {
@@ -158,7 +158,7 @@ std::string_view scheme(bool secured) {
   return secured ? "https" : "http";
 }
 
-// Moves all fields of this name into one value, in order (RFC 9110 5.3). Returns true if there was any.
+// Removes all fields of this name and joins their values, in order (RFC 9110 5.3). False: there was none.
 bool gather(http::RequestHead& head, std::string_view name, std::string& into) {
   into.clear();
   for (const auto& field : head.fields)
@@ -218,7 +218,7 @@ void OwnedHead::assign(const http::RequestHead& head) {
 OwnedReply::OwnedReply(const http::ResponseHead& head) : head_(head) {
   std::size_t size = head.reason.size() + head.upgrade.size();
   for (const auto& field : head.fields) size += field.name.size() + field.value.size();
-  bytes_.reserve(size);  // views into bytes_ are taken while it is filled: it must not move
+  bytes_.reserve(size);  // prevents reallocation, which would invalidate the views taken below
   const auto keep = [this](std::string_view& text) {
     const std::size_t start = bytes_.size();
     bytes_.insert(bytes_.end(), text.begin(), text.end());
@@ -322,7 +322,7 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
         return true;
       case http::Name::ringside_retry: metadata.retries = parse_retries(value); return true;
       case http::Name::grpc_timeout: grpc_timeout = parse_grpc_timeout(value); return false;
-      case http::Name::idempotency_key:  // an empty key does not let the app recognise a repeat
+      case http::Name::idempotency_key:  // an empty Idempotency-Key does not let the app recognise a repeat
         metadata.repeatable = metadata.repeatable || !value.empty();
         return false;
       case http::Name::x_request_id:

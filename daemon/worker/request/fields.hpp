@@ -44,12 +44,12 @@ struct Metadata {
   bool repeatable = false;   // idempotent method or Idempotency-Key
   std::string max_forwards;  // Max-Forwards of a client's OPTIONS, decremented for the next hop
   // Settings of the entry node's route, where they differ from this node's defaults.
-  std::optional<Millis> response_timeout;  // from the request's end to the response head; 0: none
+  std::optional<Millis> response_timeout;  // from the request's end to the response head; 0: no limit
   bool keyless = false;                    // the key only serves to choose a node; hidden from the app
   // Instructions of the entry node that override this node's usual behaviour.
   config::ForwardCheck check = config::ForwardCheck::key;
   std::uint32_t ring = 0;                  // if `check` is `view`: the digest of the entry node's ring
-  std::optional<routes::Session> session;  // where the session ids are, if the route has sessions
+  std::optional<routes::Session> session;  // the route's rule for finding session ids, if it has sessions
   std::string node;        // name of the only member that may serve the request; empty: the key's owner
   bool held = false;       // waits for events by design: a long poll or an event stream
   bool stays = false;      // the key stays on the member that uses it, even if the ring changes
@@ -60,7 +60,7 @@ struct Metadata {
   std::string alarm;       // Ringside-Alarm of a state call; empty: unchanged
   std::string callers;     // Ringside-Call-Chain: tickets of the requests that led to this one (keys::Access)
 
-  void clear();  // keeps the memory
+  void clear();  // resets all fields; the strings keep their capacity
 };
 
 // A caller's overrides for a single request.
@@ -70,7 +70,7 @@ struct Overrides {
   std::string app;                            // Ringside-App; empty: any app
   std::string fault;  // error in one of these fields, with its valid values; empty: none
 
-  void clear();  // keeps the memory
+  void clear();  // resets all fields; the strings keep their capacity
 };
 
 // Reads the forwarding metadata, and removes hop-by-hop and Ringside-* fields from the head. A peer's fields
@@ -89,7 +89,7 @@ void remove_fields(http::RequestHead&, http::Name);
 // header processing. `hops` includes the current hop.
 void write_passport(const Metadata&, int hops, std::string_view version, std::string& out);
 
-// The value of Ringside-Check on a link, unless it is `key`: `none`, or `view <digest of this node's ring>`.
+// Writes Ringside-Check for a peer: `none`, or `view <digest of this node's ring>`. `key` is never sent.
 void write_check(config::ForwardCheck, std::uint32_t ring, std::string& out);
 
 // Appends a node's entry to Via, which tells the next hop the path that the request has taken.
@@ -112,7 +112,7 @@ struct ReplyNotes {
   // Values of the Ringside-* fields that another ringside has set. state_fields.hpp reads an app's fields.
   std::string_view served_by, hops, error, executed;
   bool has_request_id = false;
-  std::string_view repeat{};  // Ringside-Repeat of a ringside
+  std::string_view repeat{};  // the Ringside-Repeat value that another ringside has set
   bool is_unchecked = false;  // the response has Ringside-State-Unchecked
 };
 
@@ -134,7 +134,7 @@ class OwnedReply {
   [[nodiscard]] http::ResponseHead& get() { return head_; }
 
  private:
-  std::vector<char> bytes_;  // the head has views into it, which stay valid when it is moved
+  std::vector<char> bytes_;  // storage for head_'s views; a vector, so that a move keeps them valid
   http::ResponseHead head_;
 };
 
@@ -149,15 +149,15 @@ ReplyNotes take_reply(http::ResponseHead&);
 // Matches Ringside-* case-insensitively, with any punctuation in place of the hyphen.
 [[nodiscard]] bool is_ringside_field(std::string_view name) noexcept;
 
-// X-Forwarded-For, -Proto, -Host and Forwarded (RFC 7239) tell an app the path of a request before it reached
-// the entry node. Pure; the rules are in proto/spec/forwarding.md, section "Header fields".
+// X-Forwarded-For, -Proto, -Host and Forwarded (RFC 7239) tell an app how a request travelled to the entry
+// node. The functions below are pure; the rules are in proto/spec/forwarding.md, section "Header fields".
 
-// Storage for new values of these fields. It must outlive the head that they are put into.
+// Storage for new values of X-Forwarded-For and Forwarded. It must outlive the head that points into it.
 struct ForwardedStore {
   std::string addresses, elements;
 };
 
-// With ForwardedFields::append, adds this client to the received fields. Otherwise changes nothing.
+// With ForwardedFields::append, adds this client to X-Forwarded-* and Forwarded. Otherwise changes nothing.
 void append_forwarded(http::RequestHead&, const Client&, ForwardedStore& store);
 
 // Adds new X-Forwarded-* fields for ForwardedFields::replace, where take_metadata() has dropped the received

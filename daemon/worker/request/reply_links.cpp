@@ -53,7 +53,7 @@ bool has_prefix(std::string_view path) {
   return std::ranges::any_of(prefixes, [path](auto prefix) { return path.starts_with(prefix); });
 }
 
-// `change` returns the replacement for a Link, or nullopt to keep it.
+// Returns the rewritten link in `text`. nullopt: there is no link, or `change` returns nullopt to keep it.
 template <class Change>
 std::optional<std::string> changed(std::string_view text, const Change& change) {
   const auto link = read_link(text);
@@ -81,8 +81,8 @@ std::optional<std::string> changed_refresh(std::string_view value, const Change&
   return std::string(value.substr(0, at)) + *text + std::string(value.substr(at + url.size()));
 }
 
-// A client sends a cookie to the paths below its Path, as the client sees them (RFC 6265 5.1.4). A cookie
-// without a Path, or with "/", needs no change.
+// Prepends `prefix` to a cookie's Path, because the client matches Path against the paths that it requests
+// (RFC 6265 5.1.4). A cookie without a Path, or with "/", needs no change.
 std::optional<std::string> changed_cookie(std::string_view value, std::string_view prefix) {
   std::string out;
   bool any = false;

@@ -14,7 +14,7 @@
 
 namespace ringside::worker {
 
-// Holds the new values, and must outlive the head that they are put into. An empty store allocates nothing.
+// Holds rewritten field values, and must outlive the head that uses them. An empty store allocates nothing.
 using LinkStore = std::forward_list<std::string>;
 
 // Runs on the app's node. Reduces an absolute URL to its path if it has the address at which ringside calls

@@ -39,7 +39,7 @@ class RequestBody {
     ended_ = true;
     if (!trailers.empty()) trailers_.assign(trailers);
   }
-  // From here on the bytes of the connection belong to another protocol.
+  // Reopens the body, unbuffered, after an upgrade: the following bytes belong to another protocol.
   void become_tunnel() {
     ended_ = false;
     drop();
@@ -50,7 +50,7 @@ class RequestBody {
   }
 
   [[nodiscard]] bool ended() const { return ended_; }
-  [[nodiscard]] std::uint64_t received() const { return received_; }  // bytes
+  [[nodiscard]] std::uint64_t received() const { return received_; }  // total body bytes so far
   [[nodiscard]] bool replayable() const { return replayable_; }       // all received bytes are buffered
   [[nodiscard]] bool empty() const { return ended_ && kept_.empty() && trailers_.get().empty(); }
   [[nodiscard]] std::size_t room() const { return most_ - std::min(most_, kept_.size()); }

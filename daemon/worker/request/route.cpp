@@ -34,7 +34,7 @@ void check_key(Route& out) {
     refuse(out, api::Code::bad_key, std::move(fault));
 }
 
-// `rest` is the part after the key, the name or "/v1/local". "" and "?q" mean the app's root.
+// `rest` is the end of `target`, after the key, a node name or "/v1/local". "" and "?q" mean the app's root.
 void set_app_target(std::string_view target, std::string_view rest, Route& out) {
   out.target.assign(rest.starts_with('/') ? "" : "/").append(rest);
   out.prefix = target.substr(0, target.size() - rest.size());
@@ -140,7 +140,7 @@ std::string in_brackets(const std::string& host) {
   return host.find(':') == std::string::npos ? host : "[" + host + "]";
 }
 
-// Whether `host` is an IPv4 address in `network`. The length check keeps the copy from allocating.
+// Whether `host` is an IPv4 address in `network`. The length check keeps std::string(host) from allocating.
 bool in_network(const Network& network, std::string_view host) {
   constexpr std::size_t longest = 15;  // 255.255.255.255
   return host.size() <= longest && network.contains(std::string(host));

@@ -41,7 +41,7 @@ class WebGuard {
   std::string_view scheme_;         // the scheme of the listener's own origin
   std::string port_;                // the listener's port; empty on a unix socket
   std::vector<std::string> names_;  // host names accepted with the listener's port or without a port
-  std::vector<std::string> exact_;  // name:port, as in security.api_hosts
+  std::vector<std::string> exact_;  // the entries of security.api_hosts that have a port (name:port)
   std::vector<std::string> origins_;
   bool any_host_ = false;
   bool any_address_ = false;
@@ -61,9 +61,9 @@ struct Route {
     refused,
   };
   Kind kind = Kind::api;
-  std::string key;                       // bytes, decoded; with Kind::key
-  std::string node;                      // name or address of a member, decoded; with Kind::node
-  std::string other_app;                 // another app that the adapter calls; with Kind::local
+  std::string key;                       // the key's decoded bytes; set for Kind::key
+  std::string node;                      // a member's decoded name or address; set for Kind::node
+  std::string other_app;                 // id of another app that the adapter calls; only for Kind::local
   std::string target;                    // path and query as the app sees them
   std::string prefix;                    // path prefix that the app does not see; usually empty
   const routes::Entry* entry = nullptr;  // matched entry of `routes`, with its limits; null: general limits
@@ -71,11 +71,11 @@ struct Route {
   bool of_state = false;               // a call for the key's state, not for the app
   bool calls_actor = false;            // the adapter calls a method of an actor
   bool authorization_is_ours = false;  // Authorization held an API token; hidden from the app
-  api::Problem problem;                // with Kind::refused
+  api::Problem problem;                // the error to send; set for Kind::refused
   routes::Decision decision;           // scratch memory that ingress_route() reuses
 };
 
-// These functions overwrite `out` and reuse its memory, because they run for every request.
+// The routing functions below overwrite `out` and reuse its memory, because they run for every request.
 
 // The Ringside-Key header holds the key's literal bytes and takes precedence over the path: a request that
 // has it is always for the app. Ringside-Key-Bin holds them in base64, like binary gRPC metadata. In

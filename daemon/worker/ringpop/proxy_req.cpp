@@ -152,7 +152,7 @@ void RingpopClient::start(HttpExchange& exchange, std::string_view address, bool
     });
   } else if (end) {
     stream->post_call();
-  } else {  // the whole body is needed before the head can be sent
+  } else {  // asks for the body, because head and body are sent together in one call
     later(id, [](RingpopClientStream& waiting) { waiting.exchange()->accepted(); });
   }
 }
@@ -160,7 +160,7 @@ void RingpopClient::start(HttpExchange& exchange, std::string_view address, bool
 void RingpopClient::on_view() {
   std::vector<std::uint64_t> dead;  // collected first: a failing call may start another
   for (const auto& [id, stream] : open_) {
-    if (stream->replying_) continue;  // its response has arrived
+    if (stream->replying_) continue;  // this call's response has already arrived
     const api::MemberView* member = api::member_at(*context_.view, stream->address_);
     if (member == nullptr || member->status == ringpop::Status::faulty ||
         member->status == ringpop::Status::tombstone)
@@ -217,7 +217,7 @@ void RingpopServerRequest::start() {
                          http::find(head.fields, http::Name::transfer_encoding);
   if (with_body) head.framing = {http::BodyKind::length, request_.body.size()};
   timer_.at(request_.deadline);
-  // With several keys there is still one request to the app, so it gets no key.
+  // A call with several keys is still one request to the app, so that request gets no key.
   const auto& keys = request_.head.keys;
   exchange_->start_from_ringpop(head, keys.size() == 1 ? keys.front() : std::string(), request_.peer,
                                 request_.deadline, request_.body.empty());
@@ -263,8 +263,8 @@ void RingpopServerRequest::send_reply_end(const http::Trailers&) {  // /proxy/re
   if (over_cap_)
     return fail_executed("towards a ringpop-node a reply has at most " +
                          std::to_string(limits::proxy_body_bytes) + " bytes");
-  // The response may be an error of ringside instead of the app's response. ringpop-node retries every call
-  // that returns TChannel code 1, whatever its method. So it is used only if surely no app got the request.
+  // The response may be ringside's own error instead of the app's response. ringpop-node retries every call
+  // that returns TChannel code 1, whatever its method. So 1 is sent only if surely no app got the request.
   const auto* row = refused_.empty() ? nullptr : api::find_row(refused_);
   if (row == nullptr || row->executed_maybe)
     return answer({ok, ringpop::encode(reply_), std::move(reply_body_)});
@@ -274,7 +274,7 @@ void RingpopServerRequest::send_reply_end(const http::Trailers&) {  // /proxy/re
                             std::string(row->title) + ". " + std::string(row->remedy)));
 }
 
-// The app has received the request. The error is sent as a normal response, so the caller does not retry.
+// Fails a request that the app has received. The error is a normal response, so the caller does not retry.
 void RingpopServerRequest::fail_executed(const std::string& detail) {
   const auto& view = *server_.context_.view;
   const api::Response response =

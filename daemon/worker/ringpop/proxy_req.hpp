@@ -99,7 +99,7 @@ class RingpopServerRequest final : public Downstream, public net::Deletable {
   std::size_t given_ = 0;  // bytes of request_.body already given to the exchange
   ringpop::ProxyResponse reply_;
   std::string reply_body_;
-  std::string refused_;  // Ringside-Error of a reply that is not the app's
+  std::string refused_;  // the reply's Ringside-Error value; empty: the reply is the app's
   bool over_cap_ = false;
   bool answered_ = false;
   net::Timer timer_;  // the caller's timeout

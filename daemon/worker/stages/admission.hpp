@@ -86,7 +86,7 @@ class AdmissionStage final : public Stage, RingWaiter {
     return true;
   }
 
-  // The response to this node's own request has no reader, so it must not become an unlimited stream.
+  // Counts a long response as a stream. This node's own request has no reader, so it ends at its deadline.
   Next lasts_long() {
     const Instant now = Clock::now();
     if (request_.is_own() && now >= forwarding_.deadline()) return act(forward::Abort{});
@@ -112,7 +112,7 @@ class AdmissionStage final : public Stage, RingWaiter {
     return true;
   }
 
-  // A drain waits for requests that are at this node's app or wait for it, and for nothing else.
+  // Updates the gauges that a drain waits on. They count only requests at this node's app or waiting for it.
   void count_for_drain() {
     const bool at_app = forwarding_.at_app(), streams = at_app && forwarding_.is_stream();
     if (std::exchange(is_at_app_, at_app) != at_app) context_.metrics.app_open.add(at_app ? 1 : -1);

@@ -9,7 +9,7 @@
 
 namespace ringside::worker {
 
-// Whether the action takes the request away from this node's app. Its turn and slot must then be released.
+// Whether the action takes the request away from this node's app, so that turn and slot must be released.
 [[nodiscard]] inline bool leaves_app(const forward::Action& action) {
   return std::holds_alternative<forward::SendToPeer>(action) ||
          std::holds_alternative<forward::Wait>(action) || std::holds_alternative<forward::AwaitApp>(action);

@@ -12,7 +12,7 @@ namespace ringside::worker {
 
 class CommitStage final : public Stage {
  public:
-  // Makes the response that is stored for repeats. If it cannot be replayed, sets Replayable to the reason.
+  // Builds the response to store for repeats. If a replay is impossible, sets Replayable to the reason.
   using Record = std::function<keys::StoredResponsePtr(WholeResponse&, Replayable&)>;
 
   CommitStage(HttpExchange& exchange, GateStage& gate, StateStage& state, Record record)
@@ -34,7 +34,7 @@ class CommitStage final : public Stage {
   Next on_response(Response& response) override {
     if (!gate_.lease().is_active()) return Next::go;
     if (!exchange_.has_client() && !exchange_.body_finished())
-      return Next::go;  // an incomplete request stores nothing
+      return Next::go;  // the client left during its upload, so nothing is committed
     http::ResponseHead& head = response.head;
     const bool awaits_status = !response.end && !request_.metadata.held && is_grpc(head.fields);
     if (head.status < 500 && (gate_.turn.repeat || awaits_status)) return gather(head, response.end);
@@ -72,7 +72,7 @@ class CommitStage final : public Stage {
   Next on_response_broken() override {
     held_->is_broken = true;
     if (!gathers()) return Next::stop;
-    drop_held();  // an incomplete response stores nothing
+    drop_held();  // nothing is committed for a truncated response
     exchange_.failed(forward::Outcome::maybe_executed, "the app's answer broke off");
     return Next::stop;
   }
@@ -139,7 +139,7 @@ class CommitStage final : public Stage {
   }
 
   // Sets the time after which the gathered response counts as a stream. The response to an alarm has no such
-  // limit, because only its status says whether the alarm ends.
+  // limit, because only its final gRPC status says whether the alarm has succeeded and ends.
   Next time_gathering() {
     if (request_.alarm) return Next::stop;
     const Instant now = Clock::now();
@@ -210,7 +210,7 @@ class CommitStage final : public Stage {
 
   void on_settled(const keys::Settled& settled) {
     using Result = keys::CommitResult;
-    // Retrying an `unsure` commit is safe here: if it was stored, the next attempt replays its response.
+    // With an Idempotency-Key an `unsure` commit is safe to retry: if stored, its response is replayed.
     if (settled.result == Result::refused || (settled.result == Result::unsure && gate_.turn.repeat))
       return run_again();
     if (settled.result != Result::stored)
@@ -229,7 +229,7 @@ class CommitStage final : public Stage {
     if (held->trailers) exchange_.reply_end(held->trailers->get());
   }
 
-  // The app's response is stale. The request runs again if that is harmless.
+  // The app's response is based on outdated state. The request is retried if a second run is harmless.
   void run_again() {
     drop_held();
     was_stale_ = true;

@@ -14,9 +14,9 @@ namespace ringside::worker {
 
 class GateStage final : public Stage, keys::Lease::Listener {
  public:
-  // What the later stages need of the turn.
+  // Data about the key's turn that GateStage shares with other stages.
   struct Turn {
-    // An adapter's stage may set these three before GateStage runs.
+    // An adapter's stage may set the next three fields before GateStage runs.
     bool has_state_fields = true;    // with a store, the app gets the value and its response may change it
     std::uint64_t chain_ticket = 0;  // the ticket that all calls of the request's chain share; 0: none
     int length_factor = 1;           // the turn may last this many times forward.timeout
@@ -48,7 +48,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
     lease_.release();
   }
 
-  // Also checks the app's protocol, because any client can send gRPC's content type.
+  // The content type alone is no proof, because any client can send it: the app must also speak HTTP/2.
   [[nodiscard]] bool is_grpc_call() const {
     return context_.view->app_settings.protocol == config::AppProtocol::h2c &&
            is_grpc(request_.http().fields);
@@ -67,7 +67,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
   Next on_app() override {
     if (!lease_.is_active() && acquire() == Next::stop) return Next::stop;
     if (!request_.alarm || *request_.alarm == turn.seen->alarm) return Next::go;
-    // If the store still has the alarm, the cached row is stale, and the alarm's next attempt must reread it.
+    // The cached row lacks this alarm but may be stale. If the alarm is tried again, the row is reread.
     context_.key_service->with_key(request_.key,
                                    [this](keys::Table& table) { table.find(request_.key)->doubt(); });
     return answer({api::Code::state_differs, "the key's alarm has been cancelled, or set to another time"});
@@ -87,7 +87,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
       timer_.after(std::max(request_.response_time(context_), context_.config.forward.timeout));
   }
 
-  // Resumes the request from the timer: the Downstream must not be asked for more while it delivers a piece.
+  // Ends the wait for the body via the timer: the Downstream must not be asked for more during this call.
   Next on_body(std::string_view) override {
     if (!forwarding_.is<forward::AwaitingBody>() || !body_is_ready(Clock::now())) return Next::go;
     if (exchange_.request_body().room() == 0)
@@ -184,7 +184,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
   void on_store_unavailable() override { answer(store_unavailable(context_, request_.key)); }
   void on_settled(const keys::Settled& end) override { std::exchange(on_settled_, nullptr)(end); }
 
-  // A request whose key has not moved keeps its place in the queue.
+  // A request that waits for the turn is routed again, unless its key has not moved.
   void on_ring_change(bool has_new_tenure) override {
     if (!forwarding_.is<forward::AwaitingKey>()) return;
     const forward::Facts facts = exchange_.facts();
@@ -219,7 +219,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
     return act(forwarding_.body_ready(exchange_.facts()));
   }
 
-  // A long upload continues as long as no other request waits for the key.
+  // Ends the wait for the body before the turn. In the turn, fails a slow upload if others wait for the key.
   void on_timer() {
     if (forwarding_.is<forward::AwaitingBody>()) return static_cast<void>(stop_awaiting_body());
     if (exchange_.body_finished() || !is_running()) return;

@@ -1,5 +1,5 @@
-// Requests with an Idempotency-Key. The first response is stored with its change (commit.hpp), and a repeat
-// gets it without reaching the app. So this stage must check that the repeat's Fingerprint matches.
+// Handles Idempotency-Key. The first response is stored with its change (commit.hpp) and replayed for a
+// repeat. The app never sees the repeat, so this stage must check that the repeat's Fingerprint matches.
 #pragma once
 
 #include "daemon/worker/stages/commit.hpp"
@@ -42,7 +42,7 @@ class ReplayStage final : public Stage, Upstream {
                              net::wall_now() + context_.config.state.answer_ttl});
   }
 
-  // Before the first attempt, all of the body that has arrived is still in the buffer.
+  // The fingerprint begins with the buffered body: before the first attempt, that is all that has arrived.
   Next on_app() override {
     if (!gate_.turn.repeat) return Next::go;
     if (!fingerprint_) {

@@ -86,8 +86,8 @@ class ReportStage final : public Stage {
   void add_fields(Response& response, bool at_app) {
     auto& fields = response.head.fields;
     const ReplyNotes& notes = response.notes;
-    // A forwarding ringside assumes that this node served the request, at the hop count that it sent. It gets
-    // these fields only if that is not the case.
+    // Without Ringside-Served-By and -Hops, a forwarding ringside assumes that this node served the request,
+    // at the hop count in the request. The two fields are omitted when that assumption is right.
     if (!request_.from_member || !at_app) {
       hops_ = std::to_string(request_.metadata.hops + (at_app ? 0 : 1));
       fields.push_back({"Ringside-Served-By", response.served_by, http::Name::ringside_served_by});

@@ -31,7 +31,7 @@ class SessionStage final : public Stage {
   }
 
  private:
-  // A session counts from the response that sets its id, or from the first request that has one.
+  // Counts the session for a drain, from the response that sets its id or the first request with the id.
   void count(const http::ResponseHead& head) const {
     const auto& sessions = context_.all_metrics.sessions;
     const std::uint32_t key_hash = forwarding_.routing().key_hash();
@@ -49,7 +49,7 @@ class SessionStage final : public Stage {
     const std::string_view host = response.served_by, mark = api::session_mark_of(*context_.view, host);
     if (mark.empty()) return;
     const auto& of_route = request_.route->rule.session;
-    // The request was not routed by the sessions of other routes, so their ids keep their marks if echoed.
+    // Marks the ids of other routes' sessions. An echoed id keeps its mark: it did not route this request.
     for (const routes::Session& other : request_.sessions)
       if (!of_route || !routes::share_ids(other, *of_route))
         routes::add_marks(response.head, other, mark, response.values, request_.sent_ids);

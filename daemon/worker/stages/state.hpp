@@ -48,7 +48,7 @@ class StateStage final : public Stage {
   // If the value is too long or not valid for a field, the app has to read it with GET /v1/state/{key}.
   void on_send(UpstreamHead& head) override {
     if (!has_state()) return;
-    head.is_harmless = context_.config.state.only;  // a lost attempt cannot have changed the state
+    head.is_harmless = context_.config.state.only;  // with state.only, a lost attempt has changed nothing
     version_ = to_string(seen().version);
     head.add("Ringside-State-Version", version_);
     if (!seen().value) return;
@@ -82,7 +82,7 @@ class StateStage final : public Stage {
       problem.detail += note_on_size(false);
   }
 
-  // A gRPC call whose change comes too late must fail, or its client would assume that the change was stored.
+  // State fields in trailers after the commit are lost. The gRPC call must fail, so that its client knows.
   void on_trailers(http::Trailers& trailers) override {
     if (!has_state() || std::ranges::none_of(trailers, is_state_field, &http::Field::known)) return;
     remove_state_fields(exchange_, trailers, "it is a trailer, and the key's turn had ended before");

@@ -64,13 +64,13 @@ class TunnelStage final : public Stage {
  private:
   struct Direction {
     websocket::FrameTracker frames;  // only for a WebSocket, to insert a Close frame between two frames
-    bool ended = false;              // this node has signalled the end of the data
+    bool ended = false;              // this node has sent the end of the stream in this direction
   };
   struct Open {
     Direction to_app, to_client;
     bool is_websocket = false;
     bool app_ended = false;      // the app has signalled the end of its data
-    std::optional<Why> closing;  // this node is closing the tunnel
+    std::optional<Why> closing;  // why this node is closing the tunnel; nullopt: it is not closing
   };
 
   // Returns Next::go if all of `data` is to be passed on.
@@ -100,7 +100,7 @@ class TunnelStage final : public Stage {
       exchange_.downstream().send_reply_end({});
   }
 
-  // Sends the Close frame after the current frame. It is omitted if the sender has already sent its own Close.
+  // Once the current frame is complete, sends Close (unless the sender has done so) and ends the direction.
   void send_close(Direction& direction) {
     if (direction.ended || !(direction.frames.open() || direction.frames.closed())) return;
     const auto reason =

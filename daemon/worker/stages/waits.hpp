@@ -1,7 +1,7 @@
 // Uses interim responses (Ringside-Waits) to tell the forwarding member what a request waits for.
 //
-// Any such response says that the request waits long for its key. That member then stops counting it towards
-// forward.in_flight and forward.in_flight_per_owner, so that a few slow keys do not block all others.
+// Any such response says that the request has waited long for its key. The forwarding member then excludes it
+// from forward.in_flight and forward.in_flight_per_owner, so that a few slow keys do not block all others.
 //
 // The field's value detects deadlocks (keys/deadlock.hpp). A call that an app sends while it serves another key's
 // request (Ringside-Call-Chain) may wait for that request. A queued call waits for the request that has its key. A

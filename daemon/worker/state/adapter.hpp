@@ -28,7 +28,7 @@ class AdapterRequest {
   [[nodiscard]] virtual ExchangeHandle& exchange() = 0;  // idle unless the request is being forwarded
 };
 
-// For requests whose key the adapter owns, and those for another app (IncomingRequest::other_app).
+// The stages for requests whose key the adapter owns, or that go to another app (IncomingRequest::other_app).
 struct AdapterStages {
   std::unique_ptr<Stage> before_turn;  // runs before GateStage, and also for /v1/state calls
   std::unique_ptr<Stage> in_turn;
@@ -46,7 +46,7 @@ class Adapter {
   [[nodiscard]] virtual std::unique_ptr<AdapterRequest> make_request(Downstream& client) = 0;
   [[nodiscard]] virtual AdapterStages make_stages(HttpExchange&, GateStage&) = 0;
   virtual void deliver(Delivery&) = 0;              // a timer of one of the adapter's keys is due
-  virtual void on_erase(std::string_view key) = 0;  // before the state of any key is erased
+  virtual void on_erase(std::string_view key) = 0;  // called before a key's state is erased, for every key
   virtual void on_view() = 0;
 };
 

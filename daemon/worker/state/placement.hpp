@@ -11,7 +11,7 @@ namespace ringside::worker {
 
 // A request's options for placing its key. With the defaults, the key is placed at its ring owner.
 struct PlaceWish {
-  bool is_exclusive = false;                 // the key has state or stays, so its handover is awaited
+  bool is_exclusive = false;                 // the key has state or `stay`, so its handover is awaited
   std::optional<keys::StayUse> by_holder{};  // how the request uses a stay; nullopt: holders are ignored
   bool may_stand_in = false;                 // with an empty ring, this node may serve while it drains
   bool is_of_handler = false;  // the request may come from a handler of the local app, which a drain awaits

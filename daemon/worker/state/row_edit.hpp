@@ -1,5 +1,5 @@
-// Reads or changes the row of a key for this node itself, and tries again after a concurrent change. An edit
-// takes no turn, because the app may request one while it has the key's turn. Needs state.store.
+// Reads or changes a key's row on behalf of this node, and retries after a concurrent change. An edit takes
+// no turn, because the app may ask for an edit while it has the key's turn. Needs state.store.
 #pragma once
 
 #include "daemon/key_service/lease.hpp"
@@ -21,7 +21,7 @@ class RowEdit final : keys::Lease::Listener {
 
   // `on_end` may be called before this returns.
   void start(std::string_view key, Kind, Edit, std::function<void(const End&)> on_end);
-  void cancel() { lease_.release(); }  // a committed change may still be stored
+  void cancel() { lease_.release(); }  // a change that is already committed may still reach the store
 
  private:
   void run(bool reread);

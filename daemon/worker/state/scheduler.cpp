@@ -77,7 +77,7 @@ void Delivery::send_reply_end(const http::Trailers& trailers) {
   report();
 }
 
-// Deferred, because the exchange is still ending its response. The callback may send another request.
+// Calls `then_` later: it may send another request, and the exchange is still ending its response.
 void Delivery::report() {
   boost::asio::post(scheduler_.context_.io,
                     [this] { std::exchange(then_, nullptr)(OwnResult(std::move(result_))); });

@@ -1,4 +1,4 @@
-// Sends the timers of this node's keys (keys/timers.hpp) to its app. One worker serves the whole node.
+// Sends the due timers of this node's keys (keys/timers.hpp) to the app. Only one worker has a Scheduler.
 //
 // The store has the alarms of all keys. The scheduler polls it, and sets timers for this node's alarms that
 // are due soon. An alarm is a POST to app.alarm_path, which waits for its turn and changes the state like any
@@ -29,10 +29,10 @@ struct OwnResult {
   std::string cause = "the response broke off";
   std::string_view remedy{};  // empty: none is known
   bool was_not_run = false;   // the request failed, and certainly did not reach the app
-  std::string field{};        // the value of the response's field that Delivery::send() has named
+  std::string field{};        // value of the response field named by Delivery::send()'s `field`
 };
 
-// The work for one timer that is due. Deliveries are reused, to avoid allocations for each.
+// The handling of one due timer. The objects are reused, to avoid allocations for each timer.
 class Delivery final : Downstream {
  public:
   Delivery(Scheduler& scheduler, Context& context)
@@ -74,7 +74,7 @@ class Scheduler {
 
   void start();
   void cut(Cut);
-  // Begins no further delivery. `on_idle` is called when the last one has ended.
+  // Stops starting deliveries. `on_idle` is called when all deliveries in flight have ended.
   void drain(std::function<void()> on_idle) { on_idle_ = std::move(on_idle); }
   [[nodiscard]] bool idle() const { return spare_.size() == deliveries_.size(); }
 

@@ -68,7 +68,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
     return refuse({.code = Code::not_found,
                    .detail = "no state is kept (state.store is not set)",
                    .remedy = "Set state.store, or start the app with `ringside run --state`."});
-  // Any other path is an adapter's request. Served as /v1/state, it would replace or remove the value.
+  // A path outside /v1/ is meant for an adapter. Served as /v1/state, it would replace or remove the value.
   if (!head.target.starts_with("/v1/"))
     return refuse({.code = Code::not_found,
                    .detail = context_.view->name + " has no adapter for this request; nothing was changed",

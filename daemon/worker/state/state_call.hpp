@@ -1,5 +1,5 @@
-// Serves /v1/state/{key} at the node that owns the key. The call takes no turn, because an app may make it
-// for the key that it is serving.
+// Serves /v1/state/{key} at the node that owns the key. The call takes no turn, because an app may send the
+// call while it already has that key's turn.
 #pragma once
 
 #include <cstddef>

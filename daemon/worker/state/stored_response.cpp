@@ -28,12 +28,12 @@ keys::RepeatId digest_of(std::string_view text) {
 template <std::size_t size>
 using Names = std::array<std::string_view, size>;
 
-// Substrings that mark a field as changing with each attempt. Vendors keep inventing names for such fields.
+// A field whose name contains one of these changes with each attempt. Substrings catch vendors' new names.
 constexpr Names<21> parts_of_a_try = {
     "attempt",        "b3-",     "baggage",  "client-ip",  "correlation", "datadog", "deadline",
     "executioncount", "instana", "newrelic", "request-id", "requestid",   "retrie",  "retry",
     "span-id",        "spanid",  "sw8",      "telemetry",  "timeout",     "trace",   "viewer-address"};
-// Substrings that mark a credential. They take precedence, so x-retry-token is part of the fingerprint.
+// Name parts that mark a credential. They override parts_of_a_try, so x-retry-token is in the fingerprint.
 constexpr Names<24> parts_of_credentials = {
     "account", "auth",   "cert",    "claim", "cookie",  "credential", "customer", "group",
     "ident",   "jwt",    "key",     "login", "mail",    "owner",      "pass",     "principal",

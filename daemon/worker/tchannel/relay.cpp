@@ -45,7 +45,7 @@ void Tunnel::resume() {
   if (stalled_) wants_flush();
 }
 
-// Only sends an error to the peer, because the control thread owns the connection.
+// Sends an error to the peer but does not close the connection, which the control thread owns.
 void Tunnel::break_off(std::uint32_t id, const std::string& why) {
   context_.metrics.bad_requests.add();
   send(id, tchannel::Error{tchannel::ErrorCode::bad_request, {}, why});

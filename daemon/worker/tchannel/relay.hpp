@@ -42,19 +42,19 @@ class Tunnel final : public FrameSink, public net::Flushable, public net::Deleta
 
   Context& context_;
   std::function<void(std::string frames, std::size_t taken)> answer_;
-  std::string held_;           // frames that their call cannot accept yet; bounded by the control thread
+  std::string held_;           // received frames that no call has taken yet; the control thread bounds them
   std::size_t taken_ = 0;      // bytes consumed since the last report to the control thread
-  std::string pending_;        // response frames, until the end of the loop iteration
-  std::size_t unwritten_ = 0;  // response bytes not yet written to the peer
+  std::string pending_;        // response frames to post to the control thread after this loop iteration
+  std::size_t unwritten_ = 0;  // response bytes that the control thread has yet to write to the peer
   bool stalled_ = false;       // the first frame of held_ was not accepted
-  bool was_full_ = false;      // has_room() has returned false
+  bool was_full_ = false;      // has_room() has returned false, so senders wait for resume()
   IncomingCalls incoming_;
 };
 
 class Relay {
  public:
   using OnIdle = std::function<void()>;
-  Relay(Context&, OnIdle on_idle);  // on_idle: an accepted connection has closed
+  Relay(Context&, OnIdle on_idle);  // on_idle is called whenever a connection has closed
   ~Relay();
 
   void accept_client(net::Socket);

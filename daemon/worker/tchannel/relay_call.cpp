@@ -301,7 +301,7 @@ void RelayCall::error_frame(std::string_view frame, const tchannel::Error& error
     last_failure_ = error.message;
     return act(request_.failed(facts(), forward::Outcome::ring_differs));
   }
-  answered_ = request_ended_ = true;  // the other side is done with the call: it need not be cancelled
+  answered_ = request_ended_ = true;  // the callee has ended the call, so end() need not send a cancel
   context_.metrics.calls_error.add();
   caller_.relay(id_, frame);
   finish();
@@ -382,7 +382,7 @@ bool IncomingCalls::begin(const tchannel::FrameView& frame) {
   return true;
 }
 
-// A continuation with an unknown id belongs to a call that has already been answered.
+// A continuation with an unknown id is dropped: its call has already been answered.
 bool IncomingCalls::continue_call(const tchannel::FrameView& frame) {
   if (control_.contains(frame.id)) {
     control_.take(frame);

@@ -26,7 +26,7 @@ namespace ringside::worker {
 // A connection as a RelayCall sees it: the call appends outgoing frames, and resumes paused reading.
 class FrameSink {
  public:
-  virtual std::string& out() = 0;  // append whole frames, then wants_flush()
+  virtual std::string& out() = 0;  // the output buffer: append whole frames, then call wants_flush()
   virtual void wants_flush() = 0;
   // Whether another frame may be appended. After false, the senders get resume() when there is space again.
   virtual bool has_room() = 0;
@@ -54,11 +54,11 @@ class RelayCall final : public RingWaiter, public net::Deletable {
  public:
   // `hops`: how often the call has been forwarded; 0 at the entry.
   RelayCall(Context&, IncomingCalls& table, FrameSink& caller, std::uint32_t id, int hops);
-  ~RelayCall() override;  // a call in flight is cancelled at the other side
+  ~RelayCall() override;  // sends a cancel to the callee if the call is still in flight
 
   // --- from the caller's connection
   void start(std::string_view frame, const tchannel::RequestHead&);
-  [[nodiscard]] bool takes(std::size_t bytes);  // false: hold the frame back until resume()
+  [[nodiscard]] bool takes(std::size_t bytes);  // whether a request frame fits; if not, retry on resume()
   void request_frame(std::string_view frame, bool more);
   void cancelled(std::string_view frame, const std::string& why);
   void abandon();        // the caller's connection is gone
