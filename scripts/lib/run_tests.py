@@ -132,13 +132,15 @@ def optimised():
 
 
 def plain_units():
-    """With the libraries of the release build, so that the daemon is compiled only once. test_net mostly waits, so the
-    optimised tests are built and run meanwhile."""
-    with ThreadPoolExecutor(1) as beside:
-        units = build("release", UNIT_TESTS, PATIENT) and beside.submit(ctest, "release", "unit", "-E", "_on_epoll$")
-        optimised()
-        if units:
-            units.result()
+    """With the libraries of the release build, so that the daemon is compiled only once. Each group runs while the next is
+    built. The longest runs come first, so that both cores are busy to the end."""
+    groups = [(["test_net"], "threads", "-E", "_on_epoll$"),
+              (OPTIMISED, "optimised"),
+              (UNIT_TESTS, "unit", "-LE", "threads")]
+    with ThreadPoolExecutor(len(groups)) as beside:
+        runs = [beside.submit(ctest, "release", *choice) for targets, *choice in groups if build("release", targets, PATIENT)]
+    for each in runs:
+        each.result()
 
 
 def sanitized_build(preset, fuzz_seconds):
