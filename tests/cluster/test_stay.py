@@ -294,6 +294,9 @@ class StayWithState(ClusterTest):
 
     def test_a_holder_that_its_owner_could_not_reach_for_a_time_is_the_only_one_afterwards(self):
         rooms = [room for room in ROOMS if self.b.owner(room) == "c"]
+        # b owned some of them before c joined. It keeps a's claims to those until a has reported for the new ring.
+        wait_until(lambda: not any("stays_at" in self.b.get(f"/v1/lookup/{room}").json() for room in rooms), PATIENCE,
+                   "b knows no holder of c's rooms", [self.b.daemon])
         self.link_a_and_b(cut=True)
         self.c.get("/v1/drain", method="POST")  # after this change of the ring, b asks a in vain
         room = wait_until(lambda: next((room for room in rooms if self.b.owner(room) == "b"), None), PATIENCE, "b has keys of c")
