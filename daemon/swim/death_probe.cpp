@@ -8,7 +8,7 @@ namespace {
 
 constexpr int pings_max = 4;
 constexpr int refusals_alone = 2;
-// Proof of death needs two refused helpers: a firewall may block the target for one member, hardly for three.
+// Two helpers (one if only one is asked) must be refused too: a firewall may block one member, hardly three.
 constexpr int refused_helpers_wanted = 2;
 
 }  // namespace

@@ -137,7 +137,7 @@ class Membership {
 
  private:
   [[nodiscard]] bool may_enter(const ringpop::Change& change, bool too_many, ChangesRefused& refused) const;
-  void count(const Member& member, int sign);  // updates the *_count_ fields; sign: 1 adds, -1 removes
+  void count(const Member& member, int sign);  // adds another member to *_count_ (1) or removes it (-1)
   void write(const ringpop::Change& change, const Standing& incoming, Newcomers newcomers, Applied& applied);
   [[nodiscard]] bool shares_its_name(std::string_view address, std::string_view name) const;
 

@@ -142,18 +142,18 @@ struct Worker::State {
     upstream_heads.release_views();
     if (new_routes) context.take_routes();
     if (app_moved) leave_app();
-    // This node's address changed: reconnect, as the app may be on another host. A TChannel app keeps its
-    // connections, because it may send its own calls over them.
+    // Connections to an app on another host use this node's former address, so its HTTP connections are
+    // replaced. Its TChannel connections stay, because the app may send its own calls over them.
     if (self_moved) connections.leave_app();
     connections.on_view();
     relay.on_view();
-    std::vector<Http2Server*> accepted;  // a copy, because a connection that ends is removed
+    std::vector<Http2Server*> accepted;  // a copy, because on_view() may remove a connection from `peers`
     for (const auto& entry : peers) accepted.push_back(entry.first);
     for (Http2Server* server : accepted) server->on_view();
     load.forget_absent(*context.view);
     if (ring_moved || holders_known || may_stand_in) context.ring_waiters.wake();
     if (ring_moved) leases.ring_changed();
-    // Tunnels and streams end only once the others know of the leave, or clients would be routed back here.
+    // A leaving node ends tunnels and streams after a delay, or uninformed members would route clients back.
     if (ring_moved && context.view->drain.state == api::DrainState::announcing)
       after_announcement.after(limits::announced_time);
     else if (ring_moved)
@@ -190,7 +190,7 @@ struct Worker::State {
 
   void end_moved() { end_open_ended(&OpenEndedStage::end_if_moved); }
 
-  // Iterates backwards, because a request that ends is replaced by the last element.
+  // Calls `end` on each tunnel and stream, last first: an entry that ends is replaced by the list's last one.
   void end_open_ended(void (OpenEndedStage::*end)()) {
     if (context.config.forward.upgrade_on_move != config::UpgradeOnMove::close) return;
     const auto& all = context.open_ended;
@@ -198,7 +198,7 @@ struct Worker::State {
       if (i < all.size()) (all[i]->*end)();
   }
 
-  // Gracefully closes the plaintext connections between members that are no longer allowed.
+  // Gracefully closes plaintext connections with other members if the security settings now forbid them.
   void end_plain() {
     if (!context.security.dials_plain) connections.peers.retire_plain();
     relay.end_plain(context.security);
@@ -216,8 +216,8 @@ struct Worker::State {
     if (scheduler) scheduler->cut(what);
   }
 
-  // A peer's link closes only after its responses and the GOAWAY have been written, because the peer must
-  // know which requests were executed.
+  // Calls on_drained once no connection or request is left. That includes peers' links, which close only
+  // after their responses and the GOAWAY are written: a peer must know which requests were executed.
   void finish_draining() {
     if (on_drained && clients.empty() && http2_clients.empty() && peers.empty() && proxied.idle() &&
         detached.idle() && (!scheduler || scheduler->idle()) && relay.drained())
@@ -352,8 +352,8 @@ void Worker::adopt(int fd, std::function<void(net::Socket)> taker) {
       ::close(fd);
       return;
     }
-    // As on outgoing connections, this detects a member whose host has vanished, even while responses are in
-    // flight.
+    // Makes the kernel end the connection if the member's host has vanished, even while responses are in
+    // flight. Outgoing connections have the same setting.
     net::end_when_silent(fd);
     socket.non_blocking(true, error);
     if (!error) taker(std::move(socket));

@@ -39,13 +39,13 @@ struct Shared {
   std::shared_ptr<AppRoom> room;
   keys::KeyService key_service;
   std::optional<keys::StoreThreads> store;  // nullopt without state.store
-  // Makes a worker's part of the adapter; null: no adapter. `is_first`: this worker delivers all timers.
+  // Makes a worker's part of the adapter; null: no adapter. `is_first`: worker 0, which delivers all timers.
   std::function<std::unique_ptr<Adapter>(Context&, bool is_first)> make_adapter;
 };
 
 class Worker {
  public:
-  // `index` is the position in metrics.workers. Constructed on the main thread before the threads start.
+  // `index`: this worker's position in metrics.workers. Call on the main thread, before the threads start.
   Worker(int index, const config::Config&, const obs::Metrics&, std::uint64_t seed, api::ViewPtr first_view,
          Control&, Shared&, const ClientLimits& = {});
   ~Worker();  // stops and joins
@@ -57,9 +57,9 @@ class Worker {
   };
   void start(const Listeners&, std::unique_ptr<net::Uring>);  // with a null Uring, the worker uses epoll
 
-  // These functions may be called from any thread.
+  // The functions below may be called from any thread.
   void set_view(api::ViewPtr);
-  void adopt_http2(int fd, std::string first_bytes);     // takes ownership of the descriptor
+  void adopt_http2(int fd, std::string first_bytes);     // serves a peer's HTTP/2 connection; owns `fd`
   void adopt_tchannel(int fd, std::string first_bytes);  // the same for a peer's TChannel connection
   void adopt_tls(int fd, std::string first_bytes, std::string remote);  // TlsAcceptor detects the protocol
   // Set before start(), and whenever keys, certificates or tokens change. `clients` is for the TLS listeners.

@@ -7,7 +7,7 @@
 namespace ringside::http {
 namespace {
 
-// Returns the field names that Connection lists, except those that are removed anyway. Usually empty.
+// Returns the names in Connection, except "close", Host, `kept` and fields removed anyway. Usually empty.
 std::vector<std::string_view> nominated(const std::vector<Field>& fields, std::string_view kept) {
   std::vector<std::string_view> names;
   for (const Field& field : fields) {
@@ -23,7 +23,7 @@ std::vector<std::string_view> nominated(const std::vector<Field>& fields, std::s
   return names;
 }
 
-// Replaces `out` with `text`, in which the bytes that are not plain are written as %XX.
+// Sets `out` to `text`, with each byte that fails `is_plain` written as %XX.
 template <class IsPlain>
 void escape(std::string_view text, std::string& out, IsPlain is_plain) {
   constexpr std::string_view digits = "0123456789ABCDEF";

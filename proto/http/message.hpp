@@ -17,7 +17,7 @@ struct Field {
   Field() = default;
   Field(std::string_view name_, std::string_view value_) noexcept
       : name(name_), value(value_), known(name_of(name_)) {}
-  // For a name that has been looked up: `known_` is name_of(name_).
+  // Skips the lookup of the name. `known_` must equal name_of(name_).
   Field(std::string_view name_, std::string_view value_, Name known_) noexcept
       : name(name_), value(value_), known(known_) {
     assert(known == name_of(name));
@@ -57,16 +57,16 @@ struct Framing {
 };
 
 struct RequestHead {
-  std::string_view method;     // case kept
+  std::string_view method;     // in upper or lower case, as received
   std::string_view target;     // path and query, or "*"; an absolute URL is split into this and `authority`
   std::string_view authority;  // from an absolute URL in the request line, else from Host (RFC 9112 3.2.2)
-  std::vector<Field> fields;   // without Host; order kept
+  std::vector<Field> fields;   // all header fields except Host, in the order received
   Framing framing;
   bool http10 = false;
   bool http2 = false;
   bool keep_alive = true;
   bool expect_continue = false;
-  bool takes_trailers = false;  // TE: trailers (RFC 9110 10.1.4)
+  bool takes_trailers = false;  // the client sent "TE: trailers" (RFC 9110 10.1.4)
   // Protocols that the client wants to switch to, as a comma list: the Upgrade field, if the request allows a
   // switch (RFC 9110 7.8). HTTP/2: the :protocol of an extended CONNECT (RFC 8441).
   std::string_view upgrade;
@@ -84,7 +84,7 @@ struct ResponseHead {
 [[nodiscard]] bool equals_ignore_case(std::string_view a, std::string_view b) noexcept;  // ASCII only
 // First field of that name (any case), or nullopt.
 [[nodiscard]] std::optional<std::string_view> find(const std::vector<Field>&, std::string_view name) noexcept;
-// Finds a field by its known name. `name` must stand for a single name: not other, x_forwarded or ringside.
+// Returns the first value of the field `name`. Not for Name::other, x_forwarded or ringside, which are sets.
 [[nodiscard]] std::optional<std::string_view> find(const std::vector<Field>&, Name name) noexcept;
 // Whether a comma list (e.g. a Connection value) holds the token, any case.
 [[nodiscard]] bool list_contains(std::string_view list, std::string_view token) noexcept;
@@ -104,9 +104,9 @@ struct ResponseHead {
 void remove_hop_by_hop(std::vector<Field>&, std::string_view kept = {});
 
 // Fields that are not allowed as trailers (RFC 9110 6.5.1): those that decide framing, routing, access or how
-// the content is read, and those of ringsides and proxies (Ringside-*, X-Forwarded-*). Merged into the head
-// they would enable attacks. TrailersOf::app allows Ringside-* trailers, because the app addresses them to
-// this node. The caller must not pass them on.
+// the content is read, and those of ringsides and proxies (Ringside-*, X-Forwarded-*). A recipient that
+// merges trailers into the head could be attacked with them. TrailersOf::app allows Ringside-* trailers,
+// because the app addresses them to this node. The caller must not forward Ringside-* trailers.
 enum class TrailersOf : bool { anybody, app };
 [[nodiscard]] bool is_forbidden_trailer(const Field&, TrailersOf = TrailersOf::anybody) noexcept;
 // Like imitates_reserved_name() in names.hpp, but skips the check for fields with a known name.

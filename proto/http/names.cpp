@@ -1,4 +1,4 @@
-// The table of names, and a hash table that is computed at compile time.
+// The table of known field names, and a hash index over it that is computed at compile time.
 #include "proto/http/names.hpp"
 
 #include <algorithm>
@@ -123,7 +123,7 @@ bool begins(std::string_view name, std::string_view known) noexcept {
   if (name.size() < known.size()) return false;
   if (known.size() < 8)
     return std::equal(known.begin(), known.end(), name.begin(), [](char k, char c) { return k == lower(c); });
-  // Compares eight bytes. In `known` only letters have bit 0x40; shifted to 0x20, it lower-cases `name`.
+  // Compares eight bytes. Where `known` has a letter (bit 0x40), sets bit 0x20 in `name` to lower its case.
   const auto is_same_at = [&](std::size_t at) {
     std::uint64_t got = 0, wanted = 0;
     std::memcpy(&got, name.data() + at, 8);
@@ -184,7 +184,7 @@ bool imitates_reserved_name(std::string_view name) noexcept {
   const auto equals = [&](std::string_view reserved) {
     return name.size() == reserved.size() && resembles(reserved);
   };
-  // The scan for symbols comes last: most names differ from the reserved ones in length or first byte.
+  // The slow is_other_sign scan comes last: most names already fail here, by their length or first byte.
   const bool reserved = resembles("ringside-") || resembles("x-forwarded-") || equals("x-request-id") ||
                         equals("content-length") || equals("transfer-encoding") || equals("keep-alive") ||
                         equals("proxy-connection") || equals("proxy-authenticate") ||

@@ -56,9 +56,9 @@ enum class Name : std::uint8_t {
   vary,
   via,
   www_authenticate,
-  x_forwarded,  // X-Forwarded-*, whatever follows
+  x_forwarded,  // any name that begins with X-Forwarded-
   x_request_id,
-  // The Ringside-* names must be last, because is_ringside() compares the values.
+  // The Ringside-* names must be last, because is_ringside() tests for `>= ringside_alarm`.
   ringside_alarm,
   ringside_error,
   ringside_executed,
@@ -97,8 +97,8 @@ enum class Name : std::uint8_t {
   return name == Name::forwarded || name == Name::x_forwarded;
 }
 
-// A name that only proxies may set, with another symbol in place of a hyphen, such as "Content_Length". Such
-// fields are dropped: an app that gets fields as variables (RFC 3875 4.1.18) may merge both spellings.
+// Whether `name` is a name reserved for proxies but with another symbol for a hyphen, like "Content_Length".
+// Such fields are dropped: an app that gets fields as CGI variables (RFC 3875 4.1.18) may merge both forms.
 [[nodiscard]] bool imitates_reserved_name(std::string_view name) noexcept;
 
 }  // namespace ringside::http

@@ -6,7 +6,7 @@ namespace ringside::http {
 namespace {
 
 bool is_port(std::string_view port) noexcept {
-  if (port.empty()) return true;  // "a:" is allowed by RFC 3986 3.2.3
+  if (port.empty()) return true;  // RFC 3986 3.2.3 allows an empty port, as in "host:"
   if (port.size() > 5 || !all_of(port, digit_byte)) return false;
   unsigned number = 0;
   for (const char c : port) number = number * 10 + static_cast<unsigned>(c - '0');

@@ -76,7 +76,7 @@ inline constexpr std::array<std::uint8_t, 256> byte_classes = [] {
 // Returns the text without surrounding SP and HTAB (OWS, RFC 9110 5.6.3).
 [[nodiscard]] std::string_view trim(std::string_view) noexcept;
 
-// The next element of a comma list, taken off its front and trimmed; may be empty.
+// Removes the first element from a comma-separated list and returns it, trimmed. The element may be empty.
 [[nodiscard]] std::string_view next_element(std::string_view& list) noexcept;
 
 }  // namespace ringside::http

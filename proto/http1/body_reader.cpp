@@ -9,8 +9,8 @@ namespace {
 
 using http::is;
 
-// Chunk framing may take 16 times as many bytes as the data it carries, plus 4 KiB. This limits the work that
-// one-byte chunks with long extensions can cause.
+// A body's chunk framing may take 4 KiB in total, or 16 times the size of its data if that is more. This
+// limits the work that one-byte chunks with long extensions can cause.
 constexpr std::uint64_t overhead_free = 4 * 1024;
 constexpr std::uint64_t overhead_ratio = 16;
 constexpr std::size_t size_digits_max = 16;  // hex digits of a chunk size that fit into 64 bits

@@ -7,7 +7,7 @@ namespace ringside::http1 {
 std::optional<std::uint64_t> parse_length(std::string_view text) noexcept {
   if (!http::all_of(text, http::digit_byte)) return std::nullopt;
   while (text.size() > 1 && text.front() == '0') text.remove_prefix(1);
-  if (text.size() > 19) return std::nullopt;  // 19 nines still fit into 64 bits
+  if (text.size() > 19) return std::nullopt;  // any number of up to 19 digits fits into 64 bits
   std::uint64_t number = 0;
   for (const char c : text) number = number * 10 + static_cast<std::uint64_t>(c - '0');
   return number;
@@ -23,7 +23,7 @@ void FramingFields::content_length(std::string_view value) noexcept {
 
 void FramingFields::transfer_encoding(std::string_view value) noexcept {
   coded_ = true;
-  if (value.ends_with(',')) malformed_ = true;  // an empty element at the end, where chunked must be
+  if (value.ends_with(',')) malformed_ = true;  // the last element is empty, but must be "chunked"
   do {
     const auto coding = http::next_element(value);
     if (coding.empty() || chunked_) malformed_ = true;  // chunked must be last and appear once

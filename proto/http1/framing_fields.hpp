@@ -10,7 +10,7 @@
 
 namespace ringside::http1 {
 
-// Parses a Content-Length (RFC 9110 8.6). Leading zeros are harmless, since the writer formats it anew.
+// Parses a Content-Length (RFC 9110 8.6). Leading zeros are allowed: the number is forwarded without them.
 [[nodiscard]] std::optional<std::uint64_t> parse_length(std::string_view) noexcept;
 
 class FramingFields {

@@ -71,7 +71,7 @@ struct Facts {
   void expect(std::string_view value) noexcept {
     while (!value.empty()) {
       const auto expectation = http::next_element(value);
-      if (expectation.empty()) continue;  // RFC 9110 5.6.1.2
+      if (expectation.empty()) continue;  // empty list elements are ignored (RFC 9110 5.6.1.2)
       (equals_ignore_case(expectation, "100-continue") ? expects_continue : expects_more) = true;
     }
   }
@@ -85,7 +85,7 @@ struct Facts {
   }
 };
 
-// Sets `framing` from the fields; none if they are absent. ResponseParser replaces a refusal's status by 502.
+// Sets `framing` from the framing fields, or to none without any. ResponseParser turns a refusal into a 502.
 std::optional<Refusal> judge_framing(const FramingFields& fields, bool http10, http::Framing& framing) {
   if (http10 && fields.has_transfer_encoding())
     return Refusal{400, "Transfer-Encoding in HTTP/1.0"};  // RFC 9112 6.1
@@ -115,7 +115,7 @@ std::optional<Refusal> RequestParser::judge(std::string_view bytes) {
   if (head_.method == "CONNECT" || head_.method == "TRACE") return Refusal{405, "this method is not served"};
   scanner_.fields(bytes, head_.fields);
 
-  // Evaluates the fields that matter here. Removes Host and the names that imitate reserved ones.
+  // Collects the Facts. Removes Host, and fields that imitate a reserved name, such as "Content_Length".
   Facts facts;
   auto keep = head_.fields.begin();
   for (const http::Field& field : head_.fields) {
@@ -183,8 +183,8 @@ HeadStep<http::ResponseHead> ResponseParser::next(std::string_view buffered, boo
     return Refusal{bad_gateway, refusal->reason};
   head_.upgrade = head_.status == 101 ? facts.next_protocol(http10) : std::string_view();
   head_.keep_alive = facts.keeps_alive(http10);
-  // RFC 9112 6.3. A 204 or 304 ends with its head even if it has framing fields. Bytes that follow it belong
-  // to no response; the owner of the connection then closes it.
+  // RFC 9112 6.3. A 204 or 304 ends with its head even if it has framing fields. Any bytes after that head
+  // belong to no response, and make the caller close the connection.
   if (http::has_no_body(head_.status)) {
     framing = {};
   } else if (to_head) {

@@ -27,15 +27,15 @@ struct Complete {
 template <class Head>
 using HeadStep = std::variant<NeedMore, Complete<Head>, Refusal>;
 
-// One per connection, reused for every message. Pass all unconsumed bytes, starting with the first of the
-// head. After NeedMore call again with the same bytes and the new ones behind them; old bytes are not scanned
-// again.
+// Parses request heads. A connection reuses one parser for all its requests. Pass next() all unconsumed
+// bytes, from the head's first byte on. After NeedMore, call again with the same bytes followed by the new
+// ones; old bytes are not scanned again.
 class RequestParser {
  public:
-  // The field list grows on demand: most requests have a dozen fields, and most connections are idle.
+  // Reserves no memory for fields: most requests have only a dozen, and most connections are idle.
   explicit RequestParser(const Limits& limits = {}) : scanner_(HeadScanner::Kind::request, limits) {}
   HeadStep<http::RequestHead> next(std::string_view buffered);
-  // True after the first bytes of an unfinished head (for the header deadline).
+  // Whether a head has begun to arrive but is incomplete. The caller uses this for the header timeout.
   [[nodiscard]] bool mid_head() const noexcept { return scanner_.begun(); }
 
  private:
@@ -52,7 +52,7 @@ class ResponseParser {
   explicit ResponseParser(const Limits& limits = {}) : scanner_(HeadScanner::Kind::response, limits) {
     head_.fields.reserve(limits.fields);
   }
-  // `to_head`: the response to a HEAD request has no body, whatever its fields say.
+  // `to_head`: the request's method was HEAD, so the response has no body, whatever its fields say.
   HeadStep<http::ResponseHead> next(std::string_view buffered, bool to_head);
 
  private:
@@ -84,7 +84,7 @@ class BodyReader {
   [[nodiscard]] std::uint64_t announced() const noexcept {
     return state_ == State::data || state_ == State::length ? left_ : 0;
   }
-  // Records that `bytes` of the announced bytes were relayed without next(). Must be less than announced().
+  // Records that `bytes` body bytes were relayed without next(). `bytes` must be less than announced().
   void skip(std::uint64_t bytes) noexcept {
     left_ -= bytes;
     payload_ += bytes;

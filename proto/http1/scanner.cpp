@@ -5,7 +5,7 @@ namespace {
 
 using http::is;
 
-constexpr int leading_empty_lines_max = 4;  // RFC 9112 2.2: at least one must be ignored
+constexpr int leading_empty_lines_max = 4;  // RFC 9112 2.2: ignore at least one empty line before a request
 constexpr std::string_view version_pattern = "HTTP/d.d";
 
 Refusal bad(std::string_view reason) {
@@ -75,7 +75,7 @@ bool HeadScanner::whole_version(std::string_view bytes) {
 // Fast path like whole_line(), for a complete status line.
 bool HeadScanner::whole_status(std::string_view bytes) {
   constexpr std::string_view begin = "HTTP/1.";
-  constexpr std::size_t reason_at = 13;  // behind "HTTP/1.1 200 "
+  constexpr std::size_t reason_at = 13;  // offset of the reason phrase, after "HTTP/1.1 200 "
   const auto line = bytes.substr(at_);
   if (line.size() < reason_at + 2 || !line.starts_with(begin) || !is(line[7], http::digit_byte) ||
       line[8] != ' ' || line[9] < '1' || line[9] > '5' || !is(line[10], http::digit_byte) ||
@@ -101,7 +101,7 @@ void HeadScanner::run(std::string_view bytes, http::ByteClass byte_class) noexce
   while (at_ < bytes.size() && is(bytes[at_], byte_class)) ++at_;
 }
 
-// Returns a refusal if a limit is exceeded. `seen`: bytes of the head so far, including the next to check.
+// Returns a refusal if a limit is exceeded. `seen`: the head's size so far, with the byte about to be read.
 std::optional<Refusal> HeadScanner::over_limit(std::size_t seen) const {
   // If two limits are exceeded, the one reached first applies, however many bytes were scanned at once.
   const auto passed = [this](std::size_t limit) {

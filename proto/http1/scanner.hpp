@@ -1,6 +1,6 @@
-// First stage of the parser: walks the raw bytes of a head once, in whatever pieces they arrive, finds its
-// parts and refuses what a lenient reader would accept. It stores positions only, so the buffer may move
-// between calls. It refuses at the first wrong byte instead of waiting for the empty line.
+// First stage of the parser: walks the raw bytes of a head once, in whatever pieces they arrive, and finds
+// the head's parts. The scanner stores positions only, so the buffer may move between calls. It is strict,
+// and refuses a head at the first wrong byte instead of waiting for the empty line.
 //
 // A field line usually arrives whole and is read in one loop; a state machine handles the other cases.
 #pragma once
@@ -49,12 +49,12 @@ class HeadScanner {
   [[nodiscard]] bool begun() const noexcept { return state_ != State::start && state_ != State::start_lf; }
   void reset() noexcept;  // for the next head
 
-  // Valid once complete(). Positions count from the first byte.
-  [[nodiscard]] std::size_t begin() const noexcept { return begin_; }  // after leading empty lines
+  // The results below are valid once complete(). Positions are offsets into the bytes given to scan().
+  [[nodiscard]] std::size_t begin() const noexcept { return begin_; }  // offset after leading empty lines
   [[nodiscard]] std::size_t length() const noexcept { return at_; }
   [[nodiscard]] int minor() const noexcept { return minor_; }  // the x of HTTP/1.x
   [[nodiscard]] int status() const noexcept { return status_; }
-  // Parts of the head. `bytes` are the scanned bytes, which may have moved.
+  // Parts of the head, as views into `bytes`: the bytes given to scan(), possibly at a new address.
   [[nodiscard]] std::string_view method(std::string_view bytes) const { return of(method_, bytes); }
   [[nodiscard]] std::string_view target(std::string_view bytes) const { return of(target_, bytes); }
   [[nodiscard]] std::string_view reason(std::string_view bytes) const { return of(reason_, bytes); }
@@ -71,7 +71,7 @@ class HeadScanner {
     std::uint32_t begin, end;
   };
   struct Line {
-    Part name, value;  // the value with the white space around it
+    Part name, value;  // `value` includes its surrounding white space
   };
   static std::string_view of(Part part, std::string_view bytes) {
     return bytes.substr(part.begin, part.end - part.begin);

@@ -52,7 +52,7 @@ void append_upgrade(std::string& out, std::string_view protocol) {
   append_field(out, "Upgrade", protocol);
 }
 
-// RFC 9110 8.6: content has a meaning for these methods, so an empty body is sent with Content-Length: 0.
+// Whether the method normally has a body, so that an empty one needs Content-Length: 0 (RFC 9110 8.6).
 bool needs_length_when_empty(std::string_view method) noexcept {
   return method == "POST" || method == "PUT" || method == "PATCH";
 }

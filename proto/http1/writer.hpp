@@ -9,9 +9,9 @@
 
 namespace ringside::http1 {
 
-// Writes Host and the given fields. `framing` decides about Content-Length and Transfer-Encoding,
-// `keep_alive` about "Connection: close", `upgrade` about "Connection: upgrade" and the protocol. head.fields
-// must not contain any of these.
+// Writes a request head. Generates Host from `authority`, Content-Length or Transfer-Encoding from `framing`,
+// "Connection: close" from `keep_alive`, and "Connection: upgrade" and Upgrade from `upgrade`. head.fields
+// must not contain any of the generated fields.
 void write(std::string& out, const http::RequestHead& head);
 // `to_http10`: the client speaks HTTP/1.0, so the response is never chunked. A status without a body (1xx,
 // 204, 304) gets no framing.

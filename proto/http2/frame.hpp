@@ -34,8 +34,8 @@ enum class FrameType : std::uint8_t {
   goaway = 7,
   window_update = 8,
   continuation = 9,
-  // Private, from the range for experiments (RFC 9113 11.2): the client behind a request has closed its
-  // connection, or its half of it. No payload. Other implementations ignore it (5.5).
+  // A ringside extension, from the experimental range (RFC 9113 11.2): the request's original client has
+  // closed or half-closed its connection. No payload. Other implementations ignore the frame (RFC 9113 5.5).
   client_ended = 0xf1,
 };
 
@@ -43,7 +43,7 @@ namespace flag {
 inline constexpr std::uint8_t end_stream = 0x1, ack = 0x1, end_headers = 0x4, padded = 0x8, priority = 0x20;
 }
 
-// RFC 9113 6.5.2.
+// Identifiers of the parameters in a SETTINGS frame (RFC 9113 6.5.2).
 enum class Setting : std::uint16_t {
   header_table_size = 1,
   enable_push = 2,
@@ -61,8 +61,8 @@ enum class Setting : std::uint16_t {
 };
 
 inline constexpr std::int64_t window_max = 0x7fffffff;      // RFC 9113 6.9.1
-inline constexpr std::int64_t window_initial = 65535;       // 6.9.2
-inline constexpr std::uint32_t frame_bytes_min = 16384;     // 4.2: the frame size that all must accept
+inline constexpr std::int64_t window_initial = 65535;       // RFC 9113 6.9.2
+inline constexpr std::uint32_t frame_bytes_min = 16384;     // every endpoint accepts this (RFC 9113 4.2)
 inline constexpr std::uint32_t frame_bytes_max = 0xffffff;  // limit of the length field
 
 struct FrameHeader {

@@ -13,8 +13,8 @@ using http::equals_ignore_case;
 using http::Name;
 using Kind = HpackEncoder::Kind;
 
-// An app that ignores the upgrade may also answer an extended CONNECT with 200. Only this field, which names
-// the protocol, makes the stream a tunnel.
+// The response field that confirms an upgrade and names its protocol. Status 200 alone does not make the
+// stream a tunnel, because an app that ignores the upgrade may also answer an extended CONNECT with 200.
 constexpr std::string_view upgraded_field = "ringside-upgrade";
 
 // Parses a decimal number; nullopt unless the text has only digits and the number is below 2^63.
@@ -38,10 +38,10 @@ bool is_scheme(std::string_view text) noexcept {
   return first >= 'a' && first <= 'z' && std::ranges::all_of(text, allowed);
 }
 
-// Indices of the static table (RFC 7541 A).
+// Indices into HPACK's static table (RFC 7541 appendix A).
 constexpr std::uint8_t authority_name = 1, method_get = 2, path_root = 4, scheme_http = 6, status_200 = 8;
 
-// Index of the name in the static table, computed once for all names.
+// Returns the name's index in HPACK's static table. The indices of all names are computed on the first call.
 std::uint8_t index_of(Name known) noexcept {
   constexpr std::size_t names = static_cast<std::size_t>(Name::ringside) + 1;
   static const std::array<std::uint8_t, names> table = [] {
@@ -78,8 +78,8 @@ void HeadReader::add(const HpackField& added) {
   spans_.push_back(keep(added));
 }
 
-// RFC 9113 8.3: pseudo-fields come first, each at most once. Whether they fit the kind of head is checked
-// when the head is complete.
+// RFC 9113 8.3: pseudo-fields come first, each at most once. request(), response() and trailers() check later
+// which pseudo-fields are allowed.
 void HeadReader::add_pseudo(const HpackField& added) {
   static constexpr std::array<std::string_view, pseudos> names = {":method",    ":scheme",   ":path",
                                                                   ":authority", ":protocol", ":status"};
@@ -283,7 +283,7 @@ void PlainHead::assign(const http::RequestHead& head) {
   if (!head.authority.empty()) add_pseudo(authority_name, head.authority, Kind::common);
   add_pseudo(path_root, head.target, Kind::single_use);
   add_fields(head.fields);
-  if (head.takes_trailers) add("te", "trailers", Name::te);  // the only value in HTTP/2: RFC 9113 8.2.2
+  if (head.takes_trailers) add("te", "trailers", Name::te);  // TE's only legal value (RFC 9113 8.2.2)
   if (head.framing.kind == http::BodyKind::length) add_length(head.framing.length);
 }
 
@@ -296,7 +296,7 @@ void PlainHead::assign(const http::ResponseHead& head) {
   }
   add_status(head.status);
   add_fields(head.fields);
-  // A response to HEAD keeps the announced length. Length 0 without a body is implied by END_STREAM.
+  // A response to HEAD has no body but keeps its Content-Length, unless that is 0, which END_STREAM implies.
   const bool announced = head.framing.kind == http::BodyKind::none && head.framing.length > 0 &&
                          head.framing.length != http::length_unknown;
   if (head.framing.kind == http::BodyKind::length || announced) add_length(head.framing.length);

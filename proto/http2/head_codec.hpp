@@ -66,8 +66,8 @@ class HeadReader {
   http::Trailers trailers_;
 };
 
-// An owned copy of the fields of a head. They are compressed only when they are sent, because HPACK's tables
-// must see heads in the order of sending, and a head that is dropped unsent must not change them.
+// An uncompressed copy of a head's fields. Compression waits until the head is sent: HPACK's tables must see
+// heads in the order of sending, and a head that is dropped unsent must not change the tables.
 class PlainHead {
  public:
   // The scheme is always http. :path, `Ringside-*` and other single-use fields stay out of the HPACK table.
@@ -98,7 +98,7 @@ class PlainHead {
   void add_fields(const std::vector<http::Field>&);
   void add_length(std::uint64_t length);
 
-  std::string text_;  // name, value, name, value ...
+  std::string text_;  // the names and values of `fields_`, concatenated: name, value, name, value ...
   std::vector<Field> fields_;
 };
 

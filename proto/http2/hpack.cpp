@@ -132,7 +132,7 @@ const std::array<http::Name, static_fields>& static_names() noexcept {
   return names;
 }
 
-// Returns the four bytes at `at`, or the last four if fewer remain. A shorter text is taken whole.
+// Returns the four bytes at `at`, or the last four if fewer remain. A text under four bytes is taken whole.
 std::uint32_t word(std::string_view text, std::size_t at) noexcept {
   std::uint32_t value = 0;
   if (text.size() >= 4)
@@ -163,8 +163,8 @@ std::uint32_t hash_of(std::string_view name, std::string_view value) noexcept {
   out.push_back(static_cast<char>(rest));
 }
 
-// Encodes an integer (RFC 7541 5.1). Most fit in the prefix; longer ones use a separate function, so that
-// this one is inlined.
+// Encodes an integer (RFC 7541 5.1). Most integers fit in the first byte. Further bytes are written by
+// append_rest_of_number(), which keeps this function small enough to be inlined.
 inline void append_prefixed_number(std::string& out, std::uint8_t first, unsigned prefix_bits,
                                    std::size_t value) {
   const std::size_t most = (std::size_t{1} << prefix_bits) - 1;
@@ -197,7 +197,7 @@ void DynamicTable::grow() {
   for (std::size_t age = 0; age < count_; ++age)
     larger[count_ - 1 - age] = std::move(ring_[(newest_ - age) & (ring_.size() - 1)]);
   ring_ = std::move(larger);
-  newest_ = count_ - 1;  // wraps when the table is empty
+  newest_ = count_ - 1;  // underflows if the table is empty; insert() then increments it to 0
 }
 
 DynamicTable::Entry* DynamicTable::insert(std::string_view name, std::string_view value) {
@@ -242,7 +242,7 @@ bool HpackDecoder::next(HpackField& field) {
   return false;
 }
 
-// Decodes an integer (RFC 7541 5.1). No valid one exceeds the size of a block, which is far below 2^28.
+// Decodes an integer (RFC 7541 5.1) of up to 28 bits. Valid lengths (within a block) and indices are smaller.
 bool HpackDecoder::number(unsigned prefix_bits, std::size_t& value) noexcept {
   const std::size_t most = (std::size_t{1} << prefix_bits) - 1;
   value = static_cast<std::uint8_t>(*at_++) & most;
@@ -292,10 +292,10 @@ bool HpackDecoder::literal(std::size_t name_index, bool keep, HpackField& field)
     good_name = is_name(field.name);
   } else {
     if (!indexed(name_index, field)) return false;
-    // The name is checked again: the entry's flag does not tell whether its name or its value was malformed.
+    // A malformed table entry may have only a bad value, which is not used here. So check the name alone.
     if (!field.well_formed) good_name = is_name(field.name);
     if (keep && name_index > static_fields)
-      field.name = name_.assign(field.name);  // copied, because inserting the field may evict that entry
+      field.name = name_.assign(field.name);  // copied: insert() may evict the entry that holds the name
   }
   if (!text(value_, field.value)) return false;
   field.well_formed = good_name && is_value(field.value);

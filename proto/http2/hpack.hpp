@@ -17,7 +17,7 @@ namespace ringside::http2 {
 
 inline constexpr std::size_t static_fields = 61;
 inline constexpr std::size_t table_bytes = 4096;   // initial SETTINGS_HEADER_TABLE_SIZE
-inline constexpr std::size_t entry_overhead = 32;  // bytes that each entry counts beyond its text (4.1)
+inline constexpr std::size_t entry_overhead = 32;  // added to each entry's size in bytes (RFC 7541 4.1)
 
 // Returns the first index of a lower-case name in the static table; 0: it is not there.
 [[nodiscard]] std::size_t find_static(std::string_view name) noexcept;
@@ -25,7 +25,7 @@ inline constexpr std::size_t entry_overhead = 32;  // bytes that each entry coun
 class DynamicTable {
  public:
   struct Entry {
-    std::string text;  // name and value
+    std::string text;  // the name, directly followed by the value
     std::size_t name_length = 0;
     http::Name known = http::Name::other;
     bool well_formed = true;
@@ -42,8 +42,8 @@ class DynamicTable {
   [[nodiscard]] const Entry& at(std::size_t age) const noexcept {
     return ring_[(newest_ - age) & (ring_.size() - 1)];
   }
-  // Evicts old entries to make room. Null: the field is larger than the whole table, which is empty now
-  // (4.4). The arguments must not point into an entry.
+  // Adds a field, evicting old entries to make room. A field larger than the whole table empties the table,
+  // and the result is null (RFC 7541 4.4). The arguments must not point into an entry.
   Entry* insert(std::string_view name, std::string_view value);
   void limit(std::size_t bytes);
   [[nodiscard]] std::size_t limit() const noexcept { return limit_; }
@@ -52,7 +52,7 @@ class DynamicTable {
   void shrink(std::size_t bytes);
   void grow();
 
-  std::vector<Entry> ring_;  // its size is a power of two; evicted entries keep their memory for reuse
+  std::vector<Entry> ring_;  // circular buffer, sized a power of two; evicted entries' memory is reused
   std::size_t newest_ = 0, count_ = 0, bytes_ = 0;
   std::size_t limit_ = table_bytes;
 };
@@ -96,16 +96,16 @@ class HpackEncoder {
  public:
   // Applies the other side's SETTINGS_HEADER_TABLE_SIZE. The table never exceeds the initial 4,096 bytes.
   void limit(std::size_t bytes);
-  // Call before the fields of each head.
+  // Call before the fields of each head. Appends a table size update if limit() has changed the size.
   void begin(std::string& out);
   enum class Kind : std::uint8_t {
-    common,      // added to the table
-    single_use,  // never indexed, here and at later hops (6.2.3)
-    whole,       // `index` stands for name and value
+    common,      // likely to recur, so added to the dynamic table
+    single_use,  // never indexed, here and at later hops (RFC 7541 6.2.3)
+    whole,       // both name and value are in the static table, at add()'s `index`
   };
   static constexpr std::uint8_t not_looked_up = 0xff;
   // Encodes one field. `name` is in lower case. `index` is the name's position in the static table, or 0 if
-  // the name is not there. With such a position, `name` may be empty.
+  // the name is not there. `name` may be empty if `index` refers to an entry.
   void add(std::string& out, std::string_view name, std::string_view value, Kind kind,
            std::uint8_t index = not_looked_up);
 
@@ -113,7 +113,7 @@ class HpackEncoder {
   [[nodiscard]] std::size_t find(std::string_view name, std::string_view value,
                                  std::uint32_t hash) const noexcept;
   void remember(std::string_view name, std::string_view value, std::uint32_t hash);
-  // Whether the entry is still in the table. Entries are numbered from 1; the numbers may wrap.
+  // Whether the `number`-th inserted entry is still in the table. Numbers start at 1 and may wrap.
   [[nodiscard]] bool is_kept(std::uint32_t number) const noexcept {
     return number != 0 && inserted_ - number < table_.count();
   }
@@ -121,7 +121,7 @@ class HpackEncoder {
   DynamicTable table_;
   std::vector<std::uint32_t> places_;  // hash table from a field to the number of its entry
   std::uint32_t inserted_ = 0;
-  std::size_t least_limit_ = table_bytes;  // smallest limit since the last head; must be announced (4.2)
+  std::size_t least_limit_ = table_bytes;  // lowest limit since begin(), to be announced (RFC 7541 4.2)
   bool limit_changed_ = false;
 };
 

@@ -10,8 +10,8 @@ constexpr std::size_t symbols = 257;
 constexpr std::size_t eos = 256;
 constexpr unsigned longest = 30;
 
-// Code length of each byte; EOS is last. The code is canonical: ordered by length, then by symbol, each code
-// is the previous one plus one. So the lengths define it.
+// The code length in bits of each byte value, then of EOS (end of string). The lengths determine the codes,
+// which are canonical: ordered by length, then by symbol, each code is the previous one plus one.
 constexpr std::array<std::uint8_t, symbols> lengths = {
     13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28,
     28, 28, 28, 28, 28, 28, 6,  10, 10, 12, 13, 6,  8,  11, 10, 10, 8,  11, 8,  6,  6,  6,  5,  5,  5,  6,
@@ -77,7 +77,7 @@ bool decode_huffman(std::string_view code, std::string& out) {
       held += 8;
     }
     if (held == 0) return true;
-    const auto ahead = [&](unsigned count) {  // the next bits, padded with ones at the end
+    const auto ahead = [&](unsigned count) {  // peeks at `count` bits; ones fill in past the input's end
       if (held >= count) return static_cast<std::uint32_t>(bits >> (held - count) & ((1ULL << count) - 1));
       const std::uint64_t rest = bits & ((1ULL << held) - 1);
       return static_cast<std::uint32_t>(rest << (count - held) | ((1ULL << (count - held)) - 1));
@@ -91,7 +91,7 @@ bool decode_huffman(std::string_view code, std::string& out) {
     bool found = false;
     for (unsigned length = 9; !found && length <= longest && length <= held; ++length) {
       const Row& row = table.rows[length];
-      const std::uint32_t offset = ahead(length) - row.first_code;  // wraps if the code is smaller
+      const std::uint32_t offset = ahead(length) - row.first_code;  // below first_code: wraps, so is skipped
       if (offset >= row.count) continue;
       const std::size_t symbol = table.order[row.first_symbol + offset];
       if (symbol == eos) return false;

@@ -49,20 +49,20 @@ struct Settings {
   std::uint32_t streams_max = 4096;  // streams the other side may have open
   std::uint32_t stream_window = 256 * 1024;
   std::uint32_t connection_window = 16 * 1024 * 1024;
-  std::uint32_t frame_bytes = frame_bytes_min;  // largest accepted (SETTINGS_MAX_FRAME_SIZE) and sent
-  // SETTINGS_MAX_HEADER_LIST_SIZE, enforced. Each field counts 32 bytes beyond its text (RFC 9113 6.5.2).
-  // There is room for an HTTP/1 head at its limit and the fields that ringside adds.
+  std::uint32_t frame_bytes = frame_bytes_min;  // largest payload in or out (SETTINGS_MAX_FRAME_SIZE)
+  // The largest head accepted (SETTINGS_MAX_HEADER_LIST_SIZE). Each field counts 32 bytes beyond its text
+  // (RFC 9113 6.5.2). The default fits the largest HTTP/1 head plus the fields that ringside adds.
   std::uint32_t head_bytes_max = 80 * 1024;
   std::size_t fields_max = 128;
   std::size_t trailer_bytes_max = 16 * 1024;                 // counted like head_bytes_max
   http::TrailersOf trailers_of = http::TrailersOf::anybody;  // decides which received trailers are allowed
   bool upgrades = false;                                     // server: SETTINGS_ENABLE_CONNECT_PROTOCOL
-  // Server: limits the streams that end with a reset. A cancelled stream costs the client little and the
-  // server a request (CVE-2023-44487); malformed and refused requests count as well. The burst lets a peer
-  // that has just lost its clients cancel everything it had open.
+  // Server: rate limit for stream resets, per connection. Cancelling a stream is cheap for the client, but
+  // the server has already begun the request (CVE-2023-44487). Malformed and refused requests count as well.
+  // The burst lets a peer that has just lost its clients cancel all its open streams.
   std::uint32_t resets_burst = 8192;
   std::uint32_t resets_per_second = 1024;
-  ClusterMark mark{};  // sent to the other side unless 0
+  ClusterMark mark{};  // identifies this side's cluster; its non-zero hashes are sent in SETTINGS
 };
 
 class Events {
@@ -83,17 +83,17 @@ class Events {
   // The send queue of a stream has dropped below its low mark: send_data() may go on.
   virtual void on_writable(StreamId) = 0;
   virtual void on_goaway() = 0;  // the other side accepts no new streams; called once
-  virtual void on_settings() {}  // SETTINGS of the other side have arrived, maybe again
+  virtual void on_settings() {}  // called for each SETTINGS frame of the other side, except ACKs
   // Server: the other side, a ringside, reports that the client behind this open request may be gone.
   virtual void on_client_ended(StreamId) {}
 };
 
-// Token bucket: starts with `burst` tokens, which is also its limit.
+// A rate limiter that starts with `burst` tokens and never holds more.
 class TokenBucket {
  public:
   TokenBucket(std::uint32_t burst, std::uint32_t per_second)
       : burst_(burst), per_second_(per_second), left_(burst) {}
-  // False: no token is left.
+  // Takes one token. Returns false if none is left.
   bool use(std::chrono::seconds now);
 
  private:
@@ -108,15 +108,15 @@ class Session {
   // Processes received bytes. False: a protocol error; send take_output(), which has the GOAWAY, and close.
   // `now` (any epoch) is used to count resets per second.
   [[nodiscard]] bool receive(std::string_view bytes, std::chrono::seconds now = {});
-  // Appends what is to be sent to `out`, at most about `limit` bytes; call again when they have been written.
+  // Appends pending output to `out`, at most about `limit` bytes. Call again once `out` has been written.
   void take_output(std::string& out, std::size_t limit = 256 * 1024);
   [[nodiscard]] bool wants_write() const;
   [[nodiscard]] bool failed() const { return failed_; }  // the other side violated the protocol
   // Nothing is left to send or to receive: close the connection.
   [[nodiscard]] bool finished() const;
 
-  // Client. Copies the head. nullopt: no new stream is possible (after GOAWAY, at the peer's limit, out of
-  // ids).
+  // Client: opens a stream and queues a copy of the head. Returns nullopt if no stream can be opened: after
+  // GOAWAY or a failure, at the peer's stream limit, or when the ids are used up.
   std::optional<StreamId> submit_request(const http::RequestHead&, bool end);
   // Whether submit_request can succeed, now or later: not after GOAWAY, a failure, or the last id.
   [[nodiscard]] bool takes_requests() const;
@@ -141,13 +141,13 @@ class Session {
   // Bytes given to send_data and not yet handed out by take_output.
   [[nodiscard]] std::size_t queued(StreamId) const;
   void consume(StreamId, std::size_t bytes);  // reopens the window for received bytes that were passed on
-  // The bytes that must come next: the rest of a DATA frame of which receive() has seen the beginning.
+  // Describes the payload bytes still to come of a DATA frame that receive() has processed in part.
   struct Incoming {
     StreamId stream = 0;
     std::size_t bytes = 0;  // 0: no such frame, or its stream is not open
   };
   [[nodiscard]] Incoming incoming() const;
-  // Records that `bytes` were relayed without receive() and on_data(). Must be less than incoming().bytes.
+  // Records that payload bytes bypassed receive() and on_data(). `bytes` must be less than incoming().bytes.
   void skip(std::size_t bytes);
   // Resets the stream and drops its unsent output. The only event that follows is on_close, from the
   // take_output() that sends the reset.
@@ -158,7 +158,7 @@ class Session {
   [[nodiscard]] std::size_t open_streams() const { return streams_.size(); }
 
  private:
-  // session.cpp
+  // Defined here or in session.cpp.
   Stream* find(StreamId id) const {
     const auto it = streams_.find(id);
     return it == streams_.end() ? nullptr : it->second.get();
@@ -182,7 +182,7 @@ class Session {
   void unschedule(Stream& stream);
   void fail(Code code);
 
-  // session_output.cpp
+  // Defined in session_output.cpp.
   void append_settings();
   void append_window(StreamId id, std::int64_t more);
   void append_goaway(Code code);
@@ -196,7 +196,7 @@ class Session {
   void send_block(std::string& out, StreamId id, const PlainHead& head, bool end);
   void on_half_sent(Stream& stream, std::string& out);
 
-  // session_input.cpp
+  // Defined in session_input.cpp.
   std::size_t take_frame(std::string_view bytes);
   std::size_t take_data(std::string_view bytes);
   void begin_data(const FrameHeader& header);
@@ -259,14 +259,14 @@ class Session {
   ClusterMark peer_mark_{};
   std::int64_t peer_stream_window_ = window_initial;
   std::uint32_t peer_frame_bytes_ = frame_bytes_min;  // largest frame that this side sends
-  std::uint32_t peer_streams_max_;                    // equals the local limit until SETTINGS arrive
+  std::uint32_t peer_streams_max_;                    // the peer's stream limit; ours until its SETTINGS
   bool peer_takes_upgrades_ = false;
 
   // What is to be sent.
   std::string control_;  // encoded control frames, which are sent before the frames of streams
   HpackEncoder encoder_;
   PlainHead continue_head_;                    // 100 Continue
-  std::int64_t send_window_ = window_initial;  // flow control of the whole connection
+  std::int64_t send_window_ = window_initial;  // body bytes that all streams together may still send
   std::vector<std::pair<StreamId, Code>> resets_queued_;
   std::vector<StreamId> clients_ended_;  // streams that get a client_ended frame once their heads are sent
   std::vector<Stream*> ready_;           // streams with something to send, from ready_at_ on; null: removed

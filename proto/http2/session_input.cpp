@@ -44,11 +44,11 @@ bool Session::receive(std::string_view bytes, std::chrono::seconds now) {
   return !failed_;
 }
 
-// Processes a complete frame or the header of a DATA frame, or stores an incomplete one. Returns how many of
-// `bytes` it used.
+// Processes a complete frame, or only the header if it is a DATA frame. Incomplete input is stored in held_.
+// Returns the number of bytes consumed.
 std::size_t Session::take_frame(std::string_view bytes) {
   const std::size_t before = held_.size();
-  const auto hold_until = [&](std::size_t wanted) {  // buffers up to `wanted` bytes; true if it has them
+  const auto hold_until = [&](std::size_t wanted) {  // fills held_ up to `wanted` bytes; true once full
     if (held_.size() < wanted) held_.append(bytes.substr(held_.size() - before, wanted - held_.size()));
     return held_.size() >= wanted;
   };
@@ -274,7 +274,7 @@ void Session::on_block(const FrameHeader& header, std::string_view fields) {
 
 void Session::on_request_block(const FrameHeader& header) {
   last_peer_stream_ = header.stream;
-  // After goaway() a new stream is refused: its id is above the last id in the (maybe still queued) GOAWAY.
+  // Refuses streams over the limit, and after goaway(): the GOAWAY, sent or queued, names a lower last id.
   if (draining_ || streams_.size() >= settings_.streams_max) {
     append_reset(control_, header.stream, Code::refused_stream);
     return charge_reset();
@@ -371,7 +371,7 @@ void Session::apply(Setting setting, std::uint32_t value) {
     case Setting::max_header_list_size:
     case Setting::no_rfc7540_priorities: return;
   }
-  // Unknown settings are ignored (6.5.2).
+  // Unknown settings are ignored (RFC 9113 6.5.2).
 }
 
 void Session::on_acknowledged() {

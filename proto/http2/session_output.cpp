@@ -8,7 +8,7 @@
 namespace ringside::http2 {
 namespace {
 
-constexpr std::size_t turn_bytes = 64 * 1024;  // most bytes that one stream sends before the next one
+constexpr std::size_t turn_bytes = 64 * 1024;  // most body bytes that a stream sends per round-robin turn
 constexpr std::size_t ready_slack = 1024;      // ready_ is compacted after this many served entries
 
 void append_setting(std::string& out, Setting setting, std::uint32_t value) {
@@ -128,7 +128,7 @@ bool Session::sendable(const Stream& stream) const {
   return stream.ended;
 }
 
-// Sends the heads, then one DATA frame. A stream with more data goes to the end of the list.
+// Sends the stream's queued heads, then one DATA frame. A stream with more data goes to the end of ready_.
 void Session::send_some(Stream& stream, std::string& out) {
   send_heads(stream, out);
   if (stream.reset) return;  // send_heads() found the head too large
@@ -166,7 +166,7 @@ void Session::send_heads(Stream& stream, std::string& out) {
   for (const PlainHead& hint : std::exchange(stream.interim_heads, {}))
     send_block(out, stream.id, hint, false);
   if (stream.head.empty()) return;
-  // The other side would refuse this head. A reset is better than a response that never arrives.
+  // The other side would refuse a head this large. Reset the stream, so that nobody waits for a response.
   if (stream.head.bytes() > 2 * std::size_t{settings_.head_bytes_max})
     return reset(stream, role_ == Role::server ? Code::internal_error : Code::refused_stream);
   if (role_ == Role::client) last_sent_stream_ = stream.id;
@@ -200,7 +200,7 @@ void Session::send_block(std::string& out, StreamId id, const PlainHead& head, b
   }
 }
 
-// Called after END_STREAM was sent. A server resets an incomplete request: it needs no more (RFC 9113 8.1).
+// Called after END_STREAM was sent. A server resets the stream if the request is unfinished (RFC 9113 8.1).
 void Session::on_half_sent(Stream& stream, std::string& out) {
   if (!stream.remote_closed) {
     if (role_ == Role::client || stream.tunnel) return;

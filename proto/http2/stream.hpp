@@ -1,4 +1,4 @@
-// One stream of a Session: what is to be sent on it, and how far both of its halves have come.
+// One stream of a Session: its queued output, and the state of its sending and receiving halves.
 #pragma once
 
 #include <optional>
@@ -17,7 +17,7 @@ class SendQueue {
  public:
   [[nodiscard]] std::size_t size() const noexcept { return bytes_.size() - taken_; }
   void push(std::string_view data) {
-    if (taken_ > bytes_.size() / 2) {  // more is sent than left, so moving the rest is cheap
+    if (taken_ > bytes_.size() / 2) {  // drops the sent bytes once they outnumber the bytes to be moved
       bytes_.erase(0, taken_);
       taken_ = 0;
     }
@@ -52,12 +52,12 @@ struct Stream {
   SendQueue queue;
   http::OwnedTrailers trailers;
   std::int64_t send_window = 0, receive_window = 0;
-  std::int64_t consumed = 0;  // received bytes that no WINDOW_UPDATE has credited yet
-  // Body bytes that Content-Length still promises; nullopt: any length.
+  std::int64_t consumed = 0;  // received bytes that were passed on but not yet credited by a WINDOW_UPDATE
+  // Body bytes still to be received according to Content-Length; nullopt: the length is unknown.
   std::optional<std::uint64_t> body_left;
-  std::optional<Code> reset;  // reset locally: only on_close follows
+  std::optional<Code> reset;  // the error code if this side has reset the stream; only on_close follows
   bool scheduled = false;
-  bool head_ends = false;  // the head ends the stream
+  bool head_ends = false;  // `head` is sent with END_STREAM: no body follows
   bool head_sent = false;
   bool known = false;          // the session's owner has learnt of the stream, and so gets on_close
   bool to_head = false;        // client: the request was HEAD
@@ -68,8 +68,8 @@ struct Stream {
   bool ended = false;          // the last bytes of the local half are queued
   bool local_closed = false;   // the last bytes of the local half have been sent
   bool remote_closed = false;  // the last bytes of the other half have arrived
-  bool reports_empty = false;  // see Session::report_empty_queue
-  bool above_mark = false;     // the queue was above low_mark
+  bool reports_empty = false;  // on_writable is also called when the queue becomes empty
+  bool above_mark = false;     // the queue has exceeded low_mark, so on_writable is due when it drains
 
   void recycle() {
     queue.release();

@@ -12,7 +12,7 @@ namespace {
 using namespace std::string_view_literals;
 
 constexpr std::string_view text_start = "PROXY ";
-constexpr std::size_t text_bytes_max = 107;  // with its CRLF
+constexpr std::size_t text_bytes_max = 107;  // longest version 1 header, including its CRLF
 constexpr std::string_view binary_start = "\r\n\r\n\0\r\nQUIT\n"sv;
 constexpr std::size_t binary_fixed_bytes = 16;
 
@@ -23,7 +23,7 @@ bool begins_like(std::string_view bytes, std::string_view start) {
   return bytes.substr(0, start.size()) == start.substr(0, bytes.size());
 }
 
-// Writes an IPv4-mapped IPv6 address (::ffff:192.0.2.1) as the IPv4 address.
+// Formats a binary IP address as text. An IPv4-mapped address (::ffff:192.0.2.1) is written as plain IPv4.
 std::string print(int family, const void* address) {
   std::array<char, INET6_ADDRSTRLEN> text{};
   const auto* bytes = static_cast<const unsigned char*>(address);
@@ -72,7 +72,7 @@ Step read_binary(std::string_view bytes) {
   if (bytes.size() < binary_fixed_bytes + length) return NeedMore{};
   const bool local = command == 0;
   Header header{binary_fixed_bytes + length, local ? From::balancer : From::unknown, ""};
-  constexpr std::size_t v4_addresses = 12, v6_addresses = 36;  // addresses and ports of both sides
+  constexpr std::size_t v4_addresses = 12, v6_addresses = 36;  // bytes of both sides' addresses and ports
   const char* source = bytes.data() + binary_fixed_bytes;
   if (local || (family != 1 && family != 2)) return header;
   if (length < (family == 1 ? v4_addresses : v6_addresses))

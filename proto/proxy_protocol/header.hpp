@@ -14,7 +14,7 @@ struct NeedMore {};
 struct Header {
   enum class From : std::uint8_t {
     client,    // a client, whose address is in `source`
-    unknown,   // a client without an IP address
+    unknown,   // a client whose IP address the header does not give
     balancer,  // the load balancer itself: a health check
   };
   std::size_t length = 0;  // size of the header
@@ -22,7 +22,7 @@ struct Header {
   std::string source;  // the client's IP address, without brackets and port
 };
 struct Refusal {
-  std::string_view reason;  // static text about the connection, to be embedded in a message
+  std::string_view reason;  // static text for an error message, in which "it" means the connection
 };
 using Step = std::variant<NeedMore, Header, Refusal>;
 

@@ -1,12 +1,12 @@
 // Decodes JSON messages (proto/spec/ringpop.md, "What we accept") and writes them. One table for each message
 // serves both directions.
 //
-// A SAX parser writes the values directly into the message, and a limit stops it at once. A message is a
-// table of slots: field name and destination. Fields without a slot are skipped, null means absent. A value
-// of the wrong type is an error: within a change only that change is left out, elsewhere the message is
-// refused. Peers relay what they have received, so one bad record must not isolate this node.
+// A SAX parser writes the values directly into the message, and stops as soon as a limit is exceeded. Each
+// known field has a slot: its name and destination. Other fields are skipped, and null means absent. A value
+// of the wrong type is an error: inside a Change only that Change is left out, elsewhere the message is
+// refused. Peers relay the Changes that they receive, so one bad Change must not isolate this node.
 //
-// Messages are written without a library: the shapes are few and fixed, and full syncs are large.
+// Messages are written without a JSON library: their shapes are few and fixed, and member lists are large.
 #include "proto/ringpop/codec.hpp"
 
 #include <algorithm>
@@ -27,10 +27,10 @@ struct Field {
   std::string_view name;
   std::variant<std::string M::*, std::int64_t M::*, std::uint32_t M::*, bool M::*, std::vector<Change> M::*>
       member;
-  bool optional = false;  // not written if it is empty, false or not positive
+  bool optional = false;  // the encoder omits the field if its value is empty, false or not positive
 };
 
-// The fields are in ringpop-go's order.
+// The JSON fields of each message type, in the order in which ringpop-go writes them.
 template <class M>
 constexpr std::array<Field<M>, 0> fields_of{};
 template <>
@@ -136,7 +136,7 @@ class BodyReader {
     return is_value_ignored() || at_ == At::body || at_ == At::record || at_ == At::labels || refuse();
   }
   bool boolean(bool value) { return is_value_ignored() || put<bool>(value); }
-  // Only negative numbers arrive here.
+  // The parser calls this only for negative integers, which no known field allows.
   bool number_integer(std::int64_t) { return is_value_ignored() || refuse(); }
   bool number_unsigned(std::uint64_t value) {
     if (is_value_ignored()) return true;
@@ -147,7 +147,7 @@ class BodyReader {
     return put(static_cast<std::int64_t>(value));
   }
   bool number_float(double, const std::string&) { return is_value_ignored() || refuse(); }
-  bool binary(std::vector<std::uint8_t>&) { return refuse(); }  // not in JSON
+  bool binary(std::vector<std::uint8_t>&) { return refuse(); }  // never called for JSON input
   bool string(std::string& value) {
     if (is_value_ignored()) return true;
     if (at_ == At::labels) return add_label(std::move(value));
@@ -316,8 +316,8 @@ bool is_plain(char c) {
   return c >= 0x20 && c < 0x7f && c != '"' && c != '\\';
 }
 
-// Addresses and names are plain text. The library escapes other text (labels of a Ringpop application), and
-// puts U+FFFD where bytes are not UTF-8.
+// Appends a JSON string. Addresses and names need no escaping and are copied. nlohmann::json escapes other
+// text (labels of a Ringpop application), and puts U+FFFD where bytes are not UTF-8.
 void put_text(std::string& out, std::string_view text) {
   if (!std::ranges::all_of(text, is_plain)) {
     out += nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
@@ -328,7 +328,7 @@ void put_text(std::string& out, std::string_view text) {
   out += '"';
 }
 
-// One JSON object, field by field; close() ends it.
+// Writes one JSON object, field by field; close() ends the object.
 class Object {
  public:
   explicit Object(std::string& out) : out_(out) { out_ += '{'; }
@@ -406,7 +406,7 @@ std::string encode(const Response& response) {
 }
 
 std::string_view endpoint(const Request& request) noexcept {
-  // In the order of the variant.
+  // In the order of the alternatives of the variant Request.
   constexpr std::array endpoints{join_endpoint, ping_endpoint, ping_req_endpoint};
   return endpoints[request.index()];
 }

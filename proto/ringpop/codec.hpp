@@ -21,7 +21,7 @@ inline constexpr std::string_view ping_req_endpoint = "/protocol/ping-req";
 // Limits for decoding one body. The daemon sets `changes_max` to limits::members (daemon/base/limits.hpp).
 struct DecodeLimits {
   std::size_t changes_max = 4096;
-  std::size_t labels_max = 32;        // per record; Ringpop's own limits are 5 (go) and 10 (Temporal)
+  std::size_t labels_max = 32;        // labels per Change; ringpop-go allows 5, Temporal's fork 10
   std::size_t label_bytes_max = 256;  // longest key or value of a label
 };
 
@@ -29,8 +29,8 @@ std::string encode(const Request&);   // the body (arg3) of the call
 std::string encode(const Response&);  // the body of the response; a Rejection as {"type","message"}
 std::string_view endpoint(const Request&) noexcept;
 
-// The body of a call to `endpoint`. An unknown endpoint gives WireErrc::unexpected.
-// `left_out` gets the number of changes that were skipped because they break a rule.
+// Decodes the body of a call to `endpoint`. An unknown endpoint gives WireErrc::unexpected.
+// `left_out` gets the number of changes that were skipped because they are malformed or over a limit.
 Parsed<Request> decode_request(std::string_view endpoint, std::string_view body, const DecodeLimits& = {},
                                std::size_t* left_out = nullptr);
 // Decodes a response body. With `app_error` (the TChannel response has code 1), the result is a Rejection.

@@ -29,13 +29,13 @@ constexpr std::string_view to_string(Status status) noexcept {
   return status == Status::alive || status == Status::suspect;
 }
 
-// A member's labels, sorted by key, with unique keys. They are replaced as a whole, never changed, and each
-// record of the member repeats them. So copies share one list, which also makes comparing them fast.
+// A member's labels, sorted by key, with unique keys. The list is immutable and replaced as a whole. Every
+// gossip record about the member carries the labels, so copies share one list. That also speeds up comparing.
 class Labels {
  public:
   using List = std::vector<std::pair<std::string, std::string>>;
   Labels() = default;
-  Labels(List list) {  // NOLINT(google-explicit-constructor): a list is what labels are
+  Labels(List list) {  // NOLINT(google-explicit-constructor): Labels only wraps a List
     if (!list.empty()) list_ = std::make_shared<const List>(std::move(list));
   }
   Labels(std::initializer_list<List::value_type> list) : Labels(List(list)) {}
@@ -61,12 +61,12 @@ inline constexpr const char* identity_label = "__identity";
 // One gossip record: the state of the member `address`.
 struct Change {
   std::string address;                  // the member's ipv4:port, which is also its key in the member list
-  Status status = Status::alive;        // a tombstone travels as faulty with a flag; the codec translates
+  Status status = Status::alive;        // in JSON, a tombstone is faulty with "tombstone": true
   std::int64_t incarnation = 0;         // the member's incarnation, in ms since 1970; 0 when absent
   std::string source;                   // the member that first declared this state; may be empty
-  std::int64_t source_incarnation = 0;  // the incarnation of `source` at that time
+  std::int64_t source_incarnation = 0;  // the incarnation of `source` when it declared this state
   Labels labels;
-  bool unverified = false;  // ringside only, in join responses: the sender has only heard of the member
+  bool unverified = false;  // ringside only, in join responses: the sender has not yet reached the member
   friend bool operator==(const Change&, const Change&) = default;
 };
 

@@ -80,13 +80,13 @@ Json headers(const ProxyFields& fields) {
   return json;
 }
 
-// Reads one head; stops at the first error.
+// Reads the JSON head of a proxied request or response; stops at the first error.
 class Head {
  public:
   Head(std::string_view text, const ProxyLimits& limits) : limits_(limits) { parse(text); }
   [[nodiscard]] const std::optional<WireError>& error() const { return error_; }
 
-  // Null if the field is missing or null, or after an error.
+  // Returns the JSON field `name`; nullptr if the field is missing or JSON null, or after an error.
   const Json* value(const char* name) {
     if (error_) return nullptr;
     const auto found = json_.find(name);

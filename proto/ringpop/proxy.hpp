@@ -20,7 +20,7 @@ namespace ringside::ringpop {
 using wire::Parsed;
 
 inline constexpr std::string_view proxy_endpoint = "/proxy/req";
-// Types of refusals. All mean that the request certainly reached no app.
+// Values of `type` in an error response to /proxy/req. Each means that the request certainly reached no app.
 inline constexpr std::string_view invalid_checksum = "ringpop.request-proxy.invalid-checksum";
 inline constexpr std::string_view invalid_key = "ringpop.request-proxy.invalid-key";
 inline constexpr std::string_view too_many_requests = "ringpop.request-proxy.too-many-requests";
@@ -47,19 +47,19 @@ struct ProxyResponse {
 struct ProxyLimits {
   std::size_t head_bytes = 256 * 1024;  // size of the head as JSON
   std::size_t fields = 100;
-  std::size_t field_bytes = 64 * 1024;  // names and values together
+  std::size_t field_bytes = 64 * 1024;  // total size of all fields' names and values
   std::size_t url_bytes = 16 * 1024;
   std::size_t method_bytes = 32;
   std::size_t keys = 1000;
   std::size_t key_bytes = 4096;  // size of one key
 };
 
-// Keys must be UTF-8: an invalid byte becomes U+FFFD, which changes the key.
+// Encodes a head as JSON. ProxyRequest::keys must be UTF-8: an invalid byte becomes U+FFFD, changing the key.
 std::string encode(const ProxyRequest&);
 std::string encode(const ProxyResponse&);
 
-// Missing and null fields are the same. A request needs a method and a url. All other fields, and all fields
-// of a response, are optional.
+// Decode a JSON head. A JSON field that is null counts as missing. A request needs `method` and `url`. Its
+// other JSON fields, and all those of a response, are optional.
 Parsed<ProxyRequest> decode_proxy_request(std::string_view head, const ProxyLimits& = {});
 Parsed<ProxyResponse> decode_proxy_response(std::string_view head, const ProxyLimits& = {});
 

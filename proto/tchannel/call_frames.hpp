@@ -1,6 +1,6 @@
-// Reads and changes call frames in place, so that a call can be relayed without assembling it: the head of
-// the first frame, whether more frames follow, and a new id or ttl. The checksum covers only the arguments
-// and stays valid. Views point into the frame.
+// Works on call frames in place, so that a call can be relayed without assembling it. The functions read the
+// first frame's head and the flag for more frames, and replace the id or ttl. The checksum covers only the
+// arguments, so it stays valid. Views point into the frame.
 #pragma once
 
 #include <cstdint>
@@ -31,15 +31,15 @@ Parsed<ResponseHead> parse_response_head(std::span<const std::uint8_t> payload);
 // Returns whether more frames follow this continuation frame.
 Parsed<bool> parse_more(std::span<const std::uint8_t> payload);
 
-// The size of the whole frame that starts here.
+// Returns the size, header included, of the frame at the start of `bytes`.
 std::size_t frame_size(std::string_view bytes) noexcept;
 // The bytes of a frame, including its header.
 inline std::string_view bytes_of(const FrameView& frame) noexcept {
   return {reinterpret_cast<const char*>(frame.payload.data()) - header_bytes, frame.size};
 }
-// Appends a whole frame with another id.
+// Appends a copy of `frame` to `out`, with its message id replaced by `id`.
 void write_with_id(std::string& out, std::string_view frame, std::uint32_t id);
-// Overwrites the ttl of the call req at offset `at`.
+// Overwrites the ttl of the call req frame that begins at offset `at` of `out`.
 void patch_ttl(std::string& out, std::size_t at, std::uint32_t ttl_ms);
 
 }  // namespace ringside::tchannel

@@ -50,7 +50,7 @@ std::uint32_t crc32c(std::uint32_t before, std::string_view bytes) noexcept {
 }
 
 void RunningChecksum::add(std::string_view bytes) noexcept {
-  if (bytes.empty()) return;  // zlib treats a null pointer as a reset
+  if (bytes.empty()) return;  // an empty view may have a null pointer, for which zlib resets the CRC
   if (type_ == ChecksumType::crc32c) value_ = crc32c(value_, bytes);
   if (type_ == ChecksumType::crc32)
     value_ = static_cast<std::uint32_t>(

@@ -12,7 +12,7 @@ namespace ringside::tchannel {
 // one. The response to such a call has the type none.
 enum class ChecksumType : std::uint8_t { none = 0, crc32 = 1, farmhash = 2, crc32c = 3 };
 
-// CRC-32C (Castagnoli) of `bytes`, continued from the checksum `before`; 0 at the start.
+// Returns the CRC-32C (Castagnoli) extended by `bytes`. `before`: the CRC of the preceding bytes; 0 if none.
 std::uint32_t crc32c(std::uint32_t before, std::string_view bytes) noexcept;
 // Like crc32c(), for processors without a CRC instruction.
 std::uint32_t crc32c_by_table(std::uint32_t before, std::string_view bytes) noexcept;
@@ -34,7 +34,7 @@ class RunningChecksum {
   std::uint32_t value_ = 0;
 };
 
-// Bytes of the checksum field.
+// Returns the size in bytes of a frame's checksum field.
 constexpr std::size_t checksum_bytes(ChecksumType type) noexcept {
   return type == ChecksumType::none ? 0 : 4;
 }

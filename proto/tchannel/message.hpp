@@ -28,7 +28,7 @@ inline constexpr std::uint8_t more_follow = 0x01;  // flag of a call frame: a co
 inline constexpr std::size_t frame_bytes_max = 65535;
 inline constexpr std::uint32_t no_message_id = 0xffffffff;
 inline constexpr std::uint16_t protocol_version = 2;
-inline constexpr std::size_t init_bytes_max = 4096;  // keeps an init's first byte below 0x16, which means TLS
+inline constexpr std::size_t init_bytes_max = 4096;  // so an init frame never starts with 0x16, as TLS does
 inline constexpr std::size_t headers_max = 128;
 inline constexpr std::size_t header_key_bytes_max = 16;
 inline constexpr std::size_t arg1_bytes_max = 16 * 1024;  // limit for a request's arg1 (the endpoint)
@@ -57,7 +57,7 @@ struct NeedMore {
   std::size_t bytes;  // at least this many more bytes are needed
 };
 using Step = std::variant<NeedMore, FrameView, WireError>;
-// The first frame in the buffered bytes. A size below 16 is an error.
+// Returns the first frame in `buffered`. A size field below 16 (header_bytes) is an error.
 Step next_frame(std::span<const std::uint8_t> buffered);
 
 // Pairs of key and value, in their order on the wire.
@@ -124,10 +124,10 @@ Parsed<Init> parse_init(std::span<const std::uint8_t> payload);
 Parsed<Error> parse_error(std::span<const std::uint8_t> payload);
 Parsed<Cancel> parse_cancel(std::span<const std::uint8_t> payload);
 
-// All append whole frames to `out`. A call that exceeds a frame is spread over several
-// (proto/spec/tchannel.md). Headers beyond the limits above are cut, as is a service name over 255 bytes; the
-// headers of an Init must fit into a frame. The checksum type farmhash is written as none, so a response can
-// copy the request's type.
+// These functions append whole frames to `out`. A call that exceeds a frame is spread over several
+// (proto/spec/tchannel.md). A call's headers are cut to headers_max and header_key_bytes_max, its service
+// name to 255 bytes. The headers of an Init must fit into a frame. The checksum type farmhash is written as
+// none, so a response can always copy the request's checksum type.
 void write_init(std::string& out, FrameType req_or_res, std::uint32_t id, const Init&);
 void write(std::string& out, std::uint32_t id, const CallRequest&);
 void write(std::string& out, std::uint32_t id, const CallResponse&);
@@ -139,12 +139,12 @@ void write_ping(std::string& out, FrameType req_or_res, std::uint32_t id);
 class Assembler {
  public:
   struct Limits {
-    std::size_t message_bytes = 8 * 1024 * 1024;  // all args of one call
+    std::size_t message_bytes = 8 * 1024 * 1024;  // total size of one call's arguments
     std::size_t half_built = 256;
-    std::size_t held_bytes = 16 * 1024 * 1024;  // args of all half-built calls together
+    std::size_t held_bytes = 16 * 1024 * 1024;  // total size of the arguments of all incomplete calls
   };
   struct Pending {};  // the frame was accepted; the message is not complete
-  // A frame that breaks the rules of its call. bad_checksum and limits affect only the call `id`, whose later
+  // Reports an invalid frame. A bad checksum or an exceeded limit affects only the call `id`, whose later
   // frames are ignored. Other errors are fatal: the connection cannot be used any more.
   struct Broken {
     std::uint32_t id;
@@ -174,7 +174,7 @@ class Assembler {
     int args_begun = 0;
     std::size_t bytes = 0;  // total size of the arguments read so far
   };
-  // One id space: requests or responses.
+  // The incomplete and the ignored calls of either requests or responses, which have separate ids.
   template <class Call>
   struct Side {
     std::map<std::uint32_t, Half<Call>> half_built;
@@ -192,7 +192,7 @@ class Assembler {
   Limits limits_;
   Side<CallRequest> requests_;
   Side<CallResponse> responses_;
-  std::size_t held_ = 0;  // the sum of all Half::bytes in the two maps
+  std::size_t held_ = 0;  // total size of the arguments of all incomplete calls, in requests_ and responses_
 };
 
 }  // namespace ringside::tchannel

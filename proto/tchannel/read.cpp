@@ -83,7 +83,7 @@ void read_chunk(wire::Reader& in, Half& half, bool begins_arg, std::size_t bytes
   half.sum.add(chunk);
 }
 
-// Reads from the checksum type to the end of the frame. `bytes_max`: limit for all arguments so far.
+// Reads a frame from its checksum type to its end. `bytes_max` limits the total size of the call's arguments.
 template <class Half>
 void read_args(wire::Reader& in, Half& half, bool is_first, bool is_last, std::size_t bytes_max) {
   const std::size_t type_at = in.offset();
@@ -210,11 +210,11 @@ Parsed<bool> parse_more(std::span<const std::uint8_t> payload) {
 
 // ---- Assembler ("Calls over several frames")
 //
-// Most calls are one frame and need no state; only a call with more frames gets an entry. When a call is
-// dropped (wrong checksum, too large, cancelled), its later frames are still on their way: they are ignored
-// by their id.
+// Most calls are one frame and need no state; only a call with more frames gets an entry in `half_built`.
+// When a call is dropped (wrong checksum, too large, cancelled), its later frames are still in flight. The
+// call's id goes into `ignored`, so that those frames are skipped.
 
-// Ignores a call's later frames. A full set drops its lowest id, because that call may never be completed.
+// Ignores a call's later frames. A call's last frame may never come, so a full set evicts its lowest id.
 void Assembler::ignore(std::set<std::uint32_t>& ignored, std::uint32_t id) const {
   ignored.insert(id);
   if (ignored.size() > limits_.half_built) ignored.erase(ignored.begin());
@@ -231,7 +231,7 @@ Assembler::Broken Assembler::broken(Side<Call>& side, std::uint32_t id, WireErro
 template <class Call>
 Assembler::Result Assembler::begin(Side<Call>& side, const FrameView& frame) {
   if (side.half_built.contains(frame.id)) return broken(side, frame.id, {WireErrc::duplicate, 0}, false);
-  side.ignored.erase(frame.id);  // a new call uses the id
+  side.ignored.erase(frame.id);  // a new call may reuse the id of a dropped call
   wire::Reader in(frame.payload);
   const bool more = in.u8() & more_follow;
   Half<Call> half;

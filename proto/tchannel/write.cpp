@@ -12,8 +12,8 @@ namespace {
 
 constexpr std::size_t chunk_length_bytes = 2;
 constexpr std::size_t id_offset = 4;
-constexpr std::size_t ttl_offset = header_bytes + 1;  // behind the flags
-// The texts of errors and cancels are for people; longer ones are cut.
+constexpr std::size_t ttl_offset = header_bytes + 1;  // in a call req, the ttl follows the flags byte
+// Longest text in an error or cancel frame. Only people read the text, so a longer one is truncated.
 constexpr std::size_t text_bytes_max = 4096;
 
 void write_tracing(wire::Writer& out, const Tracing& t) {
@@ -49,8 +49,8 @@ void close_frame(wire::Writer& out, std::size_t begin) {
   out.patch_u16(begin, static_cast<std::uint16_t>(size));
 }
 
-// Writes the frames of a call. Each starts with its flags and has the checksum of the arguments up to its
-// end.
+// Writes the frames of a call. Each frame's payload starts with a flags byte. Each frame's checksum covers
+// the argument bytes of that frame and of all earlier frames.
 class Fragments {
  public:
   // Opens the first frame. The caller writes the head, then calls write_args().
@@ -63,7 +63,7 @@ class Fragments {
     open_args();
     for (std::size_t i = 0; i < args.size(); ++i) {
       for (auto rest = chunk(args[i]); !rest.empty(); rest = chunk(rest)) continue_in(continuation);
-      // If no byte of the next argument fits, an empty chunk in the next frame marks the end of this one.
+      // If no byte of the next argument fits, an empty chunk in the next frame ends the current argument.
       if (i + 1 < args.size() && room() <= chunk_length_bytes) {
         continue_in(continuation);
         chunk({});

@@ -10,7 +10,7 @@
 
 namespace ringside::websocket {
 
-// One direction of a connection. Whether frames are masked, fragmented or compressed does not matter.
+// Tracks frame boundaries in one direction of a connection, also for masked, fragmented or compressed frames.
 class FrameTracker {
  public:
   // Reads to the end of the current frame or of `bytes`. Returns the number of bytes read.
@@ -26,7 +26,7 @@ class FrameTracker {
  private:
   void head_read() noexcept;
 
-  std::array<unsigned char, 10> head_{};  // flags, length, extended length
+  std::array<unsigned char, 10> head_{};  // the current frame's header: flags, length, extended length
   std::uint64_t left_ = 0;                // bytes of the current frame that are still to come
   std::uint8_t have_ = 0;                 // bytes in head_
   std::uint8_t need_ = 2;
@@ -38,6 +38,6 @@ class FrameTracker {
 // (RFC 6455 5.3); the mask is 0, since the content is no secret.
 [[nodiscard]] std::string close_frame(std::uint16_t code, std::string_view reason, bool from_client);
 
-inline constexpr std::uint16_t service_restart = 1012;  // IANA: reconnect, maybe to another host
+inline constexpr std::uint16_t service_restart = 1012;  // IANA close code: reconnect, maybe to another host
 
 }  // namespace ringside::websocket

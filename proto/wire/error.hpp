@@ -42,7 +42,7 @@ struct WireError {
   friend bool operator==(const WireError&, const WireError&) = default;
 };
 
-// boost::system::result needs to know what value() throws; nothing here calls value() on an error.
+// Boost requires this hook, which result::value() calls on an error. No code here calls value() on an error.
 [[noreturn]] inline void throw_exception_from_error(const WireError& e, const boost::source_location&) {
   throw std::runtime_error(std::string(describe(e.code)) + " at byte " + std::to_string(e.offset));
 }

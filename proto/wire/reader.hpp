@@ -31,7 +31,7 @@ class Reader {
   std::string_view text8() noexcept { return text(u8()); }    // a length byte, then the text (TChannel's x~1)
   std::string_view text16() noexcept { return text(u16()); }  // two length bytes, then the text (x~2)
 
-  // Only the first error is kept.
+  // Records an error at the current offset, unless an earlier error is already recorded.
   void fail(WireErrc code) noexcept { fail_at(code, at_); }
   void fail_at(WireErrc code, std::size_t offset) noexcept {
     if (!error_) error_ = WireError{code, offset};

@@ -179,7 +179,7 @@ bool ClientSession::read_head() {
   return true;
 }
 
-// Returns true once the buffered bytes rule out the HTTP/2 preface. Hands HTTP/2 connections to on_http2_.
+// Returns true once the buffered bytes rule out the HTTP/2 preface; consumes none. HTTP/2 goes to on_http2_.
 bool ClientSession::is_http1() {
   if (!on_http2_) return true;
   switch (http2::tell_preface(stream_.buffered())) {

@@ -87,7 +87,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
       timer_.after(std::max(request_.response_time(context_), context_.config.forward.timeout));
   }
 
-  // Ends the wait for the body via the timer: the Downstream must not be asked for more during this call.
+  // Resumes the request via the timer: the Downstream must not be asked for more while it delivers a piece.
   Next on_body(std::string_view) override {
     if (!forwarding_.is<forward::AwaitingBody>() || !body_is_ready(Clock::now())) return Next::go;
     if (exchange_.request_body().room() == 0)
@@ -184,7 +184,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
   void on_store_unavailable() override { answer(store_unavailable(context_, request_.key)); }
   void on_settled(const keys::Settled& end) override { std::exchange(on_settled_, nullptr)(end); }
 
-  // A request that waits for the turn is routed again, unless its key has not moved.
+  // A request that waits for the turn is routed again. If its key has not moved, it keeps its queue position.
   void on_ring_change(bool has_new_tenure) override {
     if (!forwarding_.is<forward::AwaitingKey>()) return;
     const forward::Facts facts = exchange_.facts();

@@ -36,7 +36,7 @@ void TchannelSession::on_connected(int fd) {
   if (side_ == Side::owner) net::end_when_silent(fd);
 }
 
-// A dialled connection announces no address, so that the other side does not use it to call this process.
+// A dialled connection announces no address, so that the other side does not send calls over the connection.
 net::TchannelSelf TchannelSession::introduction() const {
   net::TchannelSelf self{std::string(dialled() ? net::nowhere : context_.self_address),
                          "ringside[" + std::to_string(::getpid()) + "]", RINGSIDE_VERSION, hop_};
@@ -48,14 +48,14 @@ void TchannelSession::on_open(net::TchannelIdentity&& peer) {
   incoming_.set_hops(incoming_hops(peer));
   if (with_member() && !may_be_one(own_cluster(), peer.cluster)) return refuse_other_cluster(peer.cluster);
   begin_watch();
-  const auto waiting = outgoing_;  // a copy: a call that begins may end at once
+  const auto waiting = outgoing_;  // a copy: opened() may end a call, which removes it from outgoing_
   for (const auto& [id, call] : waiting)
     if (outgoing_.contains(id)) call->opened();
   if (context_.draining && !dialled()) drain();
 }
 
-// Refuses a connection with a member of another cluster, before any call is made. One side has mistaken the
-// other for the previous member at its address.
+// Refuses a connection with a member of another cluster, before any call is made. This happens when the
+// dialled address used to belong to a member of the dialling side's cluster.
 void TchannelSession::refuse_other_cluster(const ClusterId& theirs) {
   if (side_ == Side::owner)
     return connection_.close(
@@ -64,8 +64,8 @@ void TchannelSession::refuse_other_cluster(const ClusterId& theirs) {
   connection_.leave();
 }
 
-// A client's hop count is not trusted. A call that a member sends over a connection that this side dialled
-// has been forwarded once, by that member.
+// Returns how often the calls that arrive on this connection have been forwarded. A client's own count is not
+// trusted. If this side dialled a member, that member's calls count as forwarded once.
 int TchannelSession::incoming_hops(const net::TchannelIdentity& identity) const {
   if (side_ == Side::peer) return std::max(1, identity.hop);
   return side_ == Side::owner ? 1 : 0;
@@ -108,7 +108,7 @@ void TchannelSession::set_liveness(Liveness liveness) {
   if (liveness == Liveness::dead && connection_.in_handshake())
     return connection_.close({Errc::connection_lost, why_given_up(is_stale())});
   if (liveness == Liveness::dead && unused())
-    return give_up();  // resets the connection: timed-out calls may still be waiting to be sent
+    return give_up();  // a TCP reset, so that timed-out calls still in the send buffer are not delivered
   watch_.set_liveness(liveness);
 }
 

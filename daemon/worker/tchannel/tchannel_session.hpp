@@ -35,14 +35,14 @@ class TchannelSession final : public net::TchannelEvents,
   };
   using OnClosed = std::function<void(TchannelSession&)>;
 
-  TchannelSession(Context&, Side, OnClosed);  // OnClosed is called at most once, to destroy the session
+  TchannelSession(Context&, Side, OnClosed);  // OnClosed must destroy the session; called at most once
 
   void accept(net::Stream::Released accepted) { connection_.adopt(std::move(accepted)); }
   void accept(net::Stream&& accepted) { connection_.adopt(std::move(accepted)); }  // after its TLS handshake
   void dial(const std::vector<Address>&, Duration timeout, int hop);
 
   // --- calls that are sent over this connection
-  std::optional<std::uint32_t> attach(RelayCall&);  // nullopt: too many calls
+  std::optional<std::uint32_t> attach(RelayCall&);  // returns the call's id; nullopt: too many calls
   void detach(std::uint32_t id);
   [[nodiscard]] bool is_open() const { return connection_.is_open(); }
   [[nodiscard]] bool takes_calls() const { return connection_.takes_calls() && !watch_.silent(); }
@@ -101,7 +101,7 @@ class TchannelSession final : public net::TchannelEvents,
   int hop_ = 0;            // the hop count that this side announces when it dials
   std::string target_;     // the address that was dialled
   std::string member_;     // the name of the member at `target_` when it was dialled; empty: unknown
-  bool was_full_ = false;  // has_room() has returned false
+  bool was_full_ = false;  // has_room() returned false, so on_written() must resume the paused senders
   std::string_view origin_ = context_.self_address;
   net::TchannelConnection connection_;
   PeerWatch watch_;  // checks that a dialled member is alive

@@ -83,7 +83,7 @@ void AppPool::discard(AppConnection& connection) {
   count();
 }
 
-// If a claim is open, closes the connection that has been idle longest: it is the least likely to be reused.
+// Satisfies an open AppRoom::claim() by closing the longest-idle connection, the least likely to be reused.
 void AppPool::spare_one() {
   if (!idle_.empty() && room_->take_claim()) idle_.front()->close();
 }
@@ -197,7 +197,7 @@ void AppConnection::append_body(std::string_view data) {
   }
 }
 
-// Sends the head, with a length if the body is complete, and the body so far.
+// Sends the held-back head and the body so far. The head gets a Content-Length if the body is complete.
 void AppConnection::send_gathered() {
   if (request_ended_) {
     http::RequestHead& head = exchange()->head();
@@ -216,7 +216,7 @@ void AppConnection::send_end(const http::Trailers& trailers) {
     if (reply_over_) end_tunnel();
     return;
   }
-  // Only a chunked body can have trailers.
+  // Trailers need a chunked body, so the head is sent before request_ended_ would give it a Content-Length.
   if (request_ == Request::gathered && !trailers.empty()) send_gathered();
   request_ended_ = true;
   if (request_ == Request::gathered) {
@@ -236,7 +236,7 @@ std::size_t AppConnection::body_backlog() const {
 void AppConnection::more_reply() {
   if (exchange() == nullptr || (phase_ != Phase::body && phase_ != Phase::tunnel)) return;
   read_reply();
-  // Reading stays paused while the client's buffer is full: a reset must not overtake the buffered bytes.
+  // No reads while the client's buffer is full: reading a TCP reset would abort the reply still buffered.
   if (phase_ != Phase::closed && (exchange() == nullptr || exchange()->reply_room() > 0)) stream_->read();
 }
 
@@ -320,10 +320,10 @@ void AppConnection::read_reply() {
   }
 }
 
-// Returns true to continue reading; false if more bytes are needed, or the reply is complete.
+// Returns true to continue reading; false if more bytes are needed, or the reply has ended or failed.
 bool AppConnection::read_head() {
-  // A reply that comes before the request was sent would be paired with this request, and its own reply with
-  // the next one.
+  // Bytes that arrive before the request was sent cannot be its reply. If they were accepted, the real reply
+  // would be paired with the next request.
   if (request_ != Request::sent) return spoilt("the app spoke before it was asked");
   auto step = parser_.next(stream_->buffered(), exchange()->request().to_head());
   if (std::holds_alternative<http1::NeedMore>(step)) return false;
@@ -368,8 +368,8 @@ bool AppConnection::refuse_head(std::string why) {
   return false;
 }
 
-// If the first bytes on a kept connection are no valid reply, they may belong to the previous request. Then
-// only the connection has failed, not the request.
+// Handles bytes that are no valid reply. On a reused connection they may be left over from the previous
+// request, so only the connection fails. On a new connection, or after an interim reply, the request fails.
 bool AppConnection::spoilt(std::string why) {
   if (!kept_ || interim_ > 0) return refuse_head(std::move(why));
   HttpExchange& served = detach();
@@ -391,7 +391,7 @@ bool AppConnection::read_switch(http::ResponseHead& head, std::size_t length) {
   return exchange() != nullptr;
 }
 
-// Both sides have ended the tunnel; the last output must still be written.
+// Called when both sides have ended the tunnel. Closes the connection once all output has been written.
 void AppConnection::end_tunnel() {
   release();
   if (stream_->backlog() == 0) close();
@@ -442,7 +442,7 @@ void AppConnection::finished() {
   part();
 }
 
-// Starts the idle timeout. Requests do not reset the timer: on expiry, `rested_` shows whether any came.
+// Starts the idle timeout. To save resets, the timer fires every idle_time / 2 and then checks `rested_`.
 void AppConnection::rest(Duration idle_time) {
   phase_ = Phase::idle;
   idle_time_ = idle_time;
@@ -451,8 +451,8 @@ void AppConnection::rest(Duration idle_time) {
   stream_->read();
 }
 
-// The side that closes first keeps the port for a minute (TIME-WAIT). Let the app close first: ringside needs
-// a new port for each connection.
+// Ends a connection that is not kept. If the app is about to close it, waits for that: the side that closes
+// first blocks its port for a minute (TIME-WAIT), and ringside needs a new port for each connection.
 void AppConnection::part() {
   if (answered_.persistent || !request_ended_ || stream_->half_closed()) return close();
   phase_ = Phase::parting;

@@ -1,7 +1,7 @@
 // Connections of one worker to this node's app: HTTP/1.1 over TCP or a unix socket. forward/keep_alive
-// decides which requests use a kept connection, and how long one is kept. The connection used last is used
-// first, because its caches are warm. At most limits::app_connections_idle are kept. Each is watched, so that
-// a close by the app is seen before the next use.
+// decides which requests use a kept (keep-alive) connection, and how long one is kept. The most recently used
+// connection is reused first, because its caches are warm. At most limits::app_connections_idle are kept.
+// Idle connections are still read, so that a close by the app is seen before the next use.
 #pragma once
 
 #include <atomic>
@@ -33,11 +33,11 @@ namespace ringside::worker {
 // Otherwise the capacity is unknown, and a request makes a claim after it has waited (forward/keep_alive).
 class AppRoom {
  public:
-  // `connections_max`: how many the app accepts; 0: unknown.
+  // `connections_max`: how many connections the app accepts at once; 0: unknown.
   AppRoom(int connections_max, std::size_t workers) : max_(connections_max), workers_(workers) {}
 
-  // `spare_one` tells that worker to close an idle connection if a claim is still open. It is called on any
-  // worker's thread, and only while the worker has idle connections. Call connect() before the threads start.
+  // Registers `spare_one`, which makes `worker` close an idle connection if a claim is still open. Any
+  // worker's thread may call it, but only while `worker` has idle connections. Register before threads start.
   void connect(std::size_t worker, std::function<void()> spare_one) {
     workers_[worker].spare_one = std::move(spare_one);
   }
@@ -48,7 +48,7 @@ class AppRoom {
     workers_[worker].idle.store(idle, std::memory_order_relaxed);
   }
 
-  // A connection was opened. If there are now more than the app accepts, an idle one is closed.
+  // Call after opening a connection. If the total now exceeds the app's limit, an idle connection is closed.
   void opened() {
     if (max_ == 0) return;
     std::size_t open = 0;
@@ -80,7 +80,7 @@ class AppRoom {
     return false;
   }
 
-  // Until this time no worker keeps a connection.
+  // Suspends reuse: before `until`, no worker keeps a connection after its response.
   void pause(Instant until) noexcept { paused_until_.store(until, std::memory_order_relaxed); }
   [[nodiscard]] bool paused() noexcept {
     const Instant until = paused_until_.load(std::memory_order_relaxed);
@@ -109,8 +109,8 @@ class AppPool {
   AppPool(Context&, std::shared_ptr<AppRoom>, std::size_t worker);
   ~AppPool();
 
-  // Starts the exchange's current attempt. `end`: the request has no body, or no more of it. `fresh`: always
-  // on a new connection.
+  // Starts the exchange's current attempt. `end`: no body bytes follow the request's head. `fresh`: opens a
+  // new connection even if an idle one is available.
   void start(HttpExchange&, bool end, bool fresh);
   void close_idle();
   // The exchange that has waited longest for its response; nullptr if none waits.
@@ -147,7 +147,7 @@ class AppPool {
   forward::KeepAlive keep_alive_;
   std::unordered_map<AppConnection*, std::unique_ptr<AppConnection>> connections_;
   std::vector<AppConnection*> idle_;
-  std::uint64_t requests_ = 0;  // number of started requests
+  std::uint64_t requests_ = 0;  // counts started requests; gives each its AppConnection::number()
   unsigned measured_ = 0;
   int moves_ = 0;  // counts changes of the app's address; connections from before a change are not kept
 };
@@ -155,8 +155,8 @@ class AppPool {
 // One HTTP/1.1 connection to the app; one request at a time.
 //
 // Many apps read only as much of a body as Content-Length says. So if the client has sent no length, the head
-// is held back until the body ends and its length is known. The wait ends after limits::app_body_time, or
-// when the body fills the buffer for retries. Only then is the body sent in chunks.
+// is held back until the body ends and its length is known. If limits::app_body_time passes first, or the
+// body fills the buffer for retries, the body is sent in chunks instead.
 class AppConnection final : public Upstream,
                             public net::StreamEvents,
                             public net::Flushable,
@@ -197,7 +197,7 @@ class AppConnection final : public Upstream,
     idle,     // no request
     asked,    // a request is in progress, and no byte of its response has arrived
     heading,  // the response has begun, but its final head is incomplete
-    body,     // the head has been passed on
+    body,     // the response's head has been passed on; its body is being read
     tunnel,   // upgraded: carries another protocol until both sides have ended it
     parting,  // request and response are complete; waits for the app to close the connection
     closed,
@@ -257,7 +257,7 @@ class AppConnection final : public Upstream,
   // its response before it calls AppRoom::claim; and the wait for the app to close (`parting`).
   net::Timer timer_;
   Duration idle_time_{};
-  int trial_ = 0;        // KeepAlive::trial() when the head was sent on a new connection
+  int trial_ = 0;        // the request's KeepAlive::trial(), so that requests delayed together count once
   bool rested_ = false;  // no request has used the connection since the idle timer last expired
   struct {
     std::optional<Instant> asked;    // when the request began, if its response time is sampled

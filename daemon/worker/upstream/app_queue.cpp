@@ -55,8 +55,8 @@ void AppQueue::unlink(Request& request) {
   context_.metrics.app_queue.set(std::ssize(queue_));
 }
 
-// The slot is not reused at once. The request that returns it is still ending, and its connection to the app
-// is not free yet.
+// Keeps a returned slot until flush() gives it to a queued request. The slot is not reused at once, because
+// the request that returned it is still ending and still occupies its connection to the app.
 void AppQueue::slot_came_back() {
   ++spare_;
   context_.batch.flush(*this);

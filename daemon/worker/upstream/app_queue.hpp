@@ -1,11 +1,11 @@
-// Limits a worker's requests at this node's app, and holds the queue for its slots (stages/app_slot.hpp).
+// Limits one worker's requests to the app, and queues those that wait for a slot (stages/app_slot.hpp).
 //
 //   per key     requests at the app that have no response head yet (forward.queue_per_key)
 //   at the app  from sending until the response ends or becomes a stream (app.max_concurrency)
 //
-// A request for a key without state takes no lock and allocates nothing. So the queue is an intrusive list,
-// and keys are counted by hash in a fixed array, not in their records. Two keys may share a count; with the
-// default limits that matters only if both are hot.
+// A request for a key without state must not lock or allocate. So the queue is an intrusive list, and
+// requests are counted in a fixed array by key hash, not in the keys' records. Two keys may share a counter;
+// with the default limits that matters only if both keys are hot.
 #pragma once
 
 #include <array>
@@ -31,8 +31,8 @@ class AppSlots {
  public:
   AppSlots(int slots, std::size_t workers) : free_(slots), workers_(workers) {}
 
-  // `hand_over` gives a slot to that worker; it is called on any worker's thread. Call connect() before the
-  // threads start.
+  // Registers `hand_over`, which gives a slot to `worker` and may be called on any worker's thread. Call
+  // connect() before the threads start.
   void connect(std::size_t worker, std::function<void()> hand_over) {
     workers_[worker].hand_over = std::move(hand_over);
   }
@@ -94,7 +94,7 @@ class AppQueue final : public net::Flushable {
 
    private:
     friend class AppQueue;
-    std::uint16_t key_ = 0;  // index in keys_ plus 1; 0: not counted
+    std::uint16_t key_ = 0;  // 1 + the index of the request's counter in AppQueue::keys_; 0: not counted
     bool has_slot_ = false;
   };
 
@@ -110,13 +110,13 @@ class AppQueue final : public net::Flushable {
   ~AppQueue() override;
 
   [[nodiscard]] Entry enter(Request&, std::optional<std::uint32_t> key_hash);
-  // Stops counting the request for its key: the response head has arrived, or the client may be gone.
+  // Removes the request from its key's count. Call when the response head arrives or the client may be gone.
   void leave_key(Request& request) {
     if (request.key_ != 0) --keys_[std::exchange(request.key_, std::uint16_t{0}) - 1U];
   }
   void leave(Request&);
 
-  void flush() override;  // gives returned slots to the head of the queue
+  void flush() override;  // gives the spare slots to the requests that have waited longest
 
  private:
   static constexpr std::size_t keys = 8192;  // number of per-key counters; a power of two

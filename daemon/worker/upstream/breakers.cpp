@@ -38,8 +38,8 @@ Breakers::Answer Breakers::ask_troubled(std::string_view address, bool may_go_ro
   return {entry->breaker.ask(Clock::now(), policy_, !other.empty()), other};
 }
 
-// Picks a member to relay a request to the owner at `address`: at random, since a fixed choice may not reach
-// the owner either. Returns empty for a suspect owner, which may be dead; the ring then changes soon.
+// Picks a member to relay a request to the owner at `address`: at random, since a fixed relay may be cut off
+// too. Returns empty if there is none, or if the owner is not `alive`: a suspect may soon leave the ring.
 std::string_view Breakers::way_round(std::string_view address) {
   const api::MemberView* owner = api::member_at(*context_.view, address);
   if (owner == nullptr || owner->status != ringpop::Status::alive) return {};
@@ -95,7 +95,7 @@ void Breakers::forget_absent() {
   }
 }
 
-// Returns 0 also for this node: after taking over another member's address, it may dial itself.
+// This node also gets 0, and so no breaker: it may dial itself after taking over another member's address.
 std::int64_t Breakers::incarnation_of(std::string_view address) const {
   const api::MemberView* member = api::member_at(*context_.view, address);
   return member != nullptr && !member->self && reachable(member->status) ? member->incarnation : 0;

@@ -24,7 +24,7 @@ class Breakers {
 
   explicit Breakers(Context&);
 
-  // Decides whether to send a request to the member at `address`. `may_go_round`: a detour is allowed.
+  // Decides whether to send a request to the member at `address`. `may_go_round`: another member may relay.
   [[nodiscard]] Answer ask(std::string_view address, bool may_go_round) {
     return troubled_.empty() ? Answer{} : ask_troubled(address, may_go_round);
   }
@@ -34,7 +34,7 @@ class Breakers {
     if (!troubled_.empty()) remove(address);
   }
   void failed(std::string_view address, std::string_view why);
-  // Call after a new view: removes members that have left or restarted.
+  // Call after a new view: drops the breakers of members that are dead, have left or have a new incarnation.
   void forget_absent();
 
  private:

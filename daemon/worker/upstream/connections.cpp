@@ -46,12 +46,12 @@ void Connections::to_app(HttpExchange& exchange, bool is_resent) {
   exchange.send_buffered_body();
 }
 
-// The request goes to the owner, or to a member that relays it because only this node cannot reach the owner.
+// Sends the request to the owner, or through another member (a detour) if this node cannot reach the owner.
 // If connections to the owner have failed repeatedly, the request waits for another owner or is refused.
 void Connections::to_member(HttpExchange& exchange, std::string_view owner_address) {
   const IncomingRequest& request = exchange.request();
   const auto& config = context_.config.forward;
-  // No detour to an actor's host: a relay of an earlier version would send the request to the ring owner.
+  // No detour if the key is hosted away from its ring owner: an older ringside would relay to the ring owner.
   const bool may_go_round = (request.node.empty() || !request.session_host.empty()) &&
                             !request.goes_to_host && request.metadata.hops + 2 <= config.max_hops;
   const auto way = breakers.ask(owner_address, may_go_round);

@@ -58,7 +58,7 @@ std::size_t LinkStream::body_backlog() const {
   return link_.session_.queued(id_);
 }
 
-// Extends the sender's flow-control window by the bytes that the receiver of the reply has taken.
+// Extends the upstream's flow-control window by the reply bytes that the downstream has taken.
 void LinkStream::more_reply() {
   const std::size_t more = window_.give_back(limits::stream_window_bytes - exchange()->reply_window());
   if (more == 0) return;
@@ -136,7 +136,7 @@ security::TlsSessionPtr Http2Link::new_tls() const {
 
 // --- checking whether the other end is alive
 
-// A link that is not yet open may be given up on gossip alone: no request has been sent on it.
+// A link that is not yet open fails as soon as its member counts as dead: no request was sent, none is lost.
 void Http2Link::set_liveness(Liveness liveness) {
   if (liveness == Liveness::dead && !greeted_) return not_opened(Errc::timed_out);
   watch_.set_liveness(liveness);
@@ -303,7 +303,7 @@ std::vector<std::unique_ptr<LinkStream>> Http2Link::take_all() {
 
 // Fails all requests as not executed: the link did not open, or a member of another cluster has the address.
 // The peer's circuit breaker counts one failure, however many requests were on the link. The app has no
-// breaker: it refuses connections at once, and its health decides about later requests.
+// breaker: an app that is down refuses connections at once, and its health check stops later requests.
 void Http2Link::not_opened(boost::system::error_code error) {
   const std::string why = error.message();
   if (to_ == To::peer) {
@@ -322,10 +322,10 @@ void Http2Link::not_opened(boost::system::error_code error) {
   }
 }
 
-// All open streams fail. Their exchanges may start new ones at once, on another connection.
+// Closes the link and fails all its streams. Their exchanges may retry at once, on another connection.
 void Http2Link::lost(std::string_view why) {
   if (closed_) return;
-  const std::string reason(why);  // a copy: the owner of `why` may be destroyed below
+  const std::string reason(why);  // a copy: the string that `why` points into may be destroyed below
   const auto streams = take_all();
   const bool in_order = streams.empty() && (going_away_ || retired_);
   close();
@@ -362,7 +362,7 @@ void Http2Link::close(Liveness liveness) {
 
 // --- events of the session
 
-void Http2Link::on_request(http2::StreamId, const http::RequestHead&, bool) {}  // a client session has none
+void Http2Link::on_request(http2::StreamId, const http::RequestHead&, bool) {}  // only servers get requests
 
 void Http2Link::on_response(http2::StreamId id, const http::ResponseHead& head, bool end) {
   LinkStream* stream = find(id);
@@ -373,7 +373,7 @@ void Http2Link::on_response(http2::StreamId id, const http::ResponseHead& head, 
   count_answer(*stream);
   stream->replying_ = true;
   stream->upgraded_ = head.status == 101;
-  // Some apps end the response to a HEAD, a 204 or a 304 with an empty frame, or with a body.
+  // A response to HEAD, a 204 or a 304 ends with its head, although some apps add an empty frame or a body.
   const bool over = end || (head.status != 101 && head.framing.kind == http::BodyKind::none);
   if (over) stream->release();
   const bool request_ended = stream->request_ended_;
@@ -381,7 +381,7 @@ void Http2Link::on_response(http2::StreamId id, const http::ResponseHead& head, 
   if (over) end_early(id, request_ended);
 }
 
-// A peer's interim 100 means that it has accepted the request.
+// Handles a 1xx reply. A peer's 100 is not passed on: it reports that the peer has accepted the request.
 void Http2Link::interim(LinkStream& stream) {
   if (to_ == To::peer && reply_.status == 100) return stream.exchange()->accepted();
   if (++stream.interim_ <= limits::interim_replies) return stream.exchange()->interim(reply_);

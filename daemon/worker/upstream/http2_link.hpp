@@ -1,5 +1,5 @@
 // One outgoing HTTP/2 connection, to another ringside or to this node's app, and its streams. Streams can
-// start before the connection is open. If it fails to open, they were surely not executed.
+// start before the connection is open. If connecting fails, their requests were certainly not executed.
 //
 // A link to a ringside is open when the other end has sent its first bytes. No request is sent before that.
 // So requests to a process that hangs or is ending can be sent elsewhere. While requests wait for responses,
@@ -32,7 +32,7 @@ namespace ringside::worker {
 
 class Http2Link;
 
-// One request on the link. The object outlives the request's attempt until the HTTP/2 stream has closed.
+// One request on the link. The object lives until the HTTP/2 stream closes, even if the attempt ends earlier.
 class LinkStream final : public Upstream {
  public:
   explicit LinkStream(Http2Link& link) : link_(link) {}
@@ -53,8 +53,8 @@ class LinkStream final : public Upstream {
   bool request_ended_ = false;  // END_STREAM has been submitted
   bool replying_ = false;       // the reply's head has been passed on
   bool upgraded_ = false;       // the stream is a tunnel, open until both sides have ended it
-  bool reply_over_ = false;     // for a tunnel: only the other side has ended it
-  bool unanswered_ = true;      // counted in Http2Link::unanswered_
+  bool reply_over_ = false;     // for a tunnel: the upstream has ended its half before the client
+  bool unanswered_ = true;      // no final response head yet; counted in Http2Link::unanswered_
   bool held_ = false;           // counted in Http2Link::held_: a long poll, or a request queued for its key
   int interim_ = 0;
   StreamWindow window_{StreamWindow::Grows::no};
@@ -76,14 +76,14 @@ class Http2Link final : public net::StreamEvents,
   [[nodiscard]] bool takes_streams() const {
     return !closed_ && !going_away_ && !watch_.silent() && session_.takes_requests();
   }
-  // Whether requests may have been sent.
+  // Whether the link is ready to carry requests. While false, no request has been sent on it.
   [[nodiscard]] bool open() const {
     return greeted_ || (to_ == To::app && stream_ && !stream_->handshaking());
   }
   [[nodiscard]] bool plain() const { return stream_ && stream_->tls() == nullptr; }  // connected, without TLS
   void retire();  // accepts no new streams, and closes when the open ones have ended
   [[nodiscard]] bool unused() const { return streams_.empty() && waiting_.empty(); }
-  // The number of streams without a response head, excluding long polls and those that wait for their key.
+  // The number of streams without a response head, excluding long polls and requests queued for a key's turn.
   [[nodiscard]] int unanswered() const { return unanswered_ - held_; }
   // Whether nothing was received since the first unanswered stream was sent. If so, an open link sends a
   // PING, which soon shows whether the other end is busy or gone.
@@ -91,8 +91,8 @@ class Http2Link final : public net::StreamEvents,
   [[nodiscard]] const std::string& target() const { return target_; }
   [[nodiscard]] bool is_stale() const { return context_.is_stale(origin_, target_, member_); }
   void set_liveness(Liveness);
-  // Closes the link, with a TCP reset if the member is dead or silent. After a normal close the kernel goes
-  // on sending, so a request could arrive when the network is back, and undo a later change.
+  // Closes the link, with a TCP reset if the member is dead or silent. After a normal close the kernel keeps
+  // retransmitting, so an old request could arrive after an outage and overwrite a newer request's change.
   void close(Liveness = Liveness::alive);
 
   void on_bytes() override;
@@ -152,7 +152,7 @@ class Http2Link final : public net::StreamEvents,
   net::Timer greeting_timer_;  // limits the wait for the other end's first bytes
   PeerWatch watch_;            // checks that a peer is alive, once greeted_ is set
   boost::unordered_flat_map<http2::StreamId, std::unique_ptr<LinkStream>> streams_;
-  std::vector<std::unique_ptr<LinkStream>> waiting_;  // upgrades, until the peer's SETTINGS allow them
+  std::vector<std::unique_ptr<LinkStream>> waiting_;  // upgrade requests that await the peer's SETTINGS
   std::vector<std::unique_ptr<LinkStream>> spent_;    // ended streams, kept for reuse
   http::ResponseHead reply_;                          // the reply that is being passed on
   std::vector<http2::StreamId> unsent_;               // to the app: streams whose head is not yet written
@@ -161,7 +161,7 @@ class Http2Link final : public net::StreamEvents,
   int unanswered_ = 0, held_ = 0;
   int unheard_ = 0;          // streams begun since the other end last sent something
   bool going_away_ = false;  // the other side accepts no new streams
-  bool retired_ = false;     // no new streams are started
+  bool retired_ = false;     // retire() was called: this side starts no new streams
   bool foreign_ = false;     // the other end is not `member_`, or belongs to another cluster
   bool closed_ = false;
 };
@@ -173,8 +173,8 @@ class PeerLinks {
  public:
   explicit PeerLinks(Context& context) : context_(context) {}
 
-  // Starts the exchange's current attempt at the server with that address. No attempt begins if the server is
-  // not responding, or (`full`) if it already has forward.in_flight_per_owner requests.
+  // Starts the exchange's current attempt on the link to `address`. No attempt begins if the link already has
+  // forward.in_flight_per_owner unanswered requests. `full` is then set, unless the link is doubtful().
   void start(HttpExchange&, std::string_view address, bool end, bool& full);
   // Call after a new view. Closes links that are no longer needed. Fails the requests on a silent link if its
   // member has been declared dead, or if the link is stale (Context::is_stale).
@@ -199,7 +199,7 @@ class AppLinks {
   AppLinks(Context& context, std::function<void()> on_closed)
       : context_(context), on_closed_(std::move(on_closed)) {}
 
-  // Starts the exchange's current attempt. Returns false if limits::app_links connections are full.
+  // Starts the exchange's current attempt. False: all links are full, and limits::app_links allows no more.
   [[nodiscard]] bool start(HttpExchange&, const std::vector<Address>& server);
   [[nodiscard]] std::size_t size() const { return links_.size(); }
   // The app has a new address (api::View::app_at). Current requests finish at the old one.

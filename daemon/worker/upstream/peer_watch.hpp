@@ -18,7 +18,7 @@ namespace ringside::worker {
 // What gossip says about the other end of a link.
 enum class Liveness : std::uint8_t {
   alive,
-  unresponsive,  // the member has left the ring, and has not answered its last ping
+  unresponsive,  // the member has left the ring, and has not answered the last ping sent to it
   dead,          // declared dead, or not a member; or the link is stale (Context::is_stale)
 };
 
@@ -39,7 +39,7 @@ class PeerWatch {
   class Link {
    public:
     [[nodiscard]] virtual bool awaits_answer() const = 0;
-    [[nodiscard]] virtual bool in_use() const = 0;  // also true while a response is still arriving
+    [[nodiscard]] virtual bool in_use() const = 0;  // a request awaits or is receiving its response
     virtual void ask() = 0;                         // sends a ping
     virtual void give_up() = 0;                     // closes the link and fails all its requests
 

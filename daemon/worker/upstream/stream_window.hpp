@@ -1,11 +1,11 @@
 // How many bytes the other end of a stream may send before the reader here has taken them (the flow control
 // of RFC 9113 5.2).
 //
-// Unread bytes and bytes that may still come never exceed the window. The window is small at first, so that a
-// stalled reader holds little memory. But a sender that has used up the window must wait for a WINDOW_UPDATE.
-// On a busy machine that takes two rounds of the kernel's scheduler, and a long body would stall for a fifth
-// of its transfer time. So the window grows once the reader has shown that it keeps up: it has taken all
-// bytes so far, and these are more than socket buffers could have absorbed.
+// Unread bytes plus bytes that may still come never exceed the window. The window is small at first, so that
+// a stalled reader holds little memory. But a sender that has used up the window must wait for a
+// WINDOW_UPDATE. On a busy machine the wait takes two rounds of the kernel's scheduler, and a long body would
+// stall for a fifth of its transfer time. So the window grows once the reader has shown that it keeps up: it
+// has taken all bytes so far, and their total is more than socket buffers could have absorbed.
 //
 // A plain value, used only on the thread of its stream.
 #pragma once
