@@ -84,7 +84,7 @@ join:
   # that is in join.seeds itself then starts a new cluster after 5 s.
   # true|false. Default false: a member with a wrong seed or cluster key would own every key.
   alone: false
-  # Number of members that the ring must have had before this member serves requests.
+  # Number of members, also without an app, that must be known before this one serves.
   # NUMBER, 1 to 4096 members. Default 1: a single node must work.
   min_members: 1
   # Exit with an error if no seed has answered, or join.min_members is not reached, within this time

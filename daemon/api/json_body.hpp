@@ -101,7 +101,7 @@ inline constexpr std::size_t json_depth_max = 16;
   return field.is_string() ? field.get<std::string>() : "";
 }
 
-// The string of a body like {"name": "..."}; nullopt if the body has another form.
+// The string in the body's only field, `name`; nullopt if the body has another form.
 [[nodiscard]] inline std::optional<std::string> only_text(const Json& body, const char* name) {
   if (body.size() != 1 || !field_of(body, name).is_string()) return std::nullopt;
   return text_at(body, name);

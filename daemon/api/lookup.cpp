@@ -28,7 +28,7 @@ std::optional<Response> not_serving(const View& view, std::string_view key) {
   if (view.phase == Phase::joining)
     return problem(Code::not_joined,
                    view.phase_reason.empty() ? "no join round has ended yet" : view.phase_reason, key);
-  if (!view.was_ready) return problem(Code::draining, view.phase_reason, key);  // drain began before join
+  if (!view.has_joined) return problem(Code::draining, view.phase_reason, key);  // drain began before join
   if (view.ring->servers().empty())
     return problem(Code::no_owner,
                    "no member is in the ring, of " + std::to_string(view.members.size()) + " known", key);

@@ -158,7 +158,7 @@ struct View : Process {
   std::uint64_t index = 1;
   std::shared_ptr<const EventLog> events;  // recent events; the newest are those that led to this view
   Phase phase = Phase::joining;
-  bool was_ready = false;  // the phase has been `ready` at some time since the process started
+  bool has_joined = false;  // the node was ready at some time, or it drains and others own all keys
   AppView app;
   std::string app_id;                // the id from PUT /v1/app; empty: app_settings.id applies
   config::AppSettings app_settings;  // an empty address means that there is no app

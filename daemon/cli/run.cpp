@@ -181,7 +181,7 @@ void run_with_app(const Context& cli) {
                    id + "'");
 
   // Where no file can be written, as in some containers, instances on this machine do not find each other and
-  // nothing is stored. Everything else works.
+  // get no default node.data_dir. Everything else works.
   auto slot = run::Slot::take(cli.environment, group);
   std::string data_dir;
   if (!slot) {

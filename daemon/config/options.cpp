@@ -125,7 +125,7 @@ const auto option_table = std::to_array<Option>({
              "that is in join.seeds itself then starts a new cluster after 5 s.",
      .reason = "a member with a wrong seed or cluster key would own every key."},
     {.path = RINGSIDE_OPTION(join.min_members),
-     .help = "Number of members that the ring must have had before this member serves requests.",
+     .help = "Number of members, also without an app, that must be known before this one serves.",
      .reason = "a single node must work.",
      .range = {1, 4096, "members"}},
     {.path = RINGSIDE_OPTION(join.timeout),

@@ -67,8 +67,10 @@ void ControlPlane::leave_ring() {
 }
 
 // Tells the app which keys will move, while this node still owns them. They move once the app responds.
+// Before the join the node serves no key, and waiting for the app would only keep it in the others' rings.
 void ControlPlane::tell_app() {
-  app_ready = app->app().state != api::AppState::up || app->settings().protocol != config::AppProtocol::http1;
+  app_ready = !view->has_joined || app->app().state != api::AppState::up ||
+              app->settings().protocol != config::AppProtocol::http1;
   if (app_ready) return;
   workers_.gather_served_keys(unless_stopped([this](const std::vector<std::string>& keys, bool complete) {
     if (drain.view().state == api::DrainState::preparing) send_notice(keys, complete);

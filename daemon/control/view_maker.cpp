@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "daemon/api/events.hpp"
+#include "daemon/api/reads.hpp"
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/config/about.hpp"
@@ -334,7 +335,9 @@ void ViewMaker::set_phase(const swim::Node& node, const Circumstances& circumsta
   input.min_members = config_.join.min_members;
   auto [phase, reason] = judge_phase(input);
   view.phase = phase;
-  view.was_ready = was_ready_ || phase == api::Phase::ready;
+  // A node that drains before it was ready must not serve keys, but it can forward to the owners it knows.
+  const bool only_forwards = !view.ring->servers().empty() && !api::server_at(*view.ring, view.address);
+  view.has_joined = was_ready_ || phase == api::Phase::ready || (input.draining && only_forwards);
   view.phase_reason = std::move(reason);
   metrics_.ready.set(phase == api::Phase::ready ? 1 : 0);
   if (phase != api::Phase::ready || std::exchange(was_ready_, true)) return;

@@ -76,7 +76,7 @@ class Actors {
     stale,      // the timer or deactivation is no longer wanted
     full,       // Limits::actors is reached, and this actor is not among them
   };
-  // Decides whether a call may go to the app. `due`: the call's Due::number; 0 for clients and reminders.
+  // Decides whether a call may go to the app. `due`: Due::number of a timer or deactivation; otherwise 0.
   [[nodiscard]] Entry enter(std::string_view key, std::uint64_t due, std::uint64_t stamp, const ActorType&,
                             Instant now);
   // Ends a call that got Entry::goes. `status` is the response's HTTP status; nullopt: no response, but the

@@ -158,7 +158,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     if (!address.empty()) events.lost(address);
   }
 
-  // --- who a peer is
+  // --- checks of a peer's identity
 
   void on_identified(TchannelLink& link) {
     const auto done = std::exchange(identified, nullptr);

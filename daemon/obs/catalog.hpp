@@ -103,7 +103,7 @@ struct StateMetrics {
 
 // Written by the control thread.
 struct ControlMetrics {
-  // Messages and records of gossip.
+  // Gossip and membership events.
   Counter pings_sent, pings_received, ping_reqs_sent, ping_reqs_received, joins_received;
   Counter ping_failures;  // direct pings that got no valid response
   Counter full_syncs, reverse_full_syncs;

@@ -1,4 +1,4 @@
-// Ringpop's statistics (spec J): the table of their names, and their derivation from the SWIM core's measures
+// Ringpop's statistics (proto/spec/ringpop.md, J): their names, and how they follow from the core's measures
 // and notices. This file does no I/O; statsd.hpp sends the statistics. Where ringpop-go and ringpop-node
 // count differently, ringside follows ringpop-go. Used only by the control thread.
 #pragma once

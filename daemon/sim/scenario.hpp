@@ -21,7 +21,7 @@ struct Scenario {
   std::size_t nodes = 10;
   std::uint32_t loss_per_mille = 0;
   std::size_t kill = 0;                // number of nodes killed for good, at times spread over the run
-  std::uint32_t freeze_per_mille = 0;  // share of the nodes that are paused; chosen anew every five seconds
+  std::uint32_t freeze_per_mille = 0;  // share of the nodes that are paused; a new set every five seconds
   struct Partition {
     std::uint32_t percent = 50;  // share of the nodes that are cut off from the rest
     Duration at{}, lasts{};

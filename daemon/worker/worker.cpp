@@ -127,7 +127,7 @@ struct Worker::State {
   }
 
   void set_view(api::ViewPtr view) {
-    if (view->ring != context.view->ring && context.view->was_ready)
+    if (view->ring != context.view->ring && context.view->has_joined)
       context.past_rings.note(Clock::now(), context.view->ring);
     if (view->app.required && view->app.state != api::AppState::up) context.past_rings.forget();
     const bool new_routes = view->routes != context.view->routes;

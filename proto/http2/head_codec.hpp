@@ -23,7 +23,7 @@ class HeadReader {
 
   void begin() noexcept;
   void add(const HpackField&);
-  // Set if the block is over a limit or malformed (RFC 9113 8.1.1): reset its stream with this code.
+  // The RST_STREAM code if the block is over a limit or malformed (RFC 9113 8.1.1); else nullopt.
   [[nodiscard]] std::optional<Code> refused() const noexcept { return refused_; }
 
   // The head of a finished block, or null if it is malformed. The views live until begin().

@@ -54,7 +54,6 @@ class Lifecycle(ClusterTest):
         self.assertEqual(host.daemon.wait(10), 0, host.daemon.tail())
 
     def test_a_node_that_leaves_before_it_has_joined_serves_no_key(self):
-        # While b waits for its app's response to the drain notice, it is still in its own ring.
         for name, flags in {"a": [], "b": ["--drain-app-path", "/slow/1"]}.items():
             host = self.start_host(name, *flags, seeds=[f"127.0.0.1:{free_port()}"])
             wait_until(lambda: host.get("/v1/app").json()["state"] == "up", 10, "the app is up", [host.daemon])
@@ -64,6 +63,16 @@ class Lifecycle(ClusterTest):
                 host.daemon.kill(signal.SIGTERM)
                 self.assertRegex(client.recv(4096), rb"(?s)^HTTP/1.1 503.*Ringside-Error: draining")
             self.assertEqual(host.daemon.wait(10), 0, host.daemon.tail())
+            # While it waited for its app, the node would stay in other members' rings and refuse their requests.
+            self.assertNotRegex(host.daemon.log(), "app_(not_)?prepared")
+
+    def test_a_node_that_joins_while_it_is_drained_forwards_requests(self):
+        port = free_port()
+        a = self.start_host("a", seeds=[f"127.0.0.1:{port}"])
+        self.assertEqual(a.get("/v1/drain", method="POST").status, 202)
+        self.start_host("b", seeds=[a.peer], peer_port=port)
+        wait_until(lambda: a.get(route("k", "/echo")).status == 200, 20, "a forwards", [a.daemon])
+        self.assertEqual(a.get(route("k", "/echo"))["Ringside-Served-By"], "b")
 
     def test_a_daemon_that_must_join_in_time_ends_with_an_error_when_nobody_answers(self):
         host = self.cluster.add("a", app_command=ECHO, flags=["--join-timeout", "1s"])

@@ -35,7 +35,7 @@ inline api::View sample_view() {
                                       {EventType::ring_changed, R"({"version":4})"},
                                       {EventType::member_suspect, R"({"name":"laptop-2"})"}});
   view.phase = api::Phase::ready;
-  view.was_ready = true;
+  view.has_joined = true;
   view.name = "laptop-1";
   view.address = "127.0.0.1:7601";
   view.cluster = "shop";
@@ -60,7 +60,7 @@ inline api::View joining_view() {
   view.ring = ring::build({}, 100, 1);
   view.members.resize(1);
   view.phase = api::Phase::joining;
-  view.was_ready = false;
+  view.has_joined = false;
   view.phase_reason = "no seed has answered yet; check join.seeds";
   return view;
 }

@@ -47,7 +47,7 @@ RingpopAnswer lookup(std::string_view body, const View& view) {
   const auto request = PlainJson::parse(body, nullptr, false);
   if (!request.contains("key") || !request["key"].is_string())
     return refused("ringside.bad-request", "the body must be {\"key\": \"...\"}");
-  if (view.phase == Phase::joining || !view.was_ready)
+  if (view.phase == Phase::joining || !view.has_joined)
     return refused("ringpop.not-ready", "ringpop is not bootstrapped");
   const auto owner = view.ring->owner(request["key"].get_ref<const std::string&>());
   if (!owner) return refused("ringside.no-owner", "the ring is empty");

@@ -54,7 +54,7 @@ keys::Place place_of_actor(const api::View& view, std::string_view key) {
                       .self = view.address,
                       .handover_rings = view.holder_rings,
                       .can_host = has_its_type,
-                      .has_joined = view.was_ready});
+                      .has_joined = view.has_joined});
 }
 
 std::optional<Document> document_in(const keys::Seen& seen) {

@@ -81,7 +81,7 @@ api::Problem describe(const forward::GiveUp& end, const api::View& view, const I
   switch (end.why) {
     case Failure::not_joined: return problem(Code::not_joined, view.phase_reason);
     case Failure::no_owner:
-      if (!view.was_ready)
+      if (!view.has_joined)
         return problem(Code::draining, view.phase_reason);  // this node began to drain before it had joined
       if (view.app.state == api::AppState::down || view.app.state == api::AppState::starting)
         return problem(Code::app_down, app + " is down (" + view.app.reason +

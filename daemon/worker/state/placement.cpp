@@ -49,7 +49,7 @@ keys::Place place_of(const Context& context, std::string_view key, std::uint32_t
   keys::Knowledge known{.ring = *view.ring,
                         .self = view.address,
                         .may_stand_in = stands_in(view, wish),
-                        .has_joined = view.was_ready};
+                        .has_joined = view.has_joined};
   if (wish.by_holder) known.holder = serving(view, context.key_service->holder(key, *wish.by_holder, now));
   if (wish.is_exclusive) known.handover_rings = view.holder_rings;
   return keys::place(key, hash, known);
@@ -76,7 +76,7 @@ forward::Cluster cluster_of(const Context& context, const keys::Place& place, in
   const bool entry_joins = !cluster.joined && hops == 0;
   if (entry_joins || ((!cluster.joined || view.ring->servers().empty()) && expects_owner(view)))
     cluster.owner_until = context.owner_until;
-  if (!view.was_ready)  // ends the wait before the process exits at join_deadline, so requests get an answer
+  if (!view.has_joined)  // ends the wait before the process exits at join_deadline, so requests get an answer
     cluster.owner_until = std::min(cluster.owner_until, view.join_deadline - limits::wait_margin);
   return cluster;
 }

@@ -234,7 +234,7 @@ void RelayCall::give_up(const forward::GiveUp& end) {
   switch (end.why) {
     case Failure::not_joined: return refuse(api::Code::not_joined, view.phase_reason);
     case Failure::no_owner:
-      if (!view.was_ready) return refuse(api::Code::draining, view.phase_reason);
+      if (!view.has_joined) return refuse(api::Code::draining, view.phase_reason);
       return refuse(api::Code::no_owner, "none of the " + std::to_string(view.members.size()) +
                                              " members that " + view.name + " knows has a place in the ring");
     case Failure::kept_here:

@@ -112,7 +112,7 @@ TEST_CASE("a node that drains before it has joined names no owner, although it i
   api::View draining = test::sample_view();
   draining.phase = api::Phase::draining;
   CHECK(call_api(draining, "GET", "/v1/lookup/k").status == 200);
-  draining.was_ready = false;
+  draining.has_joined = false;
   CHECK(code_of(call_api(draining, "GET", "/v1/lookup/k")) == "503 draining");
   CHECK(code_of(call_api(draining, "POST", "/v1/lookup", R"({"keys":["k"]})")) == "503 draining");
 }

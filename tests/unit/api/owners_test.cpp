@@ -58,7 +58,7 @@ TEST_CASE("the owner query is Ringpop's /admin/lookup, and a ringside adds its r
 TEST_CASE("a node that drains before it has joined refuses the owner query") {
   auto view = test::sample_view();
   view.phase = api::Phase::draining;
-  view.was_ready = false;
+  view.has_joined = false;
   const auto answer = api::answer_ringpop_admin("/admin/lookup", R"({"key":"k"})", view, nullptr);
   CHECK(Json::parse(answer->body)["type"] == "ringpop.not-ready");
 }

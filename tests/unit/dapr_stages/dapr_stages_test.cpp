@@ -69,7 +69,7 @@ TEST_CASE("a node that drains before it has joined sends an actor's call nowhere
   rig.choose_hosted_actor();
   rig.change_view([](api::View& view) {
     view.phase = api::Phase::draining;
-    view.was_ready = false;
+    view.has_joined = false;
   });
   CHECK(rig.call()["Ringside-Error"] == "draining");
   CHECK(rig.sent() == "");

@@ -149,7 +149,7 @@ class Rig : worker::Dispatcher, worker::Control {
     view_.name = "a";
     view_.address = "a:1";
     view_.phase = api::Phase::ready;
-    view_.was_ready = true;
+    view_.has_joined = true;
     view_.app.state = api::AppState::up;
     view_.app_settings = config_.app;
     for (const std::string name : {"a", "b", "c"}) {

@@ -279,7 +279,7 @@ class Host {
     made->tenure = tenure_ = std::make_shared<const ring::Tenure>(
         tenure_->after(*made->ring, server().address, first_moment + static_cast<std::int64_t>(version_), 0));
     made->phase = phase;
-    made->was_ready = phase != api::Phase::joining;
+    made->has_joined = phase != api::Phase::joining;
     made->join_deadline = join_deadline;
     made->app.state = app_state;
     made->app_settings = config.app;

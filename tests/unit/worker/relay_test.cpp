@@ -192,7 +192,7 @@ TEST_CASE("a node that drains before it has joined declines a call, although it 
   const ScriptedApp app(echoing("a"));
   TchannelAlone alone(app.address());
   auto view = std::make_shared<api::View>(*alone.host.view({alone.host.server()}, api::Phase::draining));
-  view->was_ready = false;
+  view->has_joined = false;
   alone.host.set_view(view);
   const auto answer = TchannelClient(alone.host.tchannel_port()).ask(5, call_for("k"));
   REQUIRE(answer.error);
