@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "daemon/api/events.hpp"
-#include "daemon/api/reads.hpp"
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/config/about.hpp"
@@ -336,7 +335,9 @@ void ViewMaker::set_phase(const swim::Node& node, const Circumstances& circumsta
   auto [phase, reason] = judge_phase(input);
   view.phase = phase;
   // A node that drains before it was ready must not serve keys, but it can forward to the owners it knows.
-  const bool only_forwards = !view.ring->servers().empty() && !api::server_at(*view.ring, view.address);
+  const auto& owners = view.ring->servers();
+  const bool only_forwards =
+      !owners.empty() && std::ranges::count(owners, view.address, &ring::Server::address) == 0;
   view.has_joined = was_ready_ || phase == api::Phase::ready || (input.draining && only_forwards);
   view.phase_reason = std::move(reason);
   metrics_.ready.set(phase == api::Phase::ready ? 1 : 0);
