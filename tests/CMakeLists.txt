@@ -52,7 +52,7 @@ check(format style 1800 python3 scripts/lib/format_check.py)
 
 cases(test_net "unit;threads" $<TARGET_FILE:test_net>)
 cases(test_net_on_epoll "unit;threads" env RINGSIDE_NET_IO=epoll $<TARGET_FILE:test_net>)
-cases(test_state unit ${patient} python3 scripts/lib/postgres.py $<TARGET_FILE:test_state>)
+cases(test_state unit python3 scripts/lib/postgres.py $<TARGET_FILE:test_state>)  # its PostgreSQL must answer in real time
 foreach(name test_proto test_service test_fuzz)
   cases(${name} unit ${patient} $<TARGET_FILE:${name}>)
 endforeach()
