@@ -119,16 +119,19 @@ void ControlPlane::start() {
   seeds->start();
   first_member_at = Clock::now() + limits::first_member_time;
   first_member_timer_.at(first_member_at);
-  if (config.join.timeout != Millis::zero()) {
-    view_maker.base.join_deadline = Clock::now() + config.join.timeout;
-    join_timer_.at(view_maker.base.join_deadline);
-  }
+  if (config.join.timeout != Millis::zero()) start_join_timeout();
   publish();
 }
 
+void ControlPlane::start_join_timeout() {
+  view_maker.base.join_deadline = Clock::now() + config.join.timeout;
+  join_timer_.at(view_maker.base.join_deadline);
+}
+
 void ControlPlane::on_join_timeout() {
-  if (drain.active()) return;
+  if (drain.active()) start_join_timeout();  // a drain may be cancelled, so it only postpones the exit
   publish();
+  if (drain.active()) return;
   const auto& wanted = config.join.seeds;
   const bool alone = !wanted.empty() && !joining().joined && view->members.size() <= 1;
   if (view->phase == api::Phase::ready && !alone) return;

@@ -154,6 +154,7 @@ class ControlPlane final : api::Admin, ControlState {
   void publish_soon();
   void publish();
   void join_seeds(const std::vector<std::string>& addresses);
+  void start_join_timeout();
   void on_join_timeout();
   [[nodiscard]] PhaseInput joining() const;
   [[nodiscard]] std::vector<std::string> member_addresses() const;

@@ -1,6 +1,7 @@
 """Starting, stopping and idling of a daemon."""
 import signal
 import socket
+import subprocess
 import time
 
 from support import ClusterTest, ECHO, cpu_seconds, fetch, free_port, metric, resident_bytes, route, run, sanitized, wait_until
@@ -82,6 +83,15 @@ class Lifecycle(ClusterTest):
         self.assertEqual(host.daemon.wait(10), 1, host.daemon.tail())
         for piece in ("gave_up", "join.timeout", "none of the 1 seeds", "remedy"):
             self.assert_logs(host.daemon, piece)
+
+    def test_a_drain_only_postpones_the_join_timeout(self):
+        host = self.start_host("a", "--join-timeout", "3s", seeds=[f"127.0.0.1:{free_port()}"])
+        self.assertEqual(host.get("/v1/drain", method="POST").status, 202)
+        with self.assertRaises(subprocess.TimeoutExpired):
+            host.daemon.wait(3.5)
+        self.assertEqual(host.get("/v1/drain", method="DELETE").status, 204)
+        self.assertEqual(host.daemon.wait(20), 1, host.daemon.tail())
+        self.assert_logs(host.daemon, "gave_up")
 
     def test_seeds_that_lead_nowhere_and_missing_members_count_as_not_joined(self):
         for flags, cause in ((["--join", f"file:{self.folder}/nobody"], "none of the 1 seeds"),
