@@ -181,7 +181,7 @@ paths:
           description: The value, with the media type that it was stored with
           headers:
             ETag: {schema: {type: string, example: '"17-a3f9c1"'}, description: its version}
-            Ringside-State-Unchecked: {schema: {type: string}, description: "1: the store is away, and the value is from memory"}
+            Ringside-State-Unchecked: {schema: {type: string}, description: "1: the store is unavailable, and the value is from memory"}
           content: {"*/*": {schema: {type: string, format: binary}}}
         "304": {description: The value has the version of If-None-Match}
         "404": {$ref: "#/components/responses/problem"}
@@ -521,7 +521,7 @@ paths:
       description: >-
         Fields that are missing have their configured values. If the app was up and a new address is registered,
         ringside takes this for a restart: requests wait for the new app for app.grace, and no key moves if it
-        is up by then. Requests under way finish at the old address. A restart of this node discards the
+        is up by then. Requests in flight finish at the old address. A restart of this node discards the
         registration: the configuration applies again. Answers 422 with the reasons, as ringside validate would,
         and 409 when this node is leaving.
       requestBody:
@@ -562,7 +562,7 @@ paths:
     delete:
       tags: [members]
       summary: Remove this node's app
-      description: Its keys go to other members at once; drain first if requests are under way. Without an app this does nothing.
+      description: Its keys go to other members at once; drain first if requests are in flight. Without an app this does nothing.
       responses:
         "204": {description: This node has no app}
 
@@ -719,7 +719,7 @@ paths:
         - name: wait
           in: query
           required: false
-          description: "time for requests under way to finish, at most 24h; default is drain.timeout"
+          description: "time for requests in flight to finish, at most 24h; default is drain.timeout"
           schema: {type: string, example: 30s}
       responses:
         "202": {$ref: "#/components/responses/drain"}
@@ -1211,7 +1211,7 @@ components:
           description: >-
             preparing: the app has been told that it loses its keys, and keeps them until it has answered.
             announcing: gossip tells the other members, and all requests are served. finishing: requests at
-            the app finish. drained: nothing is under way. departing: the process is ending and accepts
+            the app finish. drained: nothing is in flight. departing: the process is ending and accepts
             nothing new.
         leaving: {type: boolean, description: the process ends when the node is drained}
         since: {type: string, format: date-time}

@@ -61,7 +61,7 @@ curl localhost:7600/v1/route/user:42/cart
 # SIGNALS
 
 *SIGTERM*, *SIGINT*
-	Leave the cluster, finish the requests under way, exit 0. At most *drain.timeout* later it ends in any case.
+	Leave the cluster, finish the requests in flight, exit 0. At most *drain.timeout* later it ends in any case.
 
 *SIGHUP*
 	Read the configuration and the files of secrets again and open the logs anew. What cannot be changed without a restart is

@@ -102,7 +102,7 @@ GET  /v1/app                  its app, and how it is (PUT: {"address": "127.0.0.
 GET  /v1/events               what happens, as it happens (?types=ring-*,member-*, ?follow=false)
 GET  /v1/stats                for whom requests are, and the hot keys
 GET  /v1/logs                 the last lines of the log (?follow=true, ?level=debug)
-POST /v1/drain                out of the ring, what is under way ends (GET: how far it is, DELETE: back)
+POST /v1/drain                out of the ring, requests in flight end (GET: how far it is, DELETE: back)
 POST /v1/leave                the same, then the daemon ends (?wait=30s)
 GET  /v1/config               the configuration in force
 POST /v1/reload               the configuration file again, as SIGHUP does

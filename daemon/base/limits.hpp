@@ -360,7 +360,7 @@ inline constexpr std::size_t echo_connections = 512;  // stays below the usual 1
 inline constexpr int bench_connections = 512;  // stays below the usual 1,024 descriptors
 inline constexpr std::int64_t bench_keys = 1'000'000'000;
 inline constexpr auto bench_time_max = 24h;
-inline constexpr auto bench_patience = 5s;         // time to wait for the last responses
+inline constexpr auto bench_timeout = 5s;          // time to wait for the last responses
 inline constexpr auto bench_redial_pause = 100ms;  // delay before a failed connection is dialled again
 
 static_assert(head_bytes >= request_line_bytes && head_bytes >= field_line_bytes);

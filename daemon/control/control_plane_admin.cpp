@@ -113,7 +113,8 @@ void ControlPlane::heal(api::Reply reply) {
 
 void ControlPlane::join(const std::vector<std::string>& peers_to_join, api::Reply reply) {
   if (std::exchange(resolving_peers, true))
-    return reply(api::render({.code = Code::overloaded, .detail = "another join is under way on this node"}));
+    return reply(
+        api::render({.code = Code::overloaded, .detail = "another join is in progress on this node"}));
   peer_resolver->resolve(peers_to_join, [this, reply = std::move(reply)](const net::Resolved& resolved) {
     resolving_peers = false;
     join_found(resolved, reply);
@@ -201,7 +202,7 @@ void ControlPlane::change_keyring(const api::KeyringVerb& verb, api::Reply reply
   };
   if (verb.kind == Kind::list) return apply(reply);
   if (std::exchange(changing_keys, true))
-    return reply(api::keyring_refusal("another change of the keys is under way on this node"));
+    return reply(api::keyring_refusal("another change of the keys is in progress on this node"));
   const api::Reply done = [this, reply = std::move(reply)](api::Response response) {
     changing_keys = false;
     reply(std::move(response));

@@ -136,7 +136,7 @@ void ControlPlane::take(Drain::Step step) {
     obs::log(Level::warn, "drain_timed_out",
              {{"requests", drain_seen().at_app},
               {"sessions", drain_seen().sessions},
-              {"meaning", "what is still under way is cut"},
+              {"meaning", "the requests still in flight are cut"},
               {"remedy", "raise drain.timeout if requests take longer"}});
     workers_.cut(all);
   };

@@ -91,7 +91,7 @@ void HolderQuery::ask() {
   if (!round || *plane_.stopped_) return;
   auto question = json_call(net::ringside_service, keys::held_keys_endpoint,
                             keys::to_text(keys::HeldQuestion{round->ring->digest(), plane_.self}));
-  question.headers.emplace_back(keys::asker_header, plane_.view->name);
+  question.headers.emplace_back(keys::member_header, plane_.view->name);
   for (Member& member : round->members) {
     if ((member.answered && member.in_use.empty()) || member.asked) continue;
     const api::MemberView* now = api::member_at(*plane_.view, member.address);
@@ -199,7 +199,7 @@ void HolderQuery::receive(const net::IncomingCall& call) const {
   // Finds the caller by name: ring digests omit addresses, so this ring may have the caller's old address.
   std::string owner = question->owner;
   for (const auto& [header, name] : call.request.headers)
-    if (const auto id = ring->find_name(name); id && header == keys::asker_header)
+    if (const auto id = ring->find_name(name); id && header == keys::member_header)
       owner = ring->server(*id).address;
   plane_.workers_.gather_held_keys(plane_.view, std::move(owner),
                                    [ring, responder = call.responder](keys::HeldAnswer answer) {

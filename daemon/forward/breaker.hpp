@@ -2,7 +2,7 @@
 // one request per pause is sent, as a probe. Any response from the member closes the breaker.
 //
 // A member that only this node cannot reach is not dead. After a short time, requests to it go via another
-// member, if one can forward them. Otherwise they are held as long as gossip may still declare the member
+// member, if one can forward them. Otherwise they wait as long as gossip may still declare the member
 // dead, so that the ring names the next owner. After that time they are refused at once.
 //
 // There is no half-open state to get stuck in: if a probe's result is lost, the next follows after one pause.

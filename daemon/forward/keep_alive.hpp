@@ -42,7 +42,7 @@ class KeepAlive {
 
   // How long a request on a new connection waits for its response before a kept connection is closed. The
   // time doubles with each consecutive closing, which quickly tells a slow request from a blocked one.
-  [[nodiscard]] Duration patience() const noexcept {
+  [[nodiscard]] Duration room_timeout() const noexcept {
     const int times = std::max(blocked_, needless_);
     return std::min<Duration>((limits::app_room_time + 4 * usual_) * (1 << times), limits::app_room_time_max);
   }
@@ -75,7 +75,7 @@ class KeepAlive {
 
  private:
   static constexpr int closed_in_a_row = 3;
-  static constexpr int blocked_in_a_row = 5;  // the fifth patience() is 160 ms or more, ruling out chance
+  static constexpr int blocked_in_a_row = 5;  // the fifth room_timeout() is 160 ms or more, ruling out chance
   static constexpr int needless_max = 3;
 
   // Counts an occurrence. Returns true from the `in_a_row`-th on, until the caller resets `times`.

@@ -37,7 +37,7 @@ struct Attempting {       // an attempt is in flight, and no response head has a
   bool accepted = false;  // the receiver has the head and takes the rest of the body
 };
 
-struct AwaitingStore {};  // the response is held until the state that the request saw or set is stored
+struct AwaitingStore {};  // the response waits until the state that the request saw or set is stored
 
 // The progress and timing of a response that is being passed on.
 struct Flow {

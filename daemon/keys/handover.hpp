@@ -12,7 +12,7 @@ namespace ringside::keys {
 
 inline constexpr std::string_view held_keys_endpoint = "/held-keys";
 // A transport header of /held-keys with the asking member's name. Earlier releases neither send nor read it.
-inline constexpr std::string_view asker_header = "member";
+inline constexpr std::string_view member_header = "member";
 // The owner tells a member to release keys that another member also holds. The message is a HeldAnswer.
 inline constexpr std::string_view lost_keys_endpoint = "/lost-keys";
 

@@ -215,7 +215,7 @@ void TchannelLink::on_foreign(const FrameView& frame) {
   if (foreign_.size() > options_->in_flight)
     return refuse_foreign(frame.id, ErrorCode::busy, "too many open calls");
   if (foreign_held_ + frame.size > limits::tchannel_foreign_bytes)
-    return refuse_foreign(frame.id, ErrorCode::busy, "too much of the calls on this connection is under way");
+    return refuse_foreign(frame.id, ErrorCode::busy, "the calls in flight on this connection are too large");
   hand_on(tchannel::bytes_of(frame));
 }
 

@@ -48,7 +48,7 @@ void Node::heal(Now now, std::optional<TicketId> ticket, std::span<const std::st
   out.measures.push_back({Stat::heal_started});
   heal_clock_.saw_hosts(hosts.size());
   if ((!ready_ && !ticket) || heals_.size() >= heals_max) {
-    if (ticket) out.done.push_back({*ticket, {}, "too many heals are under way"});
+    if (ticket) out.done.push_back({*ticket, {}, "too many heals are in progress"});
     return;
   }
   std::set<std::string> wanted(hosts.begin(), hosts.end());

@@ -55,8 +55,8 @@ struct Tally {
 // What the threads share.
 struct Shared {
   const Load& load;
-  const Instant end = Clock::now() + load.time;       // deadline for sending requests
-  const Instant last = end + limits::bench_patience;  // deadline for receiving responses
+  const Instant end = Clock::now() + load.time;      // deadline for sending requests
+  const Instant last = end + limits::bench_timeout;  // deadline for receiving responses
   std::counting_semaphore<dials_at_once> dials{dials_at_once};
   std::mutex mutex{};  // guards what follows
   Rng rng{key_seed};

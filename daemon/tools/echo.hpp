@@ -10,7 +10,7 @@
 
 namespace ringside::tools {
 
-// One connection as a value: bytes in, bytes out.
+// One connection without a socket: takes the bytes of requests, and returns those of responses.
 class EchoConnection {
  public:
   explicit EchoConnection(std::string_view app_name) : app_name_(app_name) {}

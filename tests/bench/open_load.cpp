@@ -19,7 +19,7 @@ using bench::Clock;
 
 constexpr std::size_t connections_max = 4096;
 constexpr auto slice_length = std::chrono::milliseconds(100);
-constexpr auto patience = std::chrono::seconds(10);  // for the last answers
+constexpr auto timeout = std::chrono::seconds(10);  // for the last answers
 
 struct Phase {
   double rate, seconds;
@@ -60,7 +60,7 @@ class OpenLoad {
       }
       begin += bench::seconds(phases_[phase].seconds);
     }
-    const auto end = Clock::now() + patience;
+    const auto end = Clock::now() + timeout;
     while (busy_ > 0 && Clock::now() < end) receive_until(end);
     for (const auto& connection : connections_)
       if (connection->busy) failed(*connection);

@@ -1,4 +1,4 @@
-// A closed loop of TChannel calls: on each connection a number of them is under way, and each answer is
+// A closed loop of TChannel calls: on each connection a number of them is in flight, and each answer is
 // followed by the next call under the same id. Prints one line of JSON. Keys come from standard input, one a
 // line, and are used in turn as `sk`.
 //

@@ -33,7 +33,7 @@ MISSING = [name for name, there in (("chromium", shutil.which("chromium")), ("ch
                                     ("python3-selenium", webdriver)) if not there]
 COUNTER = ["python3", ROOT / "tests" / "apps" / "counter.py"]
 MARKUP = "<img src=x>"
-PATIENCE = 20  # seconds: a bound, not an expectation
+WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 GONE = 8  # seconds: the promise of the page
 PICTURE_BYTES = 150_000
 
@@ -62,7 +62,7 @@ class Page:
         """The text as people see it; read at once, since elements may be replaced at any time."""
         return self.run("return document.querySelector(arguments[0])?.innerText ?? ''", selector)
 
-    def shows(self, selector, text, timeout=PATIENCE):
+    def shows(self, selector, text, timeout=WAIT_SECONDS):
         wait_until(lambda: text in self.text(selector), timeout, f"the page shows '{text}' in {selector}")
 
     def member(self, name):
@@ -96,7 +96,7 @@ class Shared(SharedClusterTest):
 
     def test_markup_in_names_labels_and_keys_shows_as_text(self):
         key = "<b>x</b>"
-        self.assertEqual(self.a.get(route(key), method="POST", timeout=PATIENCE).status, 200)
+        self.assertEqual(self.a.get(route(key), method="POST", timeout=WAIT_SECONDS).status, 200)
         page = Page(self, self.a)
         page.shows("#members", MARKUP)
         page.shows("#keys", key)
@@ -109,7 +109,7 @@ class Shared(SharedClusterTest):
         self.assertEqual(page.run("return document.querySelectorAll('img, i, #owner b, #keys b').length"), 0)
 
     def test_the_next_alarms_are_listed(self):
-        put = {"method": "PUT", "body": b"v", "timeout": PATIENCE}
+        put = {"method": "PUT", "body": b"v", "timeout": WAIT_SECONDS}
         self.assertEqual(self.a.get("/v1/state/auction:7", headers={"Ringside-Alarm": "1h"}, **put).status, 204)
         page = Page(self, self.a)
         page.shows("#alarms", "auction:7")
@@ -218,7 +218,7 @@ class Changes(ClusterTest):
         page = Page(self, a)
         page.find_owner(key)
         page.shows("#owner", f"b owns {key}")
-        wait_until(lambda: "alive" in page.member("b"), PATIENCE, "the page shows b alive")
+        wait_until(lambda: "alive" in page.member("b"), WAIT_SECONDS, "the page shows b alive")
         b.kill()
         wait_until(lambda: "faulty" in page.member("b"), GONE, "the page shows b as gone")
         page.shows("#notices", "b: no answer")
@@ -231,13 +231,13 @@ class Changes(ClusterTest):
         page = Page(self, a)
 
         def press(verb):
-            wait_until(lambda: verb in page.member("a"), PATIENCE, f"the row of a offers {verb}")
+            wait_until(lambda: verb in page.member("a"), WAIT_SECONDS, f"the row of a offers {verb}")
             page.browser.find_element(By.CSS_SELECTOR, f"[aria-label='{verb} a']").click()
             page.shows("#moves", "% of all keys move")
             page.browser.find_element(By.ID, "confirm").click()
 
         press("Drain")
-        wait_until(lambda: a.get("/v1/drain").json()["state"] == "drained", PATIENCE, "a is drained")
+        wait_until(lambda: a.get("/v1/drain").json()["state"] == "drained", WAIT_SECONDS, "a is drained")
         page.shows("#notices", "a has left the ring")
         press("Return")
         self.cluster.wait_agreed()
@@ -295,7 +295,7 @@ class Changes(ClusterTest):
             keys = ["cart:8841"] * 8 + ["user:42"] * 5 + ["room:lobby"] * 3 + [f"user:{i}" for i in range(100, 130)]
             while not done.is_set():
                 for i, key in enumerate(keys):
-                    host.get(route(key), method="POST" if i % 3 == 0 else "GET", timeout=PATIENCE)
+                    host.get(route(key), method="POST" if i % 3 == 0 else "GET", timeout=WAIT_SECONDS)
 
         clients = [threading.Thread(target=traffic, args=(host,)) for host in hosts]
         for client in clients:
@@ -304,7 +304,7 @@ class Changes(ClusterTest):
             wait_until(lambda: light.run("return past.requests.length") >= 16, 90, "the page has drawn half a minute")
             light.picture(folder / "page-light.png")
             dark.find_owner("user:42")
-            wait_until(lambda: dark.text("#value"), PATIENCE, "the page shows the state of the key")
+            wait_until(lambda: dark.text("#value"), WAIT_SECONDS, "the page shows the state of the key")
             dark.run("document.querySelector('#key-panel').scrollIntoView()")
             dark.picture(folder / "page-dark.png")
         finally:

@@ -15,7 +15,7 @@ VECTORS = ROOT / "proto" / "vectors" / "http1"
 KEY_LINE = b"Ringside-Key: k\r\n"
 GOOD = b"POST /before HTTP/1.1\r\nHost: a\r\n" + KEY_LINE + b"Content-Length: 3\r\n\r\nabc"
 HOSTS = "a,a:80,[::1]:7"  # what the requests ask for, of either host
-PATIENCE = 10  # a bound, not an expectation
+WAIT_SECONDS = 10  # a bound, not an expectation
 
 
 def cases(name):
@@ -41,7 +41,7 @@ class Client:
     """A raw connection that finds the ends of replies."""
 
     def __init__(self, port):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE)
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout=WAIT_SECONDS)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.buffer, self.ended, self.was_reset = b"", False, False
 

@@ -7,11 +7,11 @@ from urllib.parse import quote
 
 from support import ClusterTest, route, serve
 
-PATIENCE = 20  # seconds: a bound, not an expectation
+WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 
 
 def state(host, key, method="GET", body=None, **headers):
-    return host.get(f"/v1/state/{quote(key, safe='')}", method=method, body=body, timeout=PATIENCE,
+    return host.get(f"/v1/state/{quote(key, safe='')}", method=method, body=body, timeout=WAIT_SECONDS,
                     headers={name.replace("_", "-"): value for name, value in headers.items()})
 
 
@@ -76,6 +76,6 @@ class TwoHosts(ClusterTest):
 
     def send_raw(self, host, key, rest="Content-Length: 0\r\n\r\n", method="POST"):
         """Sends a request whose head goes on with `rest`; returns its connection."""
-        client = self.enterContext(socket.create_connection(("127.0.0.1", host.api_port), timeout=PATIENCE))
+        client = self.enterContext(socket.create_connection(("127.0.0.1", host.api_port), timeout=WAIT_SECONDS))
         client.sendall(f"{method} {route(key)} HTTP/1.1\r\nHost: localhost\r\n{rest}".encode())
         return client

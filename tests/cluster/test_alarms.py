@@ -20,7 +20,7 @@ sys.path.insert(0, str(ROOT / "tests" / "support"))
 from due_alarms import write_alarms  # noqa: E402
 
 pytestmark = pytest.mark.keyed
-PATIENCE = 20  # seconds: a bound, not an expectation
+WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 MANY = int(os.environ.get("RINGSIDE_ALARMS", 1000))
 
 
@@ -78,10 +78,10 @@ class Alarms(ClusterTest):
 
     def post(self, host, key, **headers):
         body = json.dumps({name.replace("_", "-"): value for name, value in headers.items()}).encode()
-        self.assertEqual(host.get(route(key), method="POST", body=body, timeout=PATIENCE).status, 204)
+        self.assertEqual(host.get(route(key), method="POST", body=body, timeout=WAIT_SECONDS).status, 204)
 
     def wait_state(self, host, key, value):
-        wait_until(lambda: host.get(f"/v1/state/{key}").body == value, PATIENCE, f"the state of {key} is {value}", [host.daemon])
+        wait_until(lambda: host.get(f"/v1/state/{key}").body == value, WAIT_SECONDS, f"the state of {key} is {value}", [host.daemon])
 
     def test_the_app_gets_a_request_with_the_state_when_the_alarm_is_due(self):
         host = self.start()
@@ -102,8 +102,8 @@ class Alarms(ClusterTest):
         a, b = (self.cluster.add(name, app_address=self.app.address, flags=flags) for name in "ab")
         a.seeds, b.seeds = [], [f"127.0.0.1:{a.peer_port}"]
         a.start_daemon()
-        wait_until(lambda: a.answers("/v1/alarms") == 200, PATIENCE, "a has opened the store", [a.daemon])
-        wait_until(lambda: a.get("/v1/app").json()["state"] == "up", PATIENCE, "the app is up", [a.daemon])
+        wait_until(lambda: a.answers("/v1/alarms") == 200, WAIT_SECONDS, "a has opened the store", [a.daemon])
+        wait_until(lambda: a.get("/v1/app").json()["state"] == "up", WAIT_SECONDS, "the app is up", [a.daemon])
         write_alarms(f"{self.folder}/state.db", ["k"], 0)
         time.sleep(2.5)  # two polls of the store, in which nothing may happen
         self.assertEqual((metric(a, "ringside_owner_waiting"), self.app.alarms), (0, {}))
@@ -183,7 +183,7 @@ class Burst(ClusterTest):
         self.cluster.wait_agreed()
         write_alarms(self.folder / "state.db", [f"key-{number}" for number in range(MANY)], after=1)
         left = self.cluster.hosts[0]
-        wait_until(lambda: sum(len(app.alarms) for app in apps) > MANY // 2, PATIENCE + MANY / 500, "half of them", [left.daemon])
+        wait_until(lambda: sum(len(app.alarms) for app in apps) > MANY // 2, WAIT_SECONDS + MANY / 500, "half of them", [left.daemon])
         self.cluster.hosts[2].kill()
 
         def counts():
@@ -193,7 +193,7 @@ class Burst(ClusterTest):
             finally:
                 store.close()
 
-        wait_until(lambda: not left.get("/v1/alarms?limit=1").json()["alarms"], PATIENCE + MANY / 500, "no alarm is left", [left.daemon])
+        wait_until(lambda: not left.get("/v1/alarms?limit=1").json()["alarms"], WAIT_SECONDS + MANY / 500, "no alarm is left", [left.daemon])
         self.assertEqual(counts(), {"1": MANY})
         self.assertLessEqual(max(app.most for app in apps), 64)
 

@@ -19,7 +19,7 @@ from support import ClusterTest, cpu_seconds, fetch, metric, route, wait_until
 pytestmark = pytest.mark.data_plane
 REQUESTS = int(os.environ.get("RINGSIDE_APP_REQUESTS", "4000"))
 CLIENTS = 50
-PATIENCE = 30  # a bound, not an expectation
+WAIT_SECONDS = 30  # a bound, not an expectation
 
 
 class Requests:
@@ -52,16 +52,16 @@ class Requests:
             task.add_done_callback(self.serving.discard)
 
     async def serve(self, connection):
-        loop, buffer, patience = asyncio.get_running_loop(), b"", None
+        loop, buffer, timeout = asyncio.get_running_loop(), b"", None
         with connection:
             try:
                 while True:
                     while b"\r\n\r\n" not in buffer:
-                        data = await asyncio.wait_for(loop.sock_recv(connection, 65536), patience)
+                        data = await asyncio.wait_for(loop.sock_recv(connection, 65536), timeout)
                         if not data:
                             return
                         buffer += data
-                        patience = None
+                        timeout = None
                     head, _, buffer = buffer.partition(b"\r\n\r\n")
                     method, target, _ = head.split(b" ", 2)
                     while method == b"POST" and len(buffer) < 5:
@@ -69,7 +69,7 @@ class Requests:
                     buffer = buffer[5:] if method == b"POST" else buffer
                     self.read.add(number := int(target.strip(b"/")))
                     await self.answer(connection, method, number)
-                    patience = await self.idle_time()
+                    timeout = await self.idle_time()
             except (OSError, asyncio.TimeoutError):  # ringside may close a connection, and we do
                 pass
 
@@ -185,7 +185,7 @@ class AppConnections(ClusterTest):
 
     def ask(self, host, method, number):
         return fetch(host.api_port, route(f"k{number}"), method, body=b"x" if method == "POST" else None,
-                     timeout=PATIENCE).status
+                     timeout=WAIT_SECONDS).status
 
     def test_an_app_with_one_connection_gets_every_request(self):
         for flags in ([], ["--app-max-concurrency", "1", "--forward-queue-wait", "10s"]):
@@ -212,11 +212,11 @@ class ConnectErrors(ClusterTest):
         self.enterContext(socket.create_server(str(path), family=socket.AF_UNIX))
         host = self.cluster.add("a", app_address=f"unix:{path}", flags=["--app-health-interval", "1m"])
         self.cluster.start()
-        wait_until(lambda: metric(host, "ringside_app_up") == 1, PATIENCE, "the app is up", [host.daemon])
+        wait_until(lambda: metric(host, "ringside_app_up") == 1, WAIT_SECONDS, "the app is up", [host.daemon])
         path.unlink()
         path.symlink_to(path)
         before = cpu_seconds(host.daemon.pid)
-        answer = host.get(route("k"), headers={"Ringside-Timeout": "3s"}, timeout=PATIENCE)
+        answer = host.get(route("k"), headers={"Ringside-Timeout": "3s"}, timeout=WAIT_SECONDS)
         self.assertLess(cpu_seconds(host.daemon.pid) - before, 0.3)
         self.assertEqual((answer.status, answer["Ringside-Executed"]), (503, "no"))
         self.assertIn("symbolic links", answer.json()["detail"])

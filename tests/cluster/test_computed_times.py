@@ -7,7 +7,7 @@ from support import ROOT, ClusterTest, route, run, wait_until
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 from recorder import Recorder  # noqa: E402
 
-PATIENCE = 20  # seconds: a bound, not an expectation
+WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 HOUR = datetime.timedelta(hours=1, microseconds=7)
 FUTURE = ["1h30m0s", "720h0m0s", "3599.999871s", "30d", "1w2d", "1y", "2562047h47m16.854775807s", f"{HOUR.total_seconds()}s",
           str(HOUR), str(30 * HOUR), str(datetime.timedelta.max)]
@@ -45,13 +45,13 @@ class ComputedTimes(ClusterTest):
 
         def alarms():
             return {message.values(b"Ringside-Key")[0] for message in self.app.taken() if message.target == b"/alarm"}
-        wait_until(lambda: due <= alarms(), PATIENCE, "the alarms have come", [self.host.daemon])
+        wait_until(lambda: due <= alarms(), WAIT_SECONDS, "the alarms have come", [self.host.daemon])
         self.assertEqual(alarms(), due)
 
     def test_a_ttl_in_the_past_or_below_a_millisecond_does_not_mean_for_ever(self):
         kept = self.store("Ringside-State-TTL", FUTURE)
         for key in self.store("Ringside-State-TTL", PAST + TINY):
-            wait_until(lambda key=key: self.host.get(f"/v1/state/{key}").status == 404, PATIENCE, f"{key} has expired")
+            wait_until(lambda key=key: self.host.get(f"/v1/state/{key}").status == 404, WAIT_SECONDS, f"{key} has expired")
         self.assertEqual({self.host.get(f"/v1/state/{key}").status for key in kept}, {200})
 
     def test_a_timeout_is_read_in_the_same_way(self):

@@ -12,7 +12,7 @@ import unittest
 
 import pytest
 
-from keyed import PATIENCE, state
+from keyed import WAIT_SECONDS, state
 from support import ROOT, AppServer, ClusterTest, fetch, free_port, wait_until
 
 pytestmark = [pytest.mark.keyed, pytest.mark.dapr]
@@ -86,7 +86,7 @@ class App:
 
 
 class Sidecar(ClusterTest):
-    def add(self, name, app, *flags, timeout=PATIENCE):
+    def add(self, name, app, *flags, timeout=WAIT_SECONDS):
         port = free_port()
         host = self.cluster.add(name, flags=[
             "--listen-dapr", f"127.0.0.1:{port}", "--state-store", f"file:{self.folder}/state.db", "--workers", "1",
@@ -94,23 +94,23 @@ class Sidecar(ClusterTest):
         host.dapr_port = port
         return host
 
-    def start(self, *flags, socket_path=None, timeout=PATIENCE):
+    def start(self, *flags, socket_path=None, timeout=WAIT_SECONDS):
         self.app = App(self, socket_path)
         self.host = self.add("a", self.app, *flags, timeout=timeout)
         self.cluster.start()
         self.wait(lambda: b'"type":"T"' in self.ask("GET", "/v1.0/metadata").body, "the app's types are known")
 
     def wait(self, condition, what):
-        wait_until(condition, PATIENCE, what, [self.host.daemon])
+        wait_until(condition, WAIT_SECONDS, what, [self.host.daemon])
 
     def ask(self, verb, path, body=None, headers=None):
         """A path without a slash in front is below the type T."""
         return fetch(self.host.dapr_port, path if path.startswith("/") else f"/v1.0/actors/T/{path}", verb, headers,
-                     None if body is None else json.dumps(body).encode(), 2 * PATIENCE)
+                     None if body is None else json.dumps(body).encode(), 2 * WAIT_SECONDS)
 
     def rpc(self, name, sent=b"", how="unary"):
         command = ["node", ROOT / "tests" / "apps" / "grpc_call.js", str(self.host.dapr_port), f"/dapr.proto.runtime.v1.Dapr/{name}", how]
-        result = json.loads(subprocess.run(command, input=sent, stdout=subprocess.PIPE, timeout=2 * PATIENCE, check=True).stdout)
+        result = json.loads(subprocess.run(command, input=sent, stdout=subprocess.PIPE, timeout=2 * WAIT_SECONDS, check=True).stdout)
         return Reply(result["status"], result["text"], base64.b64decode(result["data"]))
 
     def call(self, actor="x"):
@@ -305,10 +305,10 @@ class Reminders(Sidecar):
         release = threading.Event()
         self.addCleanup(release.set)
         self.app.answer = lambda request: (200, b"") if release.wait() else None
-        for number in range(3 * PATIENCE):
+        for number in range(3 * WAIT_SECONDS):
             self.assertEqual(self.ask("PUT", f"x/reminders/r{number}", {"dueTime": "2020-01-01T00:00:00Z"}).status, 204)
         release.set()
-        self.wait(lambda: len({request.path for request in self.app.got("remind")}) == 3 * PATIENCE, "all reminders come")
+        self.wait(lambda: len({request.path for request in self.app.got("remind")}) == 3 * WAIT_SECONDS, "all reminders come")
 
 
 class StaleInstances(Sidecar):
@@ -354,7 +354,7 @@ class StaleInstances(Sidecar):
     def test_an_app_that_was_only_unhealthy_still_has_its_instances(self):
         """Behind a Unix socket, ringside cannot tell one process of the app from the next."""
         self.start("--app-health-path", "/healthz", "--app-health-interval", "50ms",
-                   "--app-health-timeout", f"{PATIENCE}s", "--app-health-fail", "1", "--app-grace", "0s", socket_path=self.folder / "app.sock")
+                   "--app-health-timeout", f"{WAIT_SECONDS}s", "--app-health-fail", "1", "--app-grace", "0s", socket_path=self.folder / "app.sock")
         self.activate_with_state()
         self.change_state_elsewhere()
         self.app.healthy = False
@@ -416,7 +416,7 @@ class StaleInstances(Sidecar):
         self.assertEqual(self.ask("PUT", "x/method/slow").status, 500)
         self.assert_error(self.ask("PUT", "x/method/m"), 500, "ERR_ACTOR_INVOKE_METHOD", "waited for earlier requests")
         self.assertEqual(self.save(upsert("k", 1)).status, 204)
-        wait_until(lambda: self.app.got("DELETE"), 2 * PATIENCE, "the actor is deactivated", [self.host.daemon])
+        wait_until(lambda: self.app.got("DELETE"), 2 * WAIT_SECONDS, "the actor is deactivated", [self.host.daemon])
         self.assert_error(self.save(upsert("k", 2)), 500, "ERR_ACTOR_STATE_TRANSACTION_SAVE", "timed out")
         release.set()
         self.assertEqual(self.verbs_of_next_call()[-3:], ["PUT", "DELETE", "PUT"])
@@ -457,7 +457,7 @@ class StaleInstances(Sidecar):
         self.host.daemon.kill(signal.SIGTERM)
         self.assertRaises(subprocess.TimeoutExpired, self.host.daemon.wait, 3)
         release.set()
-        self.assertEqual(self.host.daemon.wait(PATIENCE), 0)
+        self.assertEqual(self.host.daemon.wait(WAIT_SECONDS), 0)
 
     def test_a_call_can_neither_save_nor_register_a_reminder_after_its_actor_was_erased(self):
         self.start()

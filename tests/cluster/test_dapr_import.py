@@ -9,7 +9,7 @@ import unittest
 
 import pytest
 
-from keyed import PATIENCE
+from keyed import WAIT_SECONDS
 from support import ClusterTest, free_port, run, serve, wait_until
 from postgres import Postgres, programs
 from processes import Process, accepts
@@ -29,13 +29,13 @@ class Import(ClusterTest):
         server = Process("redis", ["redis-server", "--port", port, "--save", "", "--dir", self.folder, *options],
                          self.folder / f"redis-{port}.log", False)
         self.addCleanup(server.stop)
-        wait_until(lambda: accepts(port), PATIENCE, "Redis listens", [server])
+        wait_until(lambda: accepts(port), WAIT_SECONDS, "Redis listens", [server])
         return port
 
     def take_over(self, *sources, flags=("--no-reminders",)):
         """The exit code, and the problems as pairs of subject and text."""
         code, _, text = run("state", "import", *sources, f"file:{self.folder}/state.db", "--dapr-app", "shop", "--write", *flags,
-                            timeout=3 * PATIENCE)
+                            timeout=3 * WAIT_SECONDS)
         return code, [tuple(line.split(": ", 2)[1:]) for line in text.splitlines() if line.startswith("problem: ")]
 
     def assert_problems(self, result, expected, code=1):
@@ -102,7 +102,7 @@ class Import(ClusterTest):
         for port, slots in zip(ports, ((0, 8191), (8192, 16383))):
             redis(port, "cluster", "addslotsrange", *slots)
         redis(ports[0], "cluster", "meet", "127.0.0.1", ports[1], buses[1])
-        wait_until(lambda: all("cluster_state:ok" in redis(port, "cluster", "info") for port in ports), 3 * PATIENCE, "the cluster is up")
+        wait_until(lambda: all("cluster_state:ok" in redis(port, "cluster", "info") for port in ports), 3 * WAIT_SECONDS, "the cluster is up")
         for port, tag in zip(ports, ("{b}", "{a}")):  # the slots 3300 and 15495
             redis(port, "hset", f"shop||Cart||{tag}||items", "data", "1")
         sources = [f"dapr-redis://127.0.0.1:{port}" for port in ports]
@@ -155,7 +155,7 @@ class Import(ClusterTest):
 
     def test_a_password_in_a_source_is_not_printed(self):
         for source in ("dapr-redis://:secret@127.0.0.1", "postgres://shop:secret@127.0.0.1/shop"):
-            code, _, text = run("state", "import", source, f"file:{self.folder}/state.db", "--dapr-app", "shop", timeout=PATIENCE)
+            code, _, text = run("state", "import", source, f"file:{self.folder}/state.db", "--dapr-app", "shop", timeout=WAIT_SECONDS)
             self.assertEqual(code, 2, text)
             self.assertNotIn("secret", text)
 

@@ -20,7 +20,7 @@ import unittest
 
 from support import ROOT, ClusterTest, route, wait_until
 
-PATIENCE = 30  # seconds: a bound, not an expectation
+WAIT_SECONDS = 30  # seconds: a bound, not an expectation
 PLAYERS = int(os.environ.get("EXAMPLES_PLAYERS", 300))
 RATE = float(os.environ.get("EXAMPLES_RATE", 300))  # heartbeats per second, of all players
 OFFLINE_AFTER = int(os.environ.get("EXAMPLES_OFFLINE", 3 * PLAYERS / RATE))  # seconds
@@ -40,7 +40,7 @@ class Client:
     def move(self):
         if self.connection:
             self.connection.close()
-        self.connection = http.client.HTTPConnection("127.0.0.1", next(self.entries).api_port, timeout=PATIENCE)
+        self.connection = http.client.HTTPConnection("127.0.0.1", next(self.entries).api_port, timeout=WAIT_SECONDS)
 
     def ask(self, method, key, path, body):
         """The status and the body of the response."""
@@ -51,7 +51,7 @@ class Client:
     def request(self, method, key, path, body=None, wanted=range(200, 500)):
         """Repeats the request until the status is one of those wanted. Returns the status, the body, and when the last attempt
         began."""
-        deadline = time.time() + PATIENCE
+        deadline = time.time() + WAIT_SECONDS
         while True:
             began = time.time()
             try:
@@ -77,7 +77,7 @@ class Game(Client):
 
     def ask(self, method, key, path, body):
         if not self.connection:
-            self.connection = socket.create_connection(("127.0.0.1", self.port), PATIENCE)
+            self.connection = socket.create_connection(("127.0.0.1", self.port), WAIT_SECONDS)
             self.connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.connection.sendall(f"{method} {path} HTTP/1.1\r\nHost: localhost\r\nRingside-Key: {key}\r\nContent-Length: 0\r\n\r\n".encode())
         response = b""
@@ -192,7 +192,7 @@ class Examples(ClusterTest):
         hosts = self.start("python3", "presence.py", only=True, OFFLINE_AFTER=f"{OFFLINE_AFTER}s")
         players = Players(hosts)
         self.addCleanup(players.end)
-        players.wait_round(PATIENCE + 3 * interval)
+        players.wait_round(WAIT_SECONDS + 3 * interval)
         client = Client(hosts)
         shown = {player: players.status(client, player) for player in random.sample(range(PLAYERS), 100)}
         began = time.time()
@@ -202,18 +202,18 @@ class Examples(ClusterTest):
         players.playing -= stopped
         killed = hosts[2]
         killed.kill()
-        players.wait_round(PATIENCE + 3 * interval)
+        players.wait_round(WAIT_SECONDS + 3 * interval)
         killed.start_app()
         killed.start_daemon()
         self.cluster.wait_ready(killed)
-        players.wait_round(PATIENCE + 3 * interval)
+        players.wait_round(WAIT_SECONDS + 3 * interval)
         while time.time() < began + MINUTES * 60 and not players.errors:
-            players.wait_round(PATIENCE + 3 * interval)
+            players.wait_round(WAIT_SECONDS + 3 * interval)
         for player in shown.keys() - stopped - players.late:
             self.assertEqual(players.status(client, player), shown[player], "online since the same time")
         rate = sum(players.beats) / (time.time() - players.began)
         for player in stopped:
-            wait_until(lambda player=player: players.status(client, player) == "offline\n", PATIENCE + 3 * interval, f"player:{player} is offline")
+            wait_until(lambda player=player: players.status(client, player) == "offline\n", WAIT_SECONDS + 3 * interval, f"player:{player} is offline")
         players.end()
         self.assertEqual(players.errors, [])
         print(f"[{rate:,.0f} heartbeats per second, {players.looks:,} looks at players, {len(players.late)} late] ", end="", flush=True)
@@ -230,7 +230,7 @@ class Examples(ClusterTest):
             visitor.wait_for("Hello", "Grüße\n🎉")
         killed.kill()
         for visitor in (ann, bob):
-            wait_until(lambda visitor=visitor: visitor.served_by not in (None, killed.name), PATIENCE, "the visitor has reached the next owner")
+            wait_until(lambda visitor=visitor: visitor.served_by not in (None, killed.name), WAIT_SECONDS, "the visitor has reached the next owner")
         bob.say("Are you there?")
         ann.say("Yes")
         for visitor in (ann, bob, Visitor(self, others)):
@@ -255,7 +255,7 @@ class Examples(ClusterTest):
             accepted += 1
             self.assertLessEqual(accepted, limit + 1 + (time.time() - began) * limit / window)
         self.assertEqual(clients[0].request("PUT", "user:43", "/cart/milk", "1")[0], 200)
-        wait_until(lambda: next(changes).request("PUT", "user:42", "/cart/milk", "2")[0] == 200, PATIENCE, "changes are accepted again")
+        wait_until(lambda: next(changes).request("PUT", "user:42", "/cart/milk", "2")[0] == 200, WAIT_SECONDS, "changes are accepted again")
         self.assertEqual(json.loads(clients[0].request("GET", "user:42", "/cart")[1]), {**items, "milk": 2})
 
 
@@ -268,13 +268,13 @@ class Visitor:
         self.ended = threading.Event()
         test.addCleanup(self.ended.set)
         threading.Thread(target=self.receive, daemon=True).start()
-        wait_until(lambda: self.served_by, PATIENCE, "the visitor is in the room")
+        wait_until(lambda: self.served_by, WAIT_SECONDS, "the visitor is in the room")
 
     def receive(self):
         for host in itertools.cycle(self.hosts):
             if self.ended.wait(0.05):
                 return
-            connection = http.client.HTTPConnection("127.0.0.1", host.api_port, timeout=PATIENCE)
+            connection = http.client.HTTPConnection("127.0.0.1", host.api_port, timeout=WAIT_SECONDS)
             try:
                 connection.request("GET", route("room:tea", "/messages"), headers={
                     "Accept": "text/event-stream", **({"Last-Event-ID": self.last} if self.last else {})})
@@ -301,7 +301,7 @@ class Visitor:
         self.test.assertEqual(host.get(route("room:tea", "/messages"), method="POST", body=text.encode()).status, 204)
 
     def wait_for(self, *messages):
-        wait_until(lambda: len(self.messages) >= len(messages), PATIENCE, f"{messages} have come, not only {self.messages}")
+        wait_until(lambda: len(self.messages) >= len(messages), WAIT_SECONDS, f"{messages} have come, not only {self.messages}")
         self.test.assertEqual(self.messages, list(messages))
 
 

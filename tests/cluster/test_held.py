@@ -18,7 +18,7 @@ routes:
   - {match: "/{room}/poll", key: "{room}", held: true}
   - {match: "/{room}/**", key: "{room}"}
 """
-PATIENCE = 60  # seconds: a bound, not an expectation
+WAIT_SECONDS = 60  # seconds: a bound, not an expectation
 
 # The apps and clients of all tests: thousands of connections need one thread.
 LOOP = asyncio.new_event_loop()
@@ -104,21 +104,21 @@ class Held(ClusterTest):
         room = self.rooms(a, "b")[0]
         waiting = Waiting(a.ingress_port, [f"/{room}/poll", f"/{room}/events"] * COUNT)
         app = b.held_by
-        wait_until(lambda: len(app.held) == 2 * COUNT, PATIENCE, "all of them wait at the app", [a.daemon, b.daemon])
+        wait_until(lambda: len(app.held) == 2 * COUNT, WAIT_SECONDS, "all of them wait at the app", [a.daemon, b.daemon])
         self.assertEqual({fetch(host.ingress_port, f"/{room}/now").status for host in (a, b) for _ in range(20)}, {200})
         self.assertEqual(len(waiting.heads), COUNT)
         waiting.leave()
-        wait_until(lambda: not app.held, PATIENCE, "the app knows that they have gone", [a.daemon, b.daemon])
+        wait_until(lambda: not app.held, WAIT_SECONDS, "the app knows that they have gone", [a.daemon, b.daemon])
         self.assertEqual(app.began, 2 * COUNT, "none was repeated")
-        wait_until(lambda: metric(b, "ringside_request_streams") == 0, PATIENCE, "nothing is left", [b.daemon])
+        wait_until(lambda: metric(b, "ringside_request_streams") == 0, WAIT_SECONDS, "nothing is left", [b.daemon])
 
     def test_they_end_when_their_key_moves(self):
         a, b = self.start("ab")
         rooms = self.rooms(a, "b")[:10]
         waiting = Waiting(a.ingress_port, [f"/{room}/{what}" for room in rooms for what in ("poll", "events")])
-        wait_until(lambda: len(b.held_by.held) == 20, PATIENCE, "all of them wait at b", [a.daemon, b.daemon])
+        wait_until(lambda: len(b.held_by.held) == 20, WAIT_SECONDS, "all of them wait at b", [a.daemon, b.daemon])
         b.daemon.kill(signal.SIGTERM)
-        wait_until(lambda: len(waiting.ended) == 20, PATIENCE, "all have ended", [a.daemon])
+        wait_until(lambda: len(waiting.ended) == 20, WAIT_SECONDS, "all have ended", [a.daemon])
         for path, head in waiting.ended:
             if path.endswith("poll"):
                 self.assertIn("503", head.split("\r\n")[0])
@@ -128,9 +128,9 @@ class Held(ClusterTest):
     def test_a_poll_that_the_last_member_ends_may_have_been_executed(self):
         a, = self.start("a")
         waiting = Waiting(a.ingress_port, ["/room/poll"])
-        wait_until(lambda: a.held_by.held, PATIENCE, "it waits at the app", [a.daemon])
+        wait_until(lambda: a.held_by.held, WAIT_SECONDS, "it waits at the app", [a.daemon])
         a.daemon.kill(signal.SIGTERM)
-        wait_until(lambda: waiting.ended, PATIENCE, "it has ended", [a.daemon])
+        wait_until(lambda: waiting.ended, WAIT_SECONDS, "it has ended", [a.daemon])
         self.assertIn("Ringside-Error: key_moved", waiting.ended[0][1])
 
     def test_an_event_stream_that_has_not_begun_is_asked_for_at_the_new_owner(self):
@@ -138,9 +138,9 @@ class Held(ClusterTest):
         a, b = self.start("ab")
         rooms = self.rooms(a, "b")[:10]
         waiting = Waiting(a.ingress_port, [f"/{room}/silent" for room in rooms])
-        wait_until(lambda: len(b.held_by.held) == 10, PATIENCE, "all of them wait at b", [a.daemon, b.daemon])
+        wait_until(lambda: len(b.held_by.held) == 10, WAIT_SECONDS, "all of them wait at b", [a.daemon, b.daemon])
         b.daemon.kill(signal.SIGTERM)
-        wait_until(lambda: len(a.held_by.held) == 10, PATIENCE, "all of them wait at a", [a.daemon])
+        wait_until(lambda: len(a.held_by.held) == 10, WAIT_SECONDS, "all of them wait at a", [a.daemon])
         self.assertEqual(waiting.ended, [])
 
 

@@ -7,7 +7,7 @@ import unittest
 
 import pytest
 
-from http_cases import GOOD, KEY_LINE, OK, PATIENCE, Client, HttpCaseTest, bytes_of, cases, keyed
+from http_cases import GOOD, KEY_LINE, OK, WAIT_SECONDS, Client, HttpCaseTest, bytes_of, cases, keyed
 from support import metric, resident_bytes, sanitized, wait_until
 
 pytestmark = pytest.mark.data_plane
@@ -100,7 +100,7 @@ class Replies(HttpCaseTest):
                     status, fields, _ = client.reply()
                     self.assertEqual((status, fields[b"connection"]), (413, [b"close"]))
                     client.rest()
-                wait_until(lambda: self.app.accepted in self.app.ended, PATIENCE, "the app sees its connection end")
+                wait_until(lambda: self.app.accepted in self.app.ended, WAIT_SECONDS, "the app sees its connection end")
 
     def test_a_silent_app_is_a_504_and_its_connection_is_closed(self):  # R16
         for way, port in self.each_way():
@@ -110,7 +110,7 @@ class Replies(HttpCaseTest):
                     client.send(self.ask[:-2] + b"Ringside-Timeout: 200ms\r\n\r\n")
                     self.assertEqual(client.reply()[0], 504)
                 used = self.app.taken()[0].connection
-                wait_until(lambda: used in self.app.ended, PATIENCE, "the app sees its connection end")
+                wait_until(lambda: used in self.app.ended, WAIT_SECONDS, "the app sees its connection end")
 
     def test_a_kept_connection_that_ends_at_once_fails_no_request(self):  # R17
         for way, port in self.each_way():
@@ -159,11 +159,11 @@ class KeptConnection(HttpCaseTest):
                         used, before = self.app.taken()[0].connection, reads()
                         connections[0].sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil")
                         # Waiting only for the connection's end would let the idle timeout hide a fault.
-                        wait_until(lambda: reads() > before or used in self.app.ended, PATIENCE, "the daemon has read it, or closed")
+                        wait_until(lambda: reads() > before or used in self.app.ended, WAIT_SECONDS, "the daemon has read it, or closed")
                         client.send(request)
                         self.assertEqual(client.reply()[::2], (200, b"ok"))
                         self.assertEqual([message.connection == used for message in self.app.taken()], [True, False])
-                        wait_until(lambda: used in self.app.ended, PATIENCE, "the app sees its connection end")
+                        wait_until(lambda: used in self.app.ended, WAIT_SECONDS, "the app sees its connection end")
 
 
 class Timing(HttpCaseTest):
@@ -212,7 +212,7 @@ class Timing(HttpCaseTest):
                     client.until(b"half")
                     client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
                 used = self.app.taken()[0].connection
-                wait_until(lambda: used in self.app.ended, PATIENCE, "the app sees its connection end")
+                wait_until(lambda: used in self.app.ended, WAIT_SECONDS, "the app sees its connection end")
 
     def test_a_reply_that_the_client_does_not_read_waits_at_the_app(self):
         size = 64 * 1024 * 1024

@@ -32,7 +32,7 @@ class Lifecycle(ClusterTest):
         wait_until(lambda: [m["name"] for m in a.ring()["members"]] == ["a"], 2, "b left the ring", [a.daemon])
         self.assertEqual({m["name"]: m["status"] for m in a.members()}["b"], "faulty")
 
-    def test_a_request_under_way_is_finished_before_the_exit(self):
+    def test_a_request_in_flight_is_finished_before_the_exit(self):
         a, b = self.two()
         key = next(f"k{i}" for i in range(1000) if a.owner(f"k{i}") == "b")
         for entry in (a, b):

@@ -12,7 +12,7 @@ sys.path.insert(0, str(ROOT / "tests" / "support"))
 from recorder import Recorder  # noqa: E402
 
 pytestmark = pytest.mark.keyed
-PATIENCE = 20  # seconds: a bound, not an expectation
+WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 ALL_PATHS = '[{match: "/**", key: "{header:X-User}"}]'
 USER = {"X-User": "u"}
 
@@ -29,12 +29,12 @@ class PublicClients(ClusterTest):
             host.ingress_port = free_port()
             host.flags += ["--listen-ingress", f"127.0.0.1:{host.ingress_port}", "--routes", routes]
         self.cluster.start()
-        wait_until(lambda: fetch(self.entry.api_port, route("k", "/ready")).status == 200, PATIENCE, "the entry reaches the app")
+        wait_until(lambda: fetch(self.entry.api_port, route("k", "/ready")).status == 200, WAIT_SECONDS, "the entry reaches the app")
         self.app.reset()
 
     def raw(self, host, request):
         """The response to these bytes, which ask for the end of the connection."""
-        with socket.create_connection(("127.0.0.1", host.ingress_port), PATIENCE) as connection:
+        with socket.create_connection(("127.0.0.1", host.ingress_port), WAIT_SECONDS) as connection:
             connection.sendall(request)
             return connection.makefile("rb").read()
 
@@ -84,7 +84,7 @@ class Callbacks(PublicClients):
     def test_http2_and_upgrades_are_refused_too(self):
         self.start(*self.with_store(), routes='[{match: "/**", key: k, upgrade: true}]')
         curl = subprocess.run(["curl", "-s", "--noproxy", "*", "--http2-prior-knowledge", "-XPOST",
-                               f"http://127.0.0.1:{self.owner.ingress_port}/alarm"], capture_output=True, check=True, timeout=PATIENCE)
+                               f"http://127.0.0.1:{self.owner.ingress_port}/alarm"], capture_output=True, check=True, timeout=WAIT_SECONDS)
         self.assertIn(b"reserved_path", curl.stdout)
         self.assert_refused(fetch(self.entry.ingress_port, "/alarm", headers={"Connection": "upgrade", "Upgrade": "chat"}), "app.alarm_path")
         self.assertEqual(self.app.taken(), [])
@@ -105,7 +105,7 @@ class Callbacks(PublicClients):
             return [message.target for message in self.app.taken() if message.target != b"/dapr/config"]
         self.assertEqual(callbacks(), [])
         self.owner.get("/v1/state/k", method="PUT", body=b"v", headers={"Ringside-Alarm": "0s"})
-        wait_until(lambda: callbacks() == [b"/alarm"], PATIENCE, "the alarm has come")
+        wait_until(lambda: callbacks() == [b"/alarm"], WAIT_SECONDS, "the alarm has come")
 
     @pytest.mark.dapr
     def test_a_client_that_chooses_its_key_cannot_take_the_turn_of_an_actor(self):
@@ -130,7 +130,7 @@ class Callbacks(PublicClients):
         host = self.start_host("a", "-c", settings, *self.with_store(), "--listen-ingress", f"127.0.0.1:{port}")
         settings.write_text('routes: [{match: "/**", key: k}]')
         self.assertEqual(run("reload", "--addr", host.api_address)[0], 0)
-        wait_until(lambda: fetch(port, "/alarm", "POST").status != 404, PATIENCE, "the new route is in force")
+        wait_until(lambda: fetch(port, "/alarm", "POST").status != 404, WAIT_SECONDS, "the new route is in force")
         self.assert_refused(fetch(port, "/alarm", "POST"), "app.alarm_path")
         settings.write_text("routes: [{match: /alarm, key: k}]")
         code, out, err = run("reload", "--addr", host.api_address)

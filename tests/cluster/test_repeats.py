@@ -18,7 +18,7 @@ pytestmark = pytest.mark.keyed
 REQUESTS = int(os.environ.get("RINGSIDE_REPEATS", 2000))
 CLIENTS = 32
 KEYS = 1000
-PATIENCE = 20  # seconds: a bound, not an expectation
+WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 
 
 class Client:
@@ -37,7 +37,7 @@ class Client:
             reader, writer = self.connections[port]
             writer.write(f"POST {route(f'k{number % KEYS}')} HTTP/1.1\r\nHost: 127.0.0.1\r\nIdempotency-Key: {number}\r\n"
                          "Content-Length: 0\r\n\r\n".encode())
-            async with asyncio.timeout(PATIENCE):
+            async with asyncio.timeout(WAIT_SECONDS):
                 head = (await reader.readuntil(b"\r\n\r\n")).lower()
                 body = await reader.readexactly(int(head.partition(b"content-length: ")[2].partition(b"\r")[0]))
             if head.split(b" ", 2)[1] == b"200":
@@ -106,7 +106,7 @@ class Repeats(ClusterTest):
                 self.cluster.wait_ready(host)
             kills += 1
         sent, failed, different = result[0]
-        counts = [int(self.cluster.hosts[0].get(f"/v1/state/k{key}", timeout=PATIENCE).body) for key in range(min(KEYS, REQUESTS))]
+        counts = [int(self.cluster.hosts[0].get(f"/v1/state/k{key}", timeout=WAIT_SECONDS).body) for key in range(min(KEYS, REQUESTS))]
         print(f"\n{REQUESTS} requests, sent {sent} times, {failed} times without an answer of the app, {kills} kills")
         self.assertEqual(different, [])
         self.assertEqual(counts, [len(range(key, REQUESTS, KEYS)) for key in range(len(counts))])

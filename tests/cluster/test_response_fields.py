@@ -5,7 +5,7 @@ import unittest
 
 import pytest
 
-from keyed import PATIENCE, TwoHosts, state
+from keyed import WAIT_SECONDS, TwoHosts, state
 from support import metric, route, wait_until
 
 pytestmark = pytest.mark.keyed
@@ -23,7 +23,7 @@ class Fields(TwoHosts):
         self.host = self.start_alone(lambda _, __, body: body)
 
     def post(self, response, key="k", **headers):
-        return self.host.get(route(key), method="POST", body=response.encode(), headers=headers, timeout=PATIENCE)
+        return self.host.get(route(key), method="POST", body=response.encode(), headers=headers, timeout=WAIT_SECONDS)
 
     def test_an_error_of_the_app_changes_nothing(self):
         state(self.host, "k", "PUT", b"100")
@@ -47,7 +47,7 @@ class Fields(TwoHosts):
     def test_a_lifetime_alone_is_that_of_the_present_value(self):
         self.post(raw("Ringside-State: online"))
         self.post(raw("Ringside-State-TTL: 1ms"))
-        wait_until(lambda: state(self.host, "k").status == 404, PATIENCE, "the value expires")
+        wait_until(lambda: state(self.host, "k").status == 404, WAIT_SECONDS, "the value expires")
         self.post(raw("Ringside-State-TTL: 1h"))
         self.assertEqual(state(self.host, "k").status, 404)
         self.assert_logs(self.host.daemon, 'field=Ringside-State-TTL cause="the key had no value')
@@ -91,7 +91,7 @@ class ValuesOutsideTheHeader(TwoHosts):
             return {"Ringside-State": wish["value"]}, headers["Ringside-State-Length"].encode()
 
         def post(**wish):
-            return hosts[0].get(route("k"), method="POST", body=json.dumps(wish), timeout=PATIENCE)
+            return hosts[0].get(route("k"), method="POST", body=json.dumps(wish), timeout=WAIT_SECONDS)
 
         hosts = self.start(answer)
         for host, value in enumerate((b"41\n", b"4" * 5000)):
@@ -110,7 +110,7 @@ class ValuesOutsideTheHeader(TwoHosts):
 
         host = self.start_alone(answer)
         for body, status in ((b"", 409), (b"own", 200)):
-            self.assertEqual(host.get(route("k"), method="POST", body=body, timeout=PATIENCE).status, status)
+            self.assertEqual(host.get(route("k"), method="POST", body=body, timeout=WAIT_SECONDS).status, status)
             self.assertEqual("expires" in host.get("/v1/state").json()["keys"][0], status == 200)
 
     def test_a_request_that_conflicts_with_its_own_call_does_not_run_again(self):
@@ -121,7 +121,7 @@ class ValuesOutsideTheHeader(TwoHosts):
             return {"Ringside-State": "answered"}, b""
 
         host = self.start_alone(answer)
-        refused = host.get(route("k"), method="POST", headers={"Idempotency-Key": "1"}, timeout=PATIENCE)
+        refused = host.get(route("k"), method="POST", headers={"Idempotency-Key": "1"}, timeout=WAIT_SECONDS)
         self.assertEqual((refused.status, runs), (409, [204]))
         self.assertIn("a call of the same request", refused.json()["detail"])
 
@@ -134,48 +134,48 @@ class ValuesOutsideTheHeader(TwoHosts):
 
         host = self.start_alone(answer)
         state(host, "deleted", "PUT", b"1", Ringside_Alarm="1ms")
-        wait_until(lambda: state(host, "deleted").status == 404, PATIENCE, "the alarm has run")
+        wait_until(lambda: state(host, "deleted").status == 404, WAIT_SECONDS, "the alarm has run")
         state(host, "failing", "PUT", b"1", Ringside_Alarm="1s")
         self.assert_logs(host.daemon, "alarm_failed")
         self.assertNotIn("key=deleted", host.daemon.log())
 
     def test_a_delete_removes_a_value_that_has_expired_during_a_turn(self):
         def answer(_, headers, __):
-            wait_until(lambda: state(host, "k").status == 404, PATIENCE, "the value has expired")
+            wait_until(lambda: state(host, "k").status == 404, WAIT_SECONDS, "the value has expired")
             state(host, "k", "DELETE")
             return {"Ringside-State-TTL": "1h"}, b""
 
         host = self.start_alone(answer)
         state(host, "k", "PUT", b"cart", Ringside_State_TTL="1s")
-        host.get(route("k"), method="POST", timeout=PATIENCE)
+        host.get(route("k"), method="POST", timeout=WAIT_SECONDS)
         self.assertEqual(state(host, "k").status, 404)
 
     def test_a_delete_removes_an_alarm_without_a_value(self):
         host = self.start_alone(lambda *_: ({"Ringside-Alarm": "1h"}, b""))
-        self.assertEqual(host.get(route("k"), method="POST", timeout=PATIENCE).status, 200)
+        self.assertEqual(host.get(route("k"), method="POST", timeout=WAIT_SECONDS).status, 200)
         self.assertEqual(state(host, "k", "DELETE").status, 204)
         self.assertEqual(host.get("/v1/alarms").json(), {"alarms": []})
 
     def test_a_lifetime_alone_keeps_a_value_that_expires_during_the_turn(self):
         def answer(_, headers, __):
-            wait_until(lambda: state(host, "k").status == 404, PATIENCE, "the value has expired")
+            wait_until(lambda: state(host, "k").status == 404, WAIT_SECONDS, "the value has expired")
             return {"Ringside-State-TTL": "1h"}, headers.get("Ringside-State", "").encode()
 
         def app_has_seen_it():
             state(host, "k", "PUT", b"cart", Ringside_State_TTL="1s")
-            return host.get(route("k"), method="POST", timeout=PATIENCE).body == b"cart"
+            return host.get(route("k"), method="POST", timeout=WAIT_SECONDS).body == b"cart"
 
         host = self.start_alone(answer)
-        wait_until(app_has_seen_it, PATIENCE, "a turn begins before the value expires", [host.daemon])
+        wait_until(app_has_seen_it, WAIT_SECONDS, "a turn begins before the value expires", [host.daemon])
         self.assertEqual(state(host, "k").body, b"cart")
 
     def test_an_alarm_alone_conflicts_with_an_erasure_during_the_turn(self):
         def answer(*_):
-            host.get("/v1/state/k?erase=true", method="POST", timeout=PATIENCE)
+            host.get("/v1/state/k?erase=true", method="POST", timeout=WAIT_SECONDS)
             return {"Ringside-Alarm": "1h"}, b""
 
         host = self.start_alone(answer)
-        self.assertEqual(host.get(route("k"), method="POST", timeout=PATIENCE)["Ringside-Error"], "state_changed")
+        self.assertEqual(host.get(route("k"), method="POST", timeout=WAIT_SECONDS)["Ringside-Error"], "state_changed")
         self.assertEqual(host.get("/v1/alarms").json()["alarms"], [])
 
     def test_a_put_in_the_turn_does_not_conflict_with_alarms(self):
@@ -190,8 +190,8 @@ class ValuesOutsideTheHeader(TwoHosts):
             return {}, b""
 
         host = self.start_alone(answer)
-        self.assertEqual([host.get(route(key), method="POST", timeout=PATIENCE).status for key in ("again", "once")], [200, 200])
-        wait_until(lambda: metric(host, 'ringside_alarms_total{result="over"}') == 2, PATIENCE, "both alarms are over", [host.daemon])
+        self.assertEqual([host.get(route(key), method="POST", timeout=WAIT_SECONDS).status for key in ("again", "once")], [200, 200])
+        wait_until(lambda: metric(host, 'ringside_alarms_total{result="over"}') == 2, WAIT_SECONDS, "both alarms are over", [host.daemon])
         self.assertEqual(([each["key"] for each in host.get("/v1/alarms").json()["alarms"]], sorted(alarms)), (["again"], ["again", "once"]))
 
 
@@ -202,22 +202,22 @@ class FailingAlarms(TwoHosts):
 
         def answer(_, headers, __):
             if headers["Ringside-Key"] != "healthy":
-                release.wait(3 * PATIENCE)
+                release.wait(3 * WAIT_SECONDS)
             return {"Ringside-State": "rung"}, b""
 
         host = self.start_alone(answer)
         for key in [*map(str, range(70)), "healthy"]:
             state(host, key, "PUT", b"set", Ringside_Alarm="1ms")
-        wait_until(lambda: state(host, "healthy").body == b"rung", PATIENCE, "the healthy alarm has come", [host.daemon])
+        wait_until(lambda: state(host, "healthy").body == b"rung", WAIT_SECONDS, "the healthy alarm has come", [host.daemon])
         self.assert_logs(host.daemon, "alarms_slow")
 
     def test_a_response_to_an_alarm_that_never_ends_is_closed(self):
         release = threading.Event()
         self.addCleanup(release.set)
-        host = self.start_alone(lambda *_: ({"Content-Type": "text/event-stream"}, iter(lambda: release.wait(3 * PATIENCE), True)),
+        host = self.start_alone(lambda *_: ({"Content-Type": "text/event-stream"}, iter(lambda: release.wait(3 * WAIT_SECONDS), True)),
                                 "--forward-timeout", "2s")
         state(host, "k", "PUT", b"set", Ringside_Alarm="1ms")
-        wait_until(lambda: metric(host, 'ringside_alarms_total{result="over"}') == 1, PATIENCE, "the alarm has ended", [host.daemon])
+        wait_until(lambda: metric(host, 'ringside_alarms_total{result="over"}') == 1, WAIT_SECONDS, "the alarm has ended", [host.daemon])
 
     def test_the_log_names_the_key_and_the_target_of_a_redirect(self):
         host = self.start_alone(lambda *_: ({"Location": "https://shop.example/alarm"}, b"", 301))

@@ -255,7 +255,7 @@ class FullSyncs(unittest.TestCase):
         self.assertEqual([c["address"] for c in answer["changes"]], [stage.fakes[1].address])
 
     @staged(3, 6)
-    def test_at_most_5_joins_back_are_under_way(self, stage):
+    def test_at_most_5_joins_back_are_in_flight(self, stage):
         stage.drain()
         node = stage.fakes[0]
         node.joins_held.clear()

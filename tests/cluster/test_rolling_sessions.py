@@ -20,7 +20,7 @@ routes:
   - {match: "/games/{room}", key: "{room}", stay: true}
   - {match: "/shop/**", session: {cookie: sid}}
 """
-PATIENCE = 20 + 2 * LIFE  # seconds: a bound, not an expectation
+WAIT_SECONDS = 20 + 2 * LIFE  # seconds: a bound, not an expectation
 
 
 class Session:
@@ -100,7 +100,7 @@ class RollingRestart(ClusterTest):
         try:
             for host in self.hosts:
                 host.daemon.kill(signal.SIGTERM)
-                wait_until(lambda: not host.daemon.running(), PATIENCE, f"{host.name} has ended", [host.daemon])
+                wait_until(lambda: not host.daemon.running(), WAIT_SECONDS, f"{host.name} has ended", [host.daemon])
                 app = self.apps[host.name]
                 app.end()
                 app.listen()

@@ -11,7 +11,7 @@ import pytest
 from support import ClusterTest, run, sanitized, serve, wait_until
 
 pytestmark = pytest.mark.data_plane
-PATIENCE = 30  # seconds: a bound, not an expectation
+WAIT_SECONDS = 30  # seconds: a bound, not an expectation
 LARGE = 10 * 1024 * 1024
 
 
@@ -40,10 +40,10 @@ class App:
                     self.answer(b"\xff\x00\x01\x02", "image/png")
                 elif self.path == "/half":
                     self.answer(b"x" * 300_000, length=LARGE)
-                    app.over.wait(PATIENCE)
+                    app.over.wait(WAIT_SECONDS)
                 elif self.path == "/hang" and app.hangs.is_set():
                     app.asked.set()
-                    self.connection.settimeout(PATIENCE)
+                    self.connection.settimeout(WAIT_SECONDS)
                     if not self.connection.recv(1):  # the daemon has given the request up
                         app.lost.set()
                     self.close_connection = True
@@ -79,7 +79,7 @@ class Scatter(ClusterTest):
         return self.cluster.hosts[0]
 
     def ask(self, host, path="/", **fields):
-        answer = host.get("/v1/scatter", method="POST", body=json.dumps({"path": path, **fields}).encode(), timeout=PATIENCE)
+        answer = host.get("/v1/scatter", method="POST", body=json.dumps({"path": path, **fields}).encode(), timeout=WAIT_SECONDS)
         if answer.status != 200:
             return answer
         *lines, last = [json.loads(line) for line in answer.body.splitlines()]
@@ -144,16 +144,16 @@ class Scatter(ClusterTest):
         host = self.start(2)
         for app in self.apps.values():
             app.hangs.set()
-        client = http.client.HTTPConnection(host.api_address, timeout=PATIENCE)
+        client = http.client.HTTPConnection(host.api_address, timeout=WAIT_SECONDS)
         client.request("POST", "/v1/scatter", json.dumps({"path": "/hang", "timeout": "10m"}))
         self.assertEqual(client.getresponse().getheader("Ringside-Asked"), "2")
-        wait_until(lambda: all(app.asked.is_set() for app in self.apps.values()), PATIENCE, "the apps are asked")
+        wait_until(lambda: all(app.asked.is_set() for app in self.apps.values()), WAIT_SECONDS, "the apps are asked")
         client.close()
-        wait_until(lambda: all(app.lost.is_set() for app in self.apps.values()), PATIENCE, "the apps lose their requests")
+        wait_until(lambda: all(app.lost.is_set() for app in self.apps.values()), WAIT_SECONDS, "the apps lose their requests")
 
     def test_the_coverage_is_in_the_trailer(self):
         host = self.start(1)
-        client = http.client.HTTPConnection(host.api_address, timeout=PATIENCE)
+        client = http.client.HTTPConnection(host.api_address, timeout=WAIT_SECONDS)
         for fields, trailer in (({}, b""), ({"TE": "trailers"}, b"Ringside-Coverage: 1/1\r\n")):
             client.request("POST", "/v1/scatter", json.dumps({"path": "/"}), {"Connection": "close", **fields})
             answer = client.getresponse()

@@ -21,7 +21,7 @@ routes:
   - {match: "/mcp/**", session: {header: Mcp-Session-Id}}
   - {match: "/**", session: cookie}
 """
-PATIENCE = 20  # seconds: a bound, not an expectation
+WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 
 
 class App:
@@ -44,7 +44,7 @@ class App:
                 app.asked.append(dict(self.headers))
                 if self.path.endswith("/slow"):
                     app.busy.set()
-                    app.go_on.wait(PATIENCE)
+                    app.go_on.wait(WAIT_SECONDS)
                 cookie = re.search(r"sid=([^;]*)", self.headers.get("Cookie", ""))
                 session = cookie[1] if cookie else self.headers.get("Mcp-Session-Id")
                 known = session in app.sessions
@@ -176,7 +176,7 @@ class Sessions(ClusterTest):
         leaving = self.hosts[1]
         of_b = [browser for browser, home in sessions if home == "b"]
         leaving.daemon.kill(signal.SIGTERM)
-        wait_until(lambda: leaving.get("/v1/drain").json()["state"] == "finishing", PATIENCE, "it has left the ring", [leaving.daemon])
+        wait_until(lambda: leaving.get("/v1/drain").json()["state"] == "finishing", WAIT_SECONDS, "it has left the ring", [leaving.daemon])
         self.check(sessions, self.hosts)
         self.assertEqual(leaving.get("/v1/drain").json()["sessions"], len(of_b))
         self.assertEqual({Browser().visit(host)[1].split()[0] for host in self.hosts for _ in range(8)}, {"a", "c"})
@@ -188,13 +188,13 @@ class Sessions(ClusterTest):
         a, b, _ = self.hosts
         browser = next(browser for browser, home in self.begin() if home == "b")
         self.assertEqual(b.get("/v1/drain", method="POST").status, 202)
-        wait_until(lambda: not any(member["in_ring"] for member in a.members() if member["name"] == "b"), PATIENCE, "b has left", [a.daemon])
+        wait_until(lambda: not any(member["in_ring"] for member in a.members() if member["name"] == "b"), WAIT_SECONDS, "b has left", [a.daemon])
         cookie = {"Cookie": f"sid={browser.cookies['sid']}"}
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             self.apps["a"].go_on.set()
             self.apps["c"].go_on.set()
-            answer = pool.submit(fetch, a.ingress_port, "/shop/slow", headers=cookie, timeout=2 * PATIENCE)
-            self.assertTrue(self.apps["b"].busy.wait(PATIENCE))
+            answer = pool.submit(fetch, a.ingress_port, "/shop/slow", headers=cookie, timeout=2 * WAIT_SECONDS)
+            self.assertTrue(self.apps["b"].busy.wait(WAIT_SECONDS))
             b.daemon.kill(signal.SIGSTOP)
             self.addCleanup(b.kill)
             self.assertIn(answer.result().body.split()[0], (b"a", b"c"))
@@ -206,14 +206,14 @@ class Sessions(ClusterTest):
         self.assertEqual(b.get("/v1/drain", method="POST").status, 202)
         self.apps["b"].end()
         self.apps["b"].disconnect()
-        wait_until(lambda: "app_down" in b.daemon.log(), PATIENCE, "b's app is down", [b.daemon])
+        wait_until(lambda: "app_down" in b.daemon.log(), WAIT_SECONDS, "b's app is down", [b.daemon])
         cookies, received = dict(browser.cookies), 'ringside_requests_total{path="received"}'
 
         def avoids_b():
             browser.cookies, before = dict(cookies), metric(b, received)
             return browser.visit(a)[0] == 200 and metric(b, received) == before
 
-        wait_until(avoids_b, PATIENCE, "a no longer sends the session to b", [a.daemon])
+        wait_until(avoids_b, WAIT_SECONDS, "a no longer sends the session to b", [a.daemon])
 
     def test_users_of_a_dead_host_find_one_new_host_even_with_their_old_cookie(self):
         sessions = self.begin()
@@ -256,7 +256,7 @@ class Sessions(ClusterTest):
         server.server_close()
         earlier = len(b.daemon.log())
         b.start_daemon()
-        wait_until(lambda: all(event in b.daemon.log()[earlier:] for event in ("app_not_up_yet", "serving")), PATIENCE, "b is back", [b.daemon])
+        wait_until(lambda: all(event in b.daemon.log()[earlier:] for event in ("app_not_up_yet", "serving")), WAIT_SECONDS, "b is back", [b.daemon])
         self.assertEqual(browser.visit(b)[0], 200)
 
     def test_a_request_that_cannot_reach_the_host_of_its_session_takes_a_detour(self):
@@ -312,7 +312,7 @@ class Sessions(ClusterTest):
         slow.cookies = dict(browser.cookies)
         visitor = threading.Thread(target=slow.visit, args=[self.hosts[0]])
         visitor.start()
-        self.assertTrue(self.apps[home].busy.wait(PATIENCE))
+        self.assertTrue(self.apps[home].busy.wait(WAIT_SECONDS))
         self.assertEqual([browser.visit(host)[0] for host in self.hosts], [429] * 3)
         self.apps[home].go_on.set()
         visitor.join()

@@ -17,7 +17,7 @@ import unittest
 import pytest
 
 from support import BINARY, ROOT, ClusterTest, SharedClusterTest, clean_environment, fetch, metric, route, run, serve, wait_until
-from keyed import PATIENCE, App, TwoHosts, state
+from keyed import WAIT_SECONDS, App, TwoHosts, state
 from postgres import Postgres, programs
 from processes import Process
 
@@ -28,7 +28,7 @@ COUNTER = ["python3", ROOT / "tests" / "apps" / "counter.py"]
 
 def count(host, key):
     """Adds one; returns the number, or the error."""
-    answer = host.get(route(key), method="POST", timeout=PATIENCE)
+    answer = host.get(route(key), method="POST", timeout=WAIT_SECONDS)
     return int(answer.body) if answer.status == 200 else answer["Ringside-Error"]
 
 
@@ -127,7 +127,7 @@ class AppsView(ClusterTest):
         self.assertEqual(state(host, "usual", "PUT", b"v").status, 204)
         self.assertEqual(state(host, "put", "PUT", b"v", Ringside_State_TTL="1h").status, 204)
         for key in ("short", "usual"):
-            wait_until(lambda: state(host, key).status == 404, PATIENCE, f"the state of {key} ends", [host.daemon])
+            wait_until(lambda: state(host, key).status == 404, WAIT_SECONDS, f"the state of {key} ends", [host.daemon])
         self.assertEqual([state(host, key).status for key in ("hour", "for ever", "put")], [200] * 3)
         listed = host.get("/v1/state").json()["keys"]
         self.assertEqual({each["key"]: "expires" in each for each in listed}, {"hour": True, "for ever": False, "put": True})
@@ -138,7 +138,7 @@ class AppsView(ClusterTest):
         def answer(_, headers, body):
             running.append(1)
             most.append(len(running))
-            release.wait(PATIENCE)
+            release.wait(WAIT_SECONDS)
             running.pop()
             number = int(headers.get("Ringside-State", 0)) + 1
             return {"Ringside-State": number}, str(number).encode()
@@ -146,9 +146,9 @@ class AppsView(ClusterTest):
         host = self.start(answer, "--forward-queue-per-key", "4")
         self.addCleanup(release.set)
         with concurrent.futures.ThreadPoolExecutor(20) as pool:
-            requests = [pool.submit(host.get, route("k"), method="POST", timeout=PATIENCE) for _ in range(20)]
+            requests = [pool.submit(host.get, route("k"), method="POST", timeout=WAIT_SECONDS) for _ in range(20)]
             # One runs, and others wait, when the rest has been refused.
-            wait_until(lambda: sum(each.done() for each in requests) >= 15, PATIENCE, "the queue is full", [host.daemon])
+            wait_until(lambda: sum(each.done() for each in requests) >= 15, WAIT_SECONDS, "the queue is full", [host.daemon])
             release.set()
             replies = [each.result() for each in requests]
         served = [each for each in replies if each.status == 200]
@@ -159,7 +159,7 @@ class AppsView(ClusterTest):
         self.assertEqual(set(most), {1})
 
     def test_requests_for_different_keys_run_at_the_same_time(self):
-        both = threading.Barrier(2, timeout=PATIENCE)
+        both = threading.Barrier(2, timeout=WAIT_SECONDS)
 
         def answer(*_):
             both.wait()
@@ -167,7 +167,7 @@ class AppsView(ClusterTest):
 
         host = self.start(answer)
         with concurrent.futures.ThreadPoolExecutor(2) as pool:
-            replies = list(pool.map(lambda key: host.get(route(key), method="POST", timeout=PATIENCE).status, ["k", "l"]))
+            replies = list(pool.map(lambda key: host.get(route(key), method="POST", timeout=WAIT_SECONDS).status, ["k", "l"]))
         self.assertEqual(replies, [200, 200])
 
     def test_a_call_that_comes_back_to_its_key_is_served_at_once(self):
@@ -176,11 +176,11 @@ class AppsView(ClusterTest):
                 return {}, headers["Ringside-Key"].encode()
             first, _, rest = body.partition(b" ")
             chain = {"Ringside-Call-Chain": headers["Ringside-Call-Chain"]}
-            called = host.get(route(first.decode()), method="POST", body=rest, headers=chain, timeout=PATIENCE)
+            called = host.get(route(first.decode()), method="POST", body=rest, headers=chain, timeout=WAIT_SECONDS)
             return {}, headers["Ringside-Key"].encode() + b" " + called.body
 
         host = self.start(answer)
-        self.assertEqual(host.get(route("a"), method="POST", body=b"b a b a", timeout=PATIENCE).body, b"a b a b a")
+        self.assertEqual(host.get(route("a"), method="POST", body=b"b a b a", timeout=WAIT_SECONDS).body, b"a b a b a")
 
     def test_the_app_may_store_a_large_value_by_put_during_its_own_request(self):
         large = bytes(range(256)) * 400
@@ -192,7 +192,7 @@ class AppsView(ClusterTest):
             return {}, json.dumps(self.fields(headers)).encode()
 
         host = self.start(answer)
-        self.assertEqual(host.get(route("k"), method="POST", timeout=PATIENCE).body, b"204")
+        self.assertEqual(host.get(route("k"), method="POST", timeout=WAIT_SECONDS).body, b"204")
         stored = state(host, "k")
         self.assertEqual(stored.body, large)
         self.assertEqual(host.get(route("k")).json(), {"ringside-state-version": stored["ETag"].strip('"'),
@@ -204,7 +204,7 @@ class AppsView(ClusterTest):
             return {"Ringside-State": "built on the old one"}, b""
 
         host = self.start(answer)
-        reply = host.get(route("k"), method="POST", timeout=PATIENCE)
+        reply = host.get(route("k"), method="POST", timeout=WAIT_SECONDS)
         self.assertEqual((reply.status, reply["Ringside-Error"], reply["Ringside-Executed"]), (409, "state_changed", "maybe"))
         self.assertEqual(state(host, "k").body, b"new")
 
@@ -221,7 +221,7 @@ class Deadlock(TwoHosts):
 
     def setUp(self):
         super().setUp()
-        self.both, self.calls = threading.Barrier(2, timeout=PATIENCE), []
+        self.both, self.calls = threading.Barrier(2, timeout=WAIT_SECONDS), []
         self.hosts = self.start(self.answer)
         self.keys = {name: [key for key in (f"key{i}" for i in range(10, 60)) if self.owner(key).name == name] for name in "ab"}
 
@@ -233,7 +233,7 @@ class Deadlock(TwoHosts):
         key, _, rest = body.removeprefix(b"| ").partition(b" ")
         chain = {"Ringside-Call-Chain": headers["Ringside-Call-Chain"]}
         began = time.monotonic()
-        called = self.owner(headers["Ringside-Key"]).get(route(key.decode()), method="POST", body=rest, headers=chain, timeout=PATIENCE)
+        called = self.owner(headers["Ringside-Key"]).get(route(key.decode()), method="POST", body=rest, headers=chain, timeout=WAIT_SECONDS)
         if not rest:
             self.calls.append((called["Ringside-Error"], called.body, time.monotonic() - began))
         return {}, b""
@@ -242,7 +242,7 @@ class Deadlock(TwoHosts):
         """`requests`: {key: body}, of two keys."""
         self.calls.clear()
         with concurrent.futures.ThreadPoolExecutor(2) as pool:
-            sent = [pool.submit(self.hosts[0].get, route(key), method="POST", body=body.encode(), timeout=PATIENCE)
+            sent = [pool.submit(self.hosts[0].get, route(key), method="POST", body=body.encode(), timeout=WAIT_SECONDS)
                     for key, body in requests.items()]
             self.assertEqual([each.result().status for each in sent], [200, 200])
         (none, called, _), (error, text, took) = sorted(self.calls, key=lambda each: each[0] is not None)
@@ -398,7 +398,7 @@ class LastMember(ClusterTest):
         class App(http.server.BaseHTTPRequestHandler):
             def do_POST(self):
                 began.set()
-                drains.wait(PATIENCE)
+                drains.wait(WAIT_SECONDS)
                 self.send_response(state(host, "k", method="PUT", body=b"saved").status)
                 self.end_headers()
 
@@ -408,10 +408,10 @@ class LastMember(ClusterTest):
         host = self.cluster.add("a", app_address=serve(self, App), flags=["--state-store", f"file:{self.folder}/state.db"])
         self.cluster.start()
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            answer = pool.submit(host.get, route("k", "/"), method="POST", timeout=PATIENCE)
-            self.assertTrue(began.wait(PATIENCE))
+            answer = pool.submit(host.get, route("k", "/"), method="POST", timeout=WAIT_SECONDS)
+            self.assertTrue(began.wait(WAIT_SECONDS))
             self.assertEqual(host.get("/v1/drain", method="POST").status, 202)
-            wait_until(lambda: host.get("/v1/drain").json()["state"] == "finishing", PATIENCE, "a has left the ring", [host.daemon])
+            wait_until(lambda: host.get("/v1/drain").json()["state"] == "finishing", WAIT_SECONDS, "a has left the ring", [host.daemon])
             drains.set()
             self.assertEqual(answer.result().status, 204)
 
@@ -431,8 +431,8 @@ class OtherStore(ClusterTest):
             host.start_daemon()
             self.cluster.wait_ready(host)
         stays, yields = sorted(hosts, key=lambda host: host.peer)
-        self.assertEqual(run("join", stays.peer, "--addr", yields.api_address, timeout=PATIENCE)[0], 0)
-        wait_until(lambda: [member["name"] for member in yields.members() if member["in_ring"]] == [stays.name], PATIENCE,
+        self.assertEqual(run("join", stays.peer, "--addr", yields.api_address, timeout=WAIT_SECONDS)[0], 0)
+        wait_until(lambda: [member["name"] for member in yields.members() if member["in_ring"]] == [stays.name], WAIT_SECONDS,
                    "only one store is in the ring", [yields.daemon])
 
 
@@ -446,8 +446,8 @@ class FailingReads(ClusterTest):
             self.assertEqual(state(host, "new")["Ringside-Error"], "store_unreachable")
             self.assertEqual(metric(host, "ringside_state_store_up"), 0)
             store.execute("ALTER TABLE away RENAME TO ringside_state")
-        wait_until(lambda: metric(host, "ringside_state_store_up") == 1, PATIENCE, "the store counts as working", [host.daemon])
-        wait_until(lambda: count(host, "new") == 1, PATIENCE, "the member serves again", [host.daemon])
+        wait_until(lambda: metric(host, "ringside_state_store_up") == 1, WAIT_SECONDS, "the store counts as working", [host.daemon])
+        wait_until(lambda: count(host, "new") == 1, WAIT_SECONDS, "the member serves again", [host.daemon])
 
 
 class Run(unittest.TestCase):
@@ -461,13 +461,13 @@ class Run(unittest.TestCase):
             process = Process("run", [BINARY, "run", "--state", "--app-id", "shop", "--", *app], folder / f"log-{life}",
                               env=environment)
             self.addCleanup(process.stop)
-            address = wait_until(lambda: re.search(r"API http://127.0.0.1:(\d+)", process.log()), PATIENCE, "it prints its address",
+            address = wait_until(lambda: re.search(r"API http://127.0.0.1:(\d+)", process.log()), WAIT_SECONDS, "it prints its address",
                                  [process])
             port = int(address[1])
-            wait_until(lambda: self.ready(port), PATIENCE, "it is ready", [process])
+            wait_until(lambda: self.ready(port), WAIT_SECONDS, "it is ready", [process])
             self.assertEqual(fetch(port, route("k"), "POST").body, str(life).encode())
             process.kill(signal.SIGTERM)
-            process.wait(PATIENCE)
+            process.wait(WAIT_SECONDS)
 
     @staticmethod
     def ready(port):
@@ -487,7 +487,7 @@ class StoreAway(ClusterTest):
         self.cluster.start()
 
     def refused(self, key):
-        """Whether a change is refused at once; one that is under way when the store goes away is not."""
+        """Whether a change is refused at once; one that is in flight when the store goes away is not."""
         try:
             answer = self.host.get(route(key), method="POST", timeout=1)
         except TimeoutError:
@@ -495,33 +495,33 @@ class StoreAway(ClusterTest):
         return (answer.status, answer["Ringside-Error"], answer["Ringside-Executed"]) == (503, "store_unreachable", "no")
 
     def play(self, away, back):
-        """One change is under way when the store goes away. Its response does not wait for long, and it is stored all the same."""
-        self.assertEqual([count(self.host, key) for key in ("known", "under way", "probe")], [1, 1, 1])
+        """One change is in flight when the store goes away. Its response does not wait for long, and it is stored all the same."""
+        self.assertEqual([count(self.host, key) for key in ("known", "in flight", "probe")], [1, 1, 1])
         away()
         at_app = 'ringside_requests_total{path="local"}'
         before = metric(self.host, at_app)
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            under_way = pool.submit(self.host.get, route("under way"), method="POST")
-            wait_until(lambda: under_way.done() or metric(self.host, at_app) > before, PATIENCE, "the change is under way", [self.host.daemon])
+            in_flight = pool.submit(self.host.get, route("in flight"), method="POST")
+            wait_until(lambda: in_flight.done() or metric(self.host, at_app) > before, WAIT_SECONDS, "the change is in flight", [self.host.daemon])
             if metric(self.host, at_app) == before:
-                self.fail(f"the change of a key in memory has not reached the app: {under_way.result().body}")
-            wait_until(lambda: self.refused("probe"), PATIENCE, "changes are refused", [self.host.daemon])
+                self.fail(f"the change of a key in memory has not reached the app: {in_flight.result().body}")
+            wait_until(lambda: self.refused("probe"), WAIT_SECONDS, "changes are refused", [self.host.daemon])
             self.assertTrue(self.refused("known"))
             known = self.host.get(route("known"))
             self.assertEqual((known.status, known.body), (200, b"1"))
             back()
-            answer = under_way.result()
+            answer = in_flight.result()
         if answer.status != 200:
             self.assertEqual((answer.status, answer["Ringside-Error"], answer["Ringside-Executed"]), (503, "state_unconfirmed", "maybe"))
-        wait_until(lambda: state(self.host, "under way").body == b"2", PATIENCE, "the change is stored", [self.host.daemon])
-        wait_until(lambda: not self.refused("probe"), PATIENCE, "changes are accepted", [self.host.daemon])
+        wait_until(lambda: state(self.host, "in flight").body == b"2", WAIT_SECONDS, "the change is stored", [self.host.daemon])
+        wait_until(lambda: not self.refused("probe"), WAIT_SECONDS, "changes are accepted", [self.host.daemon])
         self.assertEqual([count(self.host, "known") for _ in range(2)], [2, 3])
 
     def test_requests_that_are_queued_behind_a_failing_read_are_refused(self):
         self.assertEqual(count(self.host, "known"), 1)
         self.server.pause()
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
-            answers = pool.map(lambda n: self.host.get(route(f"new{n}" if n % 2 else "known"), method="POST", timeout=PATIENCE,
+            answers = pool.map(lambda n: self.host.get(route(f"new{n}" if n % 2 else "known"), method="POST", timeout=WAIT_SECONDS,
                                                        headers={"Idempotency-Key": str(n)}), range(8))
             self.assertEqual([answer["Ringside-Error"] for answer in answers], ["store_unreachable"] * 8)
 
@@ -537,7 +537,7 @@ class StoreAway(ClusterTest):
     def test_only_so_many_lists_wait_for_the_store(self):
         self.server.pause()
         with concurrent.futures.ThreadPoolExecutor(100) as pool:
-            answers = list(pool.map(lambda _: self.host.get("/v1/state?prefix=k", timeout=PATIENCE), range(100)))
+            answers = list(pool.map(lambda _: self.host.get("/v1/state?prefix=k", timeout=WAIT_SECONDS), range(100)))
         self.assertEqual({answer.status for answer in answers}, {503})
         self.assertTrue(any("64 lists are waiting" in answer.json()["detail"] for answer in answers))
 
@@ -545,17 +545,17 @@ class StoreAway(ClusterTest):
         self.assertEqual(count(self.host, "known"), 1)
         reads = metric(self.host, "ringside_state_reads_total")
         self.server.pause()
-        wait_until(lambda: metric(self.host, "ringside_state_store_up") == 0, PATIENCE, "a poll for alarms times out", [self.host.daemon])
+        wait_until(lambda: metric(self.host, "ringside_state_store_up") == 0, WAIT_SECONDS, "a poll for alarms times out", [self.host.daemon])
         known = self.host.get(route("known"))
         self.assertEqual((known.status, known.body), (200, b"1"))
         self.server.resume()
-        wait_until(lambda: metric(self.host, "ringside_state_store_up") == 1, PATIENCE, "the store answers", [self.host.daemon])
+        wait_until(lambda: metric(self.host, "ringside_state_store_up") == 1, WAIT_SECONDS, "the store answers", [self.host.daemon])
         self.assertEqual(count(self.host, "known"), 2)
         self.assertEqual(metric(self.host, "ringside_state_reads_total"), reads)
 
     def test_a_store_that_opens_slowly_is_no_pause_of_the_process(self):
         self.host.daemon.kill(signal.SIGTERM)
-        self.host.daemon.wait(PATIENCE)
+        self.host.daemon.wait(WAIT_SECONDS)
         self.server.pause()
         self.host.start_daemon()
         time.sleep(PAUSE)
@@ -577,10 +577,10 @@ class StoreAway(ClusterTest):
 
     def test_a_member_that_starts_without_its_store_is_ready_once_the_store_answers(self):
         self.host.daemon.kill(signal.SIGTERM)
-        self.host.daemon.wait(PATIENCE)
+        self.host.daemon.wait(WAIT_SECONDS)
         self.server.stop()
         self.host.start_daemon()
-        wait_until(lambda: self.host.answers("/v1/livez"), PATIENCE, "the API answers", [self.host.daemon])
+        wait_until(lambda: self.host.answers("/v1/livez"), WAIT_SECONDS, "the API answers", [self.host.daemon])
 
         def waits_for_the_store():
             """The seeds come first among the reasons."""
@@ -588,7 +588,7 @@ class StoreAway(ClusterTest):
             self.assertEqual(waiting.status, 503)
             return b"state.store" in waiting.body
 
-        wait_until(waits_for_the_store, PATIENCE, "it names the store", [self.host.daemon])
+        wait_until(waits_for_the_store, WAIT_SECONDS, "it names the store", [self.host.daemon])
         self.server.start()
         self.cluster.wait_ready(self.host)
         self.assertEqual(count(self.host, "k"), 1)

@@ -5,7 +5,7 @@ import unittest
 
 import pytest
 
-from keyed import PATIENCE, state
+from keyed import WAIT_SECONDS, state
 from support import ROOT, ClusterTest, wait_until
 
 pytestmark = pytest.mark.keyed
@@ -22,7 +22,7 @@ class Grpc(ClusterTest):
         wish = {"metadata": {"ringside-key": key, **({"idempotency-key": repeat} if repeat else {}), **(metadata or {})},
                 "message": message, "half": half}
         return json.loads(subprocess.run([*PROGRAM, "call", str(self.host.api_port), json.dumps(wish)], capture_output=True,
-                                         timeout=PATIENCE, check=True).stdout)
+                                         timeout=WAIT_SECONDS, check=True).stdout)
 
     def test_a_call_changes_the_state_by_its_head_or_trailers_if_its_status_is_ok(self):
         self.start()
@@ -84,7 +84,7 @@ class Grpc(ClusterTest):
     def test_an_alarm_is_a_call_and_is_over_with_the_status_ok(self):
         self.start("--app-alarm-path", "/shop.Cart/Alarm")
         self.assertEqual(self.call(trailers={"ringside-alarm": "1ms"})["status"], "0")
-        wait_until(lambda: state(self.host, "k").status == 200, PATIENCE, "the alarm has changed the state", [self.host.daemon])
+        wait_until(lambda: state(self.host, "k").status == 200, WAIT_SECONDS, "the alarm has changed the state", [self.host.daemon])
         self.assertEqual((state(self.host, "k").body, self.host.get("/v1/alarms").json()["alarms"]), (b"rung at run 3", []))
         self.assert_logs(self.host.daemon, 'cause="grpc-status 13"')
 

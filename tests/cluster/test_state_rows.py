@@ -9,7 +9,7 @@ import unittest
 
 import pytest
 
-from keyed import PATIENCE, App, state
+from keyed import WAIT_SECONDS, App, state
 from support import ClusterTest, metric, route, wait_until
 from postgres import Postgres, programs
 
@@ -27,15 +27,15 @@ class Rows(ClusterTest):
         self.cluster.start()
 
     def post(self, key, value, **headers):
-        return self.host.get(route(key), method="POST", body=value, headers=headers, timeout=PATIENCE)
+        return self.host.get(route(key), method="POST", body=value, headers=headers, timeout=WAIT_SECONDS)
 
     def stores(self, key, value):
         """On a loaded machine the whole store may count as away for a moment."""
-        wait_until(lambda: self.post(key, value).status == 200, PATIENCE, f"{key} can be changed", [self.host.daemon])
+        wait_until(lambda: self.post(key, value).status == 200, WAIT_SECONDS, f"{key} can be changed", [self.host.daemon])
 
     def settled(self, send):
         """The first answer that is not about the whole store."""
-        return wait_until(lambda: (answer := send())["Ringside-Error"] != "store_unreachable" and [answer], PATIENCE, "the store answers",
+        return wait_until(lambda: (answer := send())["Ringside-Error"] != "store_unreachable" and [answer], WAIT_SECONDS, "the store answers",
                           [self.host.daemon])[0]
 
     def fails(self, send, cause):
@@ -44,7 +44,7 @@ class Rows(ClusterTest):
             self.assertEqual(answer.status, 503)
             return answer["Ringside-Error"] == "state_not_stored" and cause in answer.json()["detail"]
 
-        wait_until(is_not_stored, PATIENCE, "the error names the cause", [self.host.daemon])
+        wait_until(is_not_stored, WAIT_SECONDS, "the error names the cause", [self.host.daemon])
 
     def check_rejection(self, forbid):
         self.stores("k", b"good")
@@ -56,30 +56,30 @@ class Rows(ClusterTest):
         self.assertEqual(self.host.get(route("k")).body, b"good")
         self.stores("k", b"better")
         self.assertEqual(state(self.host, "k").body, b"better")
-        wait_until(lambda: "state_row_failed" in self.host.daemon.log(), PATIENCE, "it is logged", [self.host.daemon])
+        wait_until(lambda: "state_row_failed" in self.host.daemon.log(), WAIT_SECONDS, "it is logged", [self.host.daemon])
 
     def check_failing_erasure(self, hinder, cause, allow):
         def erase():
-            return self.host.get("/v1/state/k?erase=true", method="POST", timeout=PATIENCE)
+            return self.host.get("/v1/state/k?erase=true", method="POST", timeout=WAIT_SECONDS)
 
         def repeat():
             return self.post("k", b"Bob", **{"Idempotency-Key": "1"})
 
         self.stores("k", b"Alice")
-        wait_until(lambda: repeat().status == 200, PATIENCE, "the response is stored", [self.host.daemon])
+        wait_until(lambda: repeat().status == 200, WAIT_SECONDS, "the response is stored", [self.host.daemon])
         hinder()
         self.fails(erase, cause)
         self.stores("other", b"1")
         self.assertEqual((self.settled(lambda: state(self.host, "k")).body, self.settled(repeat).body), (b"Bob", b"Alice"))
         allow()
-        wait_until(lambda: erase().status == 204, PATIENCE, "the key is erased", [self.host.daemon])
+        wait_until(lambda: erase().status == 204, WAIT_SECONDS, "the key is erased", [self.host.daemon])
         self.assertEqual((self.settled(lambda: state(self.host, "k")).status, self.settled(repeat)["Ringside-Error"]),
                          (404, "answer_not_kept"))
 
 
 class File(Rows):
     def wait_reported(self, cause):
-        wait_until(lambda: any("store_failed" in line and cause in line for line in self.host.daemon.log().splitlines()), PATIENCE,
+        wait_until(lambda: any("store_failed" in line and cause in line for line in self.host.daemon.log().splitlines()), WAIT_SECONDS,
                    "the cause is logged", [self.host.daemon])
 
     def test_a_lock_that_another_process_keeps_is_reported_and_does_not_prevent_an_exit(self):
@@ -90,12 +90,12 @@ class File(Rows):
             self.assertEqual(self.post("k", b"2")["Ringside-Error"], "state_unconfirmed")
             self.wait_reported("state.db-lock")
             fcntl.flock(lock, fcntl.LOCK_UN)
-            wait_until(lambda: state(self.host, "k").body == b"2", PATIENCE, "the change is stored", [self.host.daemon])
+            wait_until(lambda: state(self.host, "k").body == b"2", WAIT_SECONDS, "the change is stored", [self.host.daemon])
             self.stores("k", b"3")
             fcntl.flock(lock, fcntl.LOCK_EX)
             self.assertEqual(self.post("k", b"4").status, 503)
             self.host.daemon.kill(signal.SIGTERM)
-            self.assertEqual(self.host.daemon.wait(PATIENCE), 0)
+            self.assertEqual(self.host.daemon.wait(WAIT_SECONDS), 0)
 
     def check_deletion(self, name):
         """No request comes first, so that a connection that is opened late would make a new file."""
@@ -114,12 +114,12 @@ class File(Rows):
         self.start(f"file:{self.folder}/state.db")
         self.stores("k", b"1")
         (self.folder / "state.db-wal").unlink()
-        wait_until(lambda: self.post("k", b"2").status == 503, PATIENCE, "changes are refused", [self.host.daemon])
+        wait_until(lambda: self.post("k", b"2").status == 503, WAIT_SECONDS, "changes are refused", [self.host.daemon])
         self.wait_reported("state.db-wal was deleted")
 
     def test_a_rejected_value_fails_alone(self):
         self.start(f"file:{self.folder}/state.db")
-        with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=PATIENCE)) as store:
+        with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=WAIT_SECONDS)) as store:
             self.check_rejection(lambda: store.execute(
                 "CREATE TRIGGER a BEFORE INSERT ON ringside_state WHEN new.value = CAST('bad' AS BLOB) "
                 "BEGIN SELECT RAISE(ABORT, 'no_bad'); END"))
@@ -127,13 +127,13 @@ class File(Rows):
     def test_a_rejected_erasure_fails_alone_and_erases_nothing(self):
         self.start(f"file:{self.folder}/state.db")
         forbid = "CREATE TRIGGER a BEFORE UPDATE ON ringside_answers BEGIN SELECT RAISE(ABORT, 'no_update'); END"
-        with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=PATIENCE)) as store:
+        with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=WAIT_SECONDS)) as store:
             self.check_failing_erasure(lambda: store.execute(forbid), "no_update", lambda: store.execute("DROP TRIGGER a"))
 
     def test_an_erasure_that_a_trigger_skips_fails(self):
         self.start(f"file:{self.folder}/state.db")
         skip = "CREATE TRIGGER a BEFORE UPDATE ON ringside_answers BEGIN SELECT RAISE(IGNORE); END"
-        with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=PATIENCE)) as store:
+        with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=WAIT_SECONDS)) as store:
             self.check_failing_erasure(lambda: store.execute(skip), "skipped the erasure", lambda: store.execute("DROP TRIGGER a"))
 
 
@@ -162,7 +162,7 @@ class Server(Rows):
             self.assertEqual(self.host.get("/v1/state?prefix=k").status, 503)
             return "state_query_failed" in self.host.daemon.log()
 
-        wait_until(is_logged, PATIENCE, "the failure is logged", [self.host.daemon])
+        wait_until(is_logged, WAIT_SECONDS, "the failure is logged", [self.host.daemon])
 
     def test_the_store_counts_as_failed_until_the_table_of_responses_is_back(self):
         def failures():
@@ -172,11 +172,11 @@ class Server(Rows):
         self.sql("ALTER TABLE ringside_answers RENAME answer TO renamed")
         self.assertEqual(self.post("k", b"2", **{"Idempotency-Key": "1"})["Ringside-Error"], "store_unreachable")
         before = failures()
-        wait_until(lambda: failures() >= before + 3, PATIENCE, "the probes fail", [self.host.daemon])
+        wait_until(lambda: failures() >= before + 3, WAIT_SECONDS, "the probes fail", [self.host.daemon])
         self.stores("k", b"2")
         self.assertEqual(metric(self.host, "ringside_state_store_up"), 0)
         self.sql("ALTER TABLE ringside_answers RENAME renamed TO answer")
-        wait_until(lambda: metric(self.host, "ringside_state_store_up") == 1, PATIENCE, "the store works", [self.host.daemon])
+        wait_until(lambda: metric(self.host, "ringside_state_store_up") == 1, WAIT_SECONDS, "the store works", [self.host.daemon])
 
     def test_a_value_that_is_rejected_at_the_commit_is_not_confirmed(self):
         """PostgreSQL 15 sends the statement's result first: findings/libpq-result-before-failed-commit.sh."""

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.keyed
 ROUTES = 'routes: [{match: "/{room}", key: "{room}", stay: true}]'
 ROOMS = [f"room-{number}" for number in range(60)]
 STATE_ROUTES = 'routes: [{match: "/plain/{room}", key: "{room}"}, {match: "/{room}", key: "{room}", stay: true}]'
-PATIENCE = 20  # seconds: a bound, not an expectation
+WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 
 
 class App:
@@ -50,7 +50,7 @@ class Visitors:
             while not self.stopping:
                 for room in self.rooms:
                     try:
-                        answer = fetch(host.ingress_port, f"/{room}", timeout=PATIENCE)
+                        answer = fetch(host.ingress_port, f"/{room}", timeout=WAIT_SECONDS)
                     except (OSError, http.client.HTTPException):
                         return  # the host has gone
                     home = answer.body.decode()
@@ -70,7 +70,7 @@ class Visitors:
     def stop(self):
         self.stopping = True
         for thread in self.threads:
-            thread.join(PATIENCE)
+            thread.join(WAIT_SECONDS)
 
 
 class Stay(ClusterTest):
@@ -200,10 +200,10 @@ class StayWithState(ClusterTest):
         return host
 
     def ask(self, host, path, method="GET"):
-        return fetch(host.ingress_port, path, method=method, timeout=PATIENCE).body.decode()
+        return fetch(host.ingress_port, path, method=method, timeout=WAIT_SECONDS).body.decode()
 
     def open_stream(self, room):
-        connection = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.a.ingress_port, timeout=PATIENCE)))
+        connection = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.a.ingress_port, timeout=WAIT_SECONDS)))
         connection.request("GET", f"/{room}?events", headers={"Accept": "text/event-stream"})
         return connection.getresponse()
 
@@ -213,19 +213,19 @@ class StayWithState(ClusterTest):
             self.assertLess(sender.get(f"/v1/faults/{receiver.peer}", **order).status, 300)
 
     def state(self, host):
-        return host.get(f"/v1/state/{self.room}", timeout=PATIENCE).body.decode()
+        return host.get(f"/v1/state/{self.room}", timeout=WAIT_SECONDS).body.decode()
 
     def set_alarm(self, host, after):
-        answer = host.get(f"/v1/state/{self.room}", method="PUT", body=b"10", headers={"Ringside-Alarm": after}, timeout=PATIENCE)
+        answer = host.get(f"/v1/state/{self.room}", method="PUT", body=b"10", headers={"Ringside-Alarm": after}, timeout=WAIT_SECONDS)
         self.assertEqual(answer.status, 204)
 
     def wait_for_alarm(self):
         """Asks nothing about the room, because that could tell the owner where the room is."""
-        wait_until(lambda: self.alarms and not self.b.get("/v1/alarms").json()["alarms"], PATIENCE, "the alarm is over", [self.b.daemon])
+        wait_until(lambda: self.alarms and not self.b.get("/v1/alarms").json()["alarms"], WAIT_SECONDS, "the alarm is over", [self.b.daemon])
 
     def end_stay(self):
         self.assertEqual(self.a.get("/v1/drain", method="POST").status, 202)
-        wait_until(lambda: self.a.get("/v1/drain").json()["state"] == "drained", PATIENCE, "a is drained", [self.a.daemon])
+        wait_until(lambda: self.a.get("/v1/drain").json()["state"] == "drained", WAIT_SECONDS, "a is drained", [self.a.daemon])
 
     def test_every_host_shows_the_state_that_the_holder_has_written(self):
         for count in (2, 3):
@@ -246,12 +246,12 @@ class StayWithState(ClusterTest):
         for key in keys:
             self.assertEqual(self.ask(self.b, f"/plain/{key}", "POST"), "a 1")
         self.assertEqual(self.a.get("/v1/drain", method="POST").status, 202)
-        wait_until(lambda: self.b.owner(keys[0]) != "a", PATIENCE, "a owns no keys", [self.b.daemon])
+        wait_until(lambda: self.b.owner(keys[0]) != "a", WAIT_SECONDS, "a owns no keys", [self.b.daemon])
         self.assertNotIn("a 1", {self.ask(self.b, f"/{key}") for key in keys})
 
     def test_the_owner_does_not_trust_what_it_has_read_during_the_stay(self):
         def at_owner():
-            return self.c.get(route(self.room), headers={"Ringside-Check": "none"}, timeout=PATIENCE).body.decode()
+            return self.c.get(route(self.room), headers={"Ringside-Check": "none"}, timeout=WAIT_SECONDS).body.decode()
 
         self.assertEqual(self.state(self.b), "1")  # it waits until b has asked the others; at_owner() does not
         self.assertEqual(at_owner(), "b 1")
@@ -271,7 +271,7 @@ class StayWithState(ClusterTest):
 
     def test_the_owner_gets_the_alarm_when_the_stay_has_ended(self):
         self.end_stay()
-        store = sqlite3.connect(self.folder / "state.db", timeout=PATIENCE)  # a call would tell the owner of the end
+        store = sqlite3.connect(self.folder / "state.db", timeout=WAIT_SECONDS)  # a call would tell the owner of the end
         self.addCleanup(store.close)
         with store:
             store.execute("UPDATE ringside_state SET alarm = 1 WHERE key = ?", [self.room])
@@ -283,37 +283,37 @@ class StayWithState(ClusterTest):
         streams = [self.open_stream(room) for room in rooms]
         self.a.daemon.kill(signal.SIGSTOP)
         wait_until(lambda: all(member["status"] == "faulty" for host in (self.b, self.c) for member in host.members() if member["name"] == "a"),
-                   3 * PATIENCE, "a counts as dead", [self.b.daemon])
+                   3 * WAIT_SECONDS, "a counts as dead", [self.b.daemon])
         moved = {room: self.ask(self.b, f"/{room}", "POST") for room in rooms}
         self.assertLessEqual(set(moved.values()), {"b 2", "c 2"})
         self.a.daemon.kill(signal.SIGCONT)
         self.cluster.wait_agreed()
         wait_until(lambda: all(self.ask(host, f"/{room}") == answer for room, answer in moved.items() for host in self.hosts),
-                   PATIENCE, "each room has its new host alone", [self.a.daemon])
+                   WAIT_SECONDS, "each room has its new host alone", [self.a.daemon])
         self.assertEqual([stream.read() for stream in streams], [b""] * len(streams))
 
     def test_a_holder_that_its_owner_could_not_reach_for_a_time_is_the_only_one_afterwards(self):
         rooms = [room for room in ROOMS if self.b.owner(room) == "c"]
         # b owned some of them before c joined. It keeps a's claims to those until a has reported for the new ring.
-        wait_until(lambda: not any("stays_at" in self.b.get(f"/v1/lookup/{room}").json() for room in rooms), PATIENCE,
+        wait_until(lambda: not any("stays_at" in self.b.get(f"/v1/lookup/{room}").json() for room in rooms), WAIT_SECONDS,
                    "b knows no holder of c's rooms", [self.b.daemon])
         self.link_a_and_b(cut=True)
         self.c.get("/v1/drain", method="POST")  # after this change of the ring, b asks a in vain
-        room = wait_until(lambda: next((room for room in rooms if self.b.owner(room) == "b"), None), PATIENCE, "b has keys of c")
-        wait_until(lambda: self.ask(self.b, f"/{room}") == "b 1", PATIENCE, "b serves the room, too", [self.b.daemon])
+        room = wait_until(lambda: next((room for room in rooms if self.b.owner(room) == "b"), None), WAIT_SECONDS, "b has keys of c")
+        wait_until(lambda: self.ask(self.b, f"/{room}") == "b 1", WAIT_SECONDS, "b serves the room, too", [self.b.daemon])
         self.link_a_and_b(cut=False)
-        wait_until(lambda: {self.ask(host, f"/{room}") for host in (self.a, self.b)} in ({"a 1"}, {"b 1"}), PATIENCE, "the room has one host")
+        wait_until(lambda: {self.ask(host, f"/{room}") for host in (self.a, self.b)} in ({"a 1"}, {"b 1"}), WAIT_SECONDS, "the room has one host")
 
     def test_a_request_that_cannot_reach_the_holder_takes_a_detour_and_makes_no_second_holder(self):
         room = next(room for room in ROOMS if self.b.owner(room) == "c")
         self.assertEqual(self.ask(self.b, f"/{room}"), "a 1")  # b learns the holder
         self.link_a_and_b(cut=True)
-        answer = wait_until(lambda: re.fullmatch(r". 1", self.ask(self.b, f"/{room}")), PATIENCE, "the room answers", [self.b.daemon])
+        answer = wait_until(lambda: re.fullmatch(r". 1", self.ask(self.b, f"/{room}")), WAIT_SECONDS, "the room answers", [self.b.daemon])
         self.assertEqual((answer[0], self.ask(self.c, f"/{room}")), ("a 1", "a 1"))
 
     def test_the_owner_gets_the_alarm_when_the_holder_has_left(self):
         self.a.daemon.kill(signal.SIGTERM)
-        self.a.daemon.wait(PATIENCE)
+        self.a.daemon.wait(WAIT_SECONDS)
         self.set_alarm(self.b, "1ms")
         self.wait_for_alarm()
         self.assertEqual(self.alarms, [("b", self.room)])
@@ -321,7 +321,7 @@ class StayWithState(ClusterTest):
     def test_an_alarm_that_the_row_in_memory_lacks_comes(self):
         key = next(key for key in map(str, range(60)) if self.b.owner(key) == "b")
         self.assertEqual(self.ask(self.b, f"/plain/{key}", "POST"), "b 1")
-        store = sqlite3.connect(self.folder / "state.db", timeout=PATIENCE)
+        store = sqlite3.connect(self.folder / "state.db", timeout=WAIT_SECONDS)
         self.addCleanup(store.close)
         with store:  # as a former holder would
             store.execute("UPDATE ringside_state SET alarm = 1, version = version + 16777216 WHERE key = ?", [key])

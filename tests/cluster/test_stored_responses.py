@@ -10,7 +10,7 @@ import unittest
 
 import pytest
 
-from keyed import PATIENCE, TwoHosts, state
+from keyed import WAIT_SECONDS, TwoHosts, state
 from support import free_port, route, run, serve, wait_until
 from postgres import Postgres, programs
 
@@ -22,7 +22,7 @@ class Repeats(TwoHosts):
 
     @staticmethod
     def send(host, body, name="1", path="/pay", **headers):
-        reply = host.get(route("k") + path, method="POST", body=body, headers={"Idempotency-Key": name, **headers}, timeout=PATIENCE)
+        reply = host.get(route("k") + path, method="POST", body=body, headers={"Idempotency-Key": name, **headers}, timeout=WAIT_SECONDS)
         return reply.status, reply.body, reply["Ringside-Repeat"] or reply["Ringside-Error"]
 
     def test_a_response_is_stored_if_only_the_end_of_the_stream_comes_after_it(self):
@@ -34,7 +34,7 @@ class Repeats(TwoHosts):
             stream.write(Buffer.alloc(Number(size), "x"), () => setTimeout(() => stream.end(), 200));
             stream.on("response", (head) => process.stdout.write(head["ringside-repeat"] ?? "stored", () => process.exit()));"""
         command = ["node", "-e", script, f"http://{host.api_address}", route("k"), str(size)]
-        notes = [subprocess.run(command, capture_output=True, timeout=PATIENCE, check=True).stdout for _ in range(2)]
+        notes = [subprocess.run(command, capture_output=True, timeout=WAIT_SECONDS, check=True).stdout for _ in range(2)]
         self.assertEqual(notes, [b"stored", b"replayed"])
 
     def test_a_repeat_gets_the_first_answer_at_every_member_and_after_the_death_of_the_owner(self):
@@ -105,11 +105,11 @@ class Repeats(TwoHosts):
 
         def lines():
             yield b"first\n"
-            was_read.wait(PATIENCE)
+            was_read.wait(WAIT_SECONDS)
             yield b"last\n"
 
         host = self.start(lambda *_: ({"Ringside-State": "begun"}, lines()))[0]
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", host.api_port, timeout=PATIENCE / 2)) as client:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", host.api_port, timeout=WAIT_SECONDS / 2)) as client:
             client.request("POST", route("k") + "/pay", headers={"Idempotency-Key": "1"})
             reply = client.getresponse()
             self.assertEqual((reply.headers["Ringside-Repeat"], reply.readline()), ("stream", b"first\n"))
@@ -123,7 +123,7 @@ class Repeats(TwoHosts):
         upload = bytes(16_000_000)
         self.assertEqual(self.send(hosts[0], upload), (200, b"16000000", None))
         for host in hosts * 2:
-            again = host.get(route("k") + "/pay", method="POST", body=upload, headers={"Idempotency-Key": "1"}, timeout=PATIENCE)
+            again = host.get(route("k") + "/pay", method="POST", body=upload, headers={"Idempotency-Key": "1"}, timeout=WAIT_SECONDS)
             self.assertEqual((again.body, again["Ringside-Repeat"], again["Ringside-Hops"]),
                              (b"16000000", "replayed", "0" if host is self.owner("k") else "1"))
 
@@ -154,11 +154,11 @@ class Erasure(TwoHosts):
     send = staticmethod(Repeats.send)
 
     def erase(self, host, key="k"):
-        code, _, text = run("state", "rm", "--all", key, "--addr", f"127.0.0.1:{host.api_port}", timeout=PATIENCE)
+        code, _, text = run("state", "rm", "--all", key, "--addr", f"127.0.0.1:{host.api_port}", timeout=WAIT_SECONDS)
         self.assertEqual(code, 0, text)
 
     def assert_erased(self, host, name="1"):
-        reply = host.get(route("k") + "/pay", method="POST", headers={"Idempotency-Key": name}, timeout=PATIENCE)
+        reply = host.get(route("k") + "/pay", method="POST", headers={"Idempotency-Key": name}, timeout=WAIT_SECONDS)
         self.assertEqual((reply.status, reply["Ringside-Error"], reply["X-Name"]), (409, "answer_not_kept", None))
         self.assertIn("erased", json.loads(reply.body)["detail"])
 
@@ -172,7 +172,7 @@ class Erasure(TwoHosts):
                            store=store)
         owner = self.owner("k")
         other = next(host for host in hosts if host is not owner)
-        neighbour = {"method": "POST", "headers": {"Idempotency-Key": "1"}, "timeout": PATIENCE}
+        neighbour = {"method": "POST", "headers": {"Idempotency-Key": "1"}, "timeout": WAIT_SECONDS}
         self.assertEqual([self.send(other, b"", name)[0] for name in "12"] + [other.get(route("k2"), **neighbour).status], [200] * 3)
         self.assertIn("Alice", rows())
         self.erase(other)
@@ -204,7 +204,7 @@ class Erasure(TwoHosts):
         for method, query, headers, status in (("DELETE", "all=true", {}, 400), ("DELETE", "erase", {}, 400), ("POST", "erase=no", {}, 405),
                                                ("POST", "erase=true", {"Ringside-Alarm": "1h"}, 400),
                                                ("POST", "erase=true", {"If-Match": "*"}, 412)):
-            self.assertEqual(host.get(f"/v1/state/k?{query}", method=method, headers=headers, timeout=PATIENCE).status, status)
+            self.assertEqual(host.get(f"/v1/state/k?{query}", method=method, headers=headers, timeout=WAIT_SECONDS).status, status)
         self.assertEqual(self.send(host, b""), (200, b"Alice", "replayed"))
         self.erase(host)
         self.assert_erased(host)
@@ -213,14 +213,14 @@ class Erasure(TwoHosts):
     def test_a_change_without_a_key_is_refused(self):
         host = self.start_alone(lambda *_: ({}, b""))
         for method, target in (("POST", "/v1/state/?erase=true"), ("DELETE", "/v1/state/"), ("PUT", "/v1/state")):
-            reply = host.get(target, method=method, timeout=PATIENCE)
+            reply = host.get(target, method=method, timeout=WAIT_SECONDS)
             self.assertEqual((reply.status, reply["Ringside-Error"]), (400, "bad_key"))
 
     def test_the_response_of_a_request_that_runs_during_the_erasure_is_not_stored(self):
         runs = []
 
         def answer(_, headers, __):
-            runs.append(host.get("/v1/state/k?erase=true", method="POST", timeout=PATIENCE).status)
+            runs.append(host.get("/v1/state/k?erase=true", method="POST", timeout=WAIT_SECONDS).status)
             return {}, headers["Ringside-State"].encode()
 
         host = self.start_alone(answer)
@@ -235,7 +235,7 @@ class Erasure(TwoHosts):
         port, calls = free_port(), []
 
         def ask(method, path, body=None):
-            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)) as client:
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=WAIT_SECONDS)) as client:
                 client.request(method, f"/v1.0/actors/user/1/{path}", body)
                 return client.getresponse().status
 
@@ -254,12 +254,12 @@ class Erasure(TwoHosts):
         host = self.cluster.add("a", app_address=serve(self, Actor),
                                 flags=["--state-store", f"file:{self.folder}/state.db", "--listen-dapr", f"127.0.0.1:{port}"])
         self.cluster.start()
-        wait_until(lambda: ask("PUT", "method/greet") == 200, PATIENCE, "the actor is active", [host.daemon])
+        wait_until(lambda: ask("PUT", "method/greet") == 200, WAIT_SECONDS, "the actor is active", [host.daemon])
         save = json.dumps([{"operation": "upsert", "request": {"key": "name", "value": "Alice"}}])
         self.assertEqual(ask("POST", "state", save), 204)
         self.erase(host, "dapr/user/1")
         self.assertNotEqual(ask("POST", "state", save), 204)
-        wait_until(lambda: "DELETE" in calls, PATIENCE, "the actor is deactivated", [host.daemon])
+        wait_until(lambda: "DELETE" in calls, WAIT_SECONDS, "the actor is deactivated", [host.daemon])
         self.assertEqual(state(host, "dapr/user/1").status, 404)
 
     def test_an_owner_of_an_earlier_version_makes_the_command_fail(self):
@@ -276,7 +276,7 @@ class Erasure(TwoHosts):
             def log_message(self, *_):
                 pass
 
-        code, _, text = run("state", "rm", "--all", "k", "--addr", serve(self, Earlier), timeout=PATIENCE)
+        code, _, text = run("state", "rm", "--all", "k", "--addr", serve(self, Earlier), timeout=WAIT_SECONDS)
         self.assertEqual(code, 1)
         self.assertIn("earlier version", text)
 

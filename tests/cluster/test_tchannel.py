@@ -85,7 +85,7 @@ class Relay(SharedClusterTest):
                 self.assertEqual((answer.headers["as"], answer.arg2), (scheme, b"\x00\x01"))
                 self.assertEqual(answer.arg3, owner.encode() + b":" + bytes(range(256)))
 
-    def test_two_hundred_calls_are_under_way_on_one_connection(self):
+    def test_two_hundred_calls_are_in_flight_on_one_connection(self):
         connection = self.dial(self.c)
         with concurrent.futures.ThreadPoolExecutor(200) as pool:
             asked = [pool.submit(connection.call, keyed(KEYS[i % len(KEYS)], arg3=str(i).encode())) for i in range(200)]

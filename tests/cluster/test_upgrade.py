@@ -4,7 +4,7 @@ import hashlib
 import signal
 import unittest
 
-from http_cases import PATIENCE, Client, Recorder
+from http_cases import WAIT_SECONDS, Client, Recorder
 from support import ClusterTest, metric, wait_until
 
 KEY = base64.b64encode(b"sixteen bytes!!!").decode()
@@ -96,14 +96,14 @@ class Upgrades(ClusterTest):
             opcode, payload = client.next()
             self.assertEqual((opcode, payload[:2]), (8, (1012).to_bytes(2, "big")), payload)
             self.assertEqual(client.rest(), b"")
-            wait_until(lambda: self.apps["b"].closed, PATIENCE, "the app hears that it is over", [self.a.daemon])
+            wait_until(lambda: self.apps["b"].closed, WAIT_SECONDS, "the app hears that it is over", [self.a.daemon])
             self.assertEqual(self.apps["b"].closed[0][:2], (1012).to_bytes(2, "big"))
             self.assertEqual(self.b.daemon.wait(), 0)
             with WebSocket(self.a.api_port, key) as again:
                 self.assertEqual(again.next(), (1, b"a"))
             other.say(b"still here")
             self.assertEqual(other.next(), (1, b"still here"))
-        wait_until(lambda: metric(self.a, "ringside_upgraded_connections") == 0, PATIENCE, "no tunnel is left", [self.a.daemon])
+        wait_until(lambda: metric(self.a, "ringside_upgraded_connections") == 0, WAIT_SECONDS, "no tunnel is left", [self.a.daemon])
 
     def test_when_the_owner_dies_its_websockets_break_off(self):
         with WebSocket(self.a.api_port, self.key_of["b"]) as client:

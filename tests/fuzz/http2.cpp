@@ -1,4 +1,4 @@
-// HTTP/2: what a peer sends, at a server and at a client with requests under way. What the owner of the
+// HTTP/2: what a peer sends, at a server and at a client with requests in flight. What the owner of the
 // session is told and what goes back must not depend on the cut; every head that gets through must also be
 // one in HTTP/1, where it goes on to; no stream ends twice, and nothing comes of it behind its end.
 //

@@ -108,7 +108,7 @@ class DaprApps(ClusterTest):
                    [host.daemon])
         self.assertEqual(call("Seen", "a")["note"], {"note": "hello"})
         call("Stop", "a")
-        time.sleep(0.5)  # for one that is under way
+        time.sleep(0.5)  # for one that is in flight
         before = call("Seen", "a")
         time.sleep(1)
         self.assertEqual(call("Seen", "a"), before, "they stop when told")

@@ -63,7 +63,7 @@ class NpmClient(MixedTest):
         self.assertEqual([member["address"] for member in self.host.members()], [self.host.peer])
         self.assertNotIn("ringpop_node_peer", self.host.daemon.log())
 
-    def test_many_calls_are_under_way_at_once(self):
+    def test_many_calls_are_in_flight_at_once(self):
         question = {"to": self.host.peer, "endpoint": "/admin/lookup", "body": LOOKUP}
         answers = self.cluster.client.ask_all([question] * 500)
         self.assertEqual({a.get("body") for a in answers}, {f'{{"dest":"{self.host.peer}"}}'})

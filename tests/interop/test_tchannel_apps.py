@@ -53,7 +53,7 @@ class Relay(MixedTest):
                 self.assertEqual((refused.get("ok"), refused.get("body")), (False, "why"), refused)
                 self.assertEqual((busy.get("error"), busy.get("message")), ("tchannel.busy", f"{app} is busy"))
 
-    def test_many_calls_are_under_way_at_once(self):
+    def test_many_calls_are_in_flight_at_once(self):
         common = {"endpoint": "echo", "service": "store", "body": "x" * 5000}
         questions = [{**common, "to": door, "key": key, "head": str(number)}
                      for number in range(30) for door in self.doors for key in self.keys.values()]

@@ -16,14 +16,14 @@ from mixed import ClusterTest, wait_until
 
 pytestmark = pytest.mark.data_plane
 MIB = 1024 * 1024
-PATIENCE = 20  # a bound, not an expectation
+WAIT_SECONDS = 20  # a bound, not an expectation
 
 
 def random_bytes(size):
     """The same bytes as those of ws_ask.js for this size."""
     code = "process.stdout.write(require('crypto').createCipheriv('aes-128-ctr', Buffer.alloc(16), Buffer.alloc(16))" \
            f".update(Buffer.alloc({size})))"
-    return subprocess.run(["node", "-e", code], capture_output=True, timeout=PATIENCE, check=True).stdout
+    return subprocess.run(["node", "-e", code], capture_output=True, timeout=WAIT_SECONDS, check=True).stdout
 
 
 class Asker:
@@ -43,7 +43,7 @@ class Asker:
 
     def close(self):
         self.child.stdin.close()
-        self.child.wait(PATIENCE)
+        self.child.wait(WAIT_SECONDS)
         self.reader.join()
         self.child.stdout.close()
 
@@ -66,7 +66,7 @@ class Socket:
         self.asker.order(self.number, **what)
 
     def next(self):
-        return self.asker.events[self.number].get(timeout=PATIENCE)
+        return self.asker.events[self.number].get(timeout=WAIT_SECONDS)
 
 
 class WebSockets(ClusterTest):
@@ -106,7 +106,7 @@ class WebSockets(ClusterTest):
         return [tuple(each) for each in host.get("/v1/local/ended").json()]
 
     def wait_ended(self, owner, *expected):
-        wait_until(lambda: self.ended(owner)[-1:] == list(expected), PATIENCE, f"the app of {owner} sees {expected}")
+        wait_until(lambda: self.ended(owner)[-1:] == list(expected), WAIT_SECONDS, f"the app of {owner} sees {expected}")
 
     def test_text_and_bytes_come_back_as_they_went(self):
         whole = hashlib.sha256(random_bytes(MIB)).hexdigest()

@@ -9,7 +9,7 @@ import http1
 import http2
 from checks import check_answer
 from choices import CONNECTION, PLAIN
-from context import FORWARD_TIMEOUT, PATIENCE
+from context import FORWARD_TIMEOUT, WAIT_SECONDS
 from messages import request
 from script import plain_script, random_script
 from wire import BROKEN, Answer, Malformed, connect, end_connection, perform
@@ -26,7 +26,7 @@ async def talk(context, member, scripts, at_once=False):
     first = scripts[0]
     port = member.ports[first.listener, first.security]
     try:
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(WAIT_SECONDS):
             reader, writer = await connect(port, context.tls[first.protocol] if first.security == "tls" else None)
     except BROKEN:
         return context.register(first), Answer()
@@ -50,11 +50,11 @@ async def receive(context, channel, script, may_continue, may_never_end):
     leaves_after = FORWARD_TIMEOUT + 1 if script.stage == 0 else 1
     try:
         await asyncio.sleep(script.pause * 12 if script.client == "not-reading" else 0)
-        async with asyncio.timeout(leaves_after if may_never_end else PATIENCE):
+        async with asyncio.timeout(leaves_after if may_never_end else WAIT_SECONDS):
             with contextlib.suppress(*BROKEN):
                 await channel.read_answer(script, answer, may_continue)
     except TimeoutError:
-        context.check(may_never_end, f"no complete answer within {PATIENCE} s: {answer}", script)
+        context.check(may_never_end, f"no complete answer within {WAIT_SECONDS} s: {answer}", script)
     except Malformed as error:
         context.fail(f"a malformed answer: {error}", script)
     check_answer(context, script, answer)

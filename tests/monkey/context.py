@@ -9,7 +9,7 @@ import traceback
 from calm import Calm
 
 FORWARD_TIMEOUT = 3  # seconds; short, so that requests often meet it
-PATIENCE = 60  # seconds for anything that has to end; twenty times FORWARD_TIMEOUT, so that only a hang exceeds it
+WAIT_SECONDS = 60  # seconds for anything that has to end; twenty times FORWARD_TIMEOUT, so that only a hang exceeds it
 
 
 @dataclasses.dataclass
@@ -69,12 +69,12 @@ class Context:
         if not task.cancelled() and task.exception():
             self.fail("an error of the tester itself:\n" + "".join(traceback.format_exception(task.exception())))
 
-    async def until(self, obstacle, what, patience=PATIENCE):
+    async def until(self, obstacle, what, timeout=WAIT_SECONDS):
         """Waits until the coroutine function `obstacle` returns nothing. The round ends if that takes too long."""
-        deadline = time.monotonic() + patience
+        deadline = time.monotonic() + timeout
         while found := await obstacle():
             if time.monotonic() > deadline:
-                self.fail(f"{what} after {patience} s: {found}")
+                self.fail(f"{what} after {timeout} s: {found}")
                 raise asyncio.CancelledError
             await asyncio.sleep(0.1)
 

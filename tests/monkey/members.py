@@ -12,7 +12,7 @@ import subprocess
 
 from choices import MEMBER, PLAIN
 from cluster import Host
-from context import FORWARD_TIMEOUT, PATIENCE
+from context import FORWARD_TIMEOUT, WAIT_SECONDS
 from messages import ALARM_PATH
 from processes import free_port
 
@@ -83,7 +83,7 @@ class Member(Host):
     async def call(self, method, path, body=None):
         """The answer of the API, or None."""
         with contextlib.suppress(OSError, http.client.HTTPException):
-            return await asyncio.to_thread(self.get, path, method=method, body=body and json.dumps(body), timeout=PATIENCE / 2)
+            return await asyncio.to_thread(self.get, path, method=method, body=body and json.dumps(body), timeout=WAIT_SECONDS / 2)
         return None
 
     async def order(self, method, path, body=None):
@@ -168,7 +168,7 @@ class Member(Host):
             return f"  {self.name} was not started"
         if REPORT.search(self.daemon.log()):
             with contextlib.suppress(subprocess.TimeoutExpired):
-                self.daemon.wait(PATIENCE)  # a sanitizer needs seconds to name the lines of its report
+                self.daemon.wait(WAIT_SECONDS)  # a sanitizer needs seconds to name the lines of its report
         lines = self.daemon.log().splitlines()
         first = next((number for number, line in enumerate(lines) if REPORT.search(line)), None)
         if first is None:

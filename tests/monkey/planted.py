@@ -30,8 +30,8 @@ FAULTS = {
         ("worker/stages/commit.hpp", "    exchange_.divert(this);\n",
          "    if (PLANTED && is_bodyless) exchange_.attempt().forget();\n    exchange_.divert(this);\n")],
     "a tunnel loses its connection if the app closes while the 101 waits for the store": [
-        ("worker/stages/commit.hpp", "    held_->trailers.emplace().assign(trailers);\n",
-         "    if (PLANTED) exchange_.attempt().forget();\n    held_->trailers.emplace().assign(trailers);\n"),
+        ("worker/stages/commit.hpp", "    pending_->trailers.emplace().assign(trailers);\n",
+         "    if (PLANTED) exchange_.attempt().forget();\n    pending_->trailers.emplace().assign(trailers);\n"),
         ("worker/exchange/attempt.hpp", "if (active()) upstream_->send_body(data);", "if (active() || PLANTED) upstream_->send_body(data);")],
     "a turn ends when its client leaves": [
         ("worker/stages/gate.hpp", "    if (is_running() &&", "    if (!PLANTED && is_running() &&")],

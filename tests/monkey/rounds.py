@@ -18,7 +18,7 @@ from stories import canary, tell_stories
 MEMBERS, CANARIES, STORYTELLERS = 3, 3, 2
 KEYS_AT_ONCE = 8  # in the last check
 # The cluster is idle by then. So a key has less time than elsewhere, and only a few stalls of the machine may cause timeouts.
-KEY_PATIENCE, TIMEOUTS_MAX = 7 * FORWARD_TIMEOUT, 3 * KEYS_AT_ONCE
+KEY_SECONDS, TIMEOUTS_MAX = 7 * FORWARD_TIMEOUT, 3 * KEYS_AT_ONCE
 
 
 def client_tls(certificates, protocol):
@@ -105,7 +105,7 @@ class Round:
         async def check_some():
             while keys:
                 key = keys.pop()
-                await context.until(lambda key=key: self.refusal(key), f"the key {key} is not served", KEY_PATIENCE)
+                await context.until(lambda key=key: self.refusal(key), f"the key {key} is not served", KEY_SECONDS)
 
         await asyncio.gather(*(check_some() for _ in range(KEYS_AT_ONCE)))
 

@@ -94,7 +94,7 @@ class Vanished(ScenarioTest):
             answers = list(clients.map(ask, theirs))
             # Decision 0007 promises the detour after 2 s. The margin is less than the wait for a next owner (7 s).
             self.assertLess(max(seconds for *_, seconds in answers), 5)
-            answers += [answer.result() for answer in early]  # the first ones were under way on the open connection
+            answers += [answer.result() for answer in early]  # the first ones were in flight on the open connection
         self.assertEqual({answer[:2] for answer in answers}, {(200, b.name)})
         self.tell(f"{len(answers)} requests, the slowest took {max(seconds for *_, seconds in answers):.1f} s")
         self.assertEqual(self.timeline.removals(), [])

@@ -1,6 +1,6 @@
 'use strict';
-// node's own fetch against an app that says what reached it (apps/echo.py): 300 requests in turn, then 1,000 with 64 under
-// way, with and without bodies. usage: node fetch.js URL; prints {"answered": N, "wrong": [...]}
+// node's own fetch against an app that says what reached it (apps/echo.py): 300 requests in turn, then 1,000 with 64 in
+// flight, with and without bodies. usage: node fetch.js URL; prints {"answered": N, "wrong": [...]}
 const crypto = require('crypto');
 
 const url = process.argv[2];

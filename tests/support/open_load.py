@@ -15,7 +15,7 @@ from urllib.parse import quote
 
 KEYS = [f"user:{i}" for i in range(200)]
 ASK_EVERY = 0.1
-UNDER_WAY = 2000  # further requests wait, which shows in their latency
+IN_FLIGHT = 2000  # further requests wait, which shows in their latency
 TIMEOUT = 15
 
 
@@ -77,7 +77,7 @@ class OpenLoad:
             due = first + number / self.rate
             if due > time.monotonic():
                 await asyncio.sleep(due - time.monotonic())
-            while len(tasks) >= UNDER_WAY:
+            while len(tasks) >= IN_FLIGHT:
                 await asyncio.sleep(0.01)
             task = asyncio.create_task(self._send(number, due))
             tasks.add(task)

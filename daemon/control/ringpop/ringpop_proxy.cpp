@@ -54,7 +54,7 @@ void RingpopProxy::receive(net::IncomingCall&& call, const api::View& view) {
   const std::size_t bytes = call.request.arg3.size();
   if (in_flight_ >= limits::proxy_in_flight || held_bytes_ + bytes > limits::proxy_held_bytes) {
     metrics_.proxy_refused.add();
-    return answer(call.responder, net::proxy_overload("this node has too many requests under way"));
+    return answer(call.responder, net::proxy_overload("this node has too many requests in flight"));
   }
   held_bytes_ += bytes;
   metrics_.proxy_in_flight.set(static_cast<std::int64_t>(++in_flight_));

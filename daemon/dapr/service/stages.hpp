@@ -1,4 +1,4 @@
-// The two stages of a request for an actor, at the member that serves it (worker/exchange/stage.hpp).
+// The two stages of a request for an actor (worker/exchange/stage.hpp).
 #pragma once
 
 #include "daemon/dapr/service/actor_storage.hpp"

@@ -252,13 +252,13 @@ void HttpExchange::pass_on(const Response& response) {
 }
 
 std::size_t HttpExchange::reply_room() const {
-  const auto held = diverted_to_ != nullptr ? diverted_to_->backlog() : std::nullopt;
-  return held ? room_beside(*held) : downstream_->reply_room();
+  const auto diverted = diverted_to_ != nullptr ? diverted_to_->backlog() : std::nullopt;
+  return diverted ? room_beside(*diverted) : downstream_->reply_room();
 }
 
 std::size_t HttpExchange::reply_window() const {
-  const auto held = diverted_to_ != nullptr ? diverted_to_->backlog() : std::nullopt;
-  return room_beside(held ? *held : downstream_->reply_backlog());
+  const auto diverted = diverted_to_ != nullptr ? diverted_to_->backlog() : std::nullopt;
+  return room_beside(diverted ? *diverted : downstream_->reply_backlog());
 }
 
 void HttpExchange::reply_body(std::string_view data) {

@@ -116,7 +116,7 @@ api::Problem describe(const forward::GiveUp& end, const api::View& view, const I
               last_failure);
     case Failure::maybe_executed:
       return problem(Code::app_error, (local ? "the app of " + view.name : receiver_of(request, routing)) +
-                                          " was lost with the request under way: " + last_failure);
+                                          " was lost with the request in flight: " + last_failure);
     case Failure::timed_out:
       return problem(Code::timeout,
                      "the request's time is over" +

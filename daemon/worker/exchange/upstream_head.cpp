@@ -104,8 +104,8 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
       add("Ringside-Check", check_);
     }
   }
-  write_passport(metadata, hops, version_of(request.http()), passport_);
-  head_.fields.push_back({"Ringside-Passport", passport_, http::Name::ringside_passport});
+  write_metadata(metadata, hops, version_of(request.http()), metadata_);
+  head_.fields.push_back({"Ringside-Passport", metadata_, http::Name::ringside_passport});
   if (hops > 1 || !metadata.via.empty()) head_.fields.push_back({"Via", via_, http::Name::via});
 }
 

@@ -245,7 +245,7 @@ void append_via(std::string& via, std::string_view version, std::string_view nam
   via.append(version).append(" ").append(name);
 }
 
-void write_passport(const Metadata& metadata, int hops, std::string_view version, std::string& out) {
+void write_metadata(const Metadata& metadata, int hops, std::string_view version, std::string& out) {
   std::array<char, 12> digits;
   const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), hops).ptr;
   out.assign(digits.data(), end);

@@ -87,7 +87,7 @@ void remove_fields(http::RequestHead&, http::Name);
 // The value of Ringside-Passport on a link: `<hops> <HTTP version at the entry> <from> <client, or ->
 // <request id>`. These share one field, because each field costs both ends as much as the rest of a hop's
 // header processing. `hops` includes the current hop.
-void write_passport(const Metadata&, int hops, std::string_view version, std::string& out);
+void write_metadata(const Metadata&, int hops, std::string_view version, std::string& out);
 
 // Writes Ringside-Check for a peer: `none`, or `view <digest of this node's ring>`. `key` is never sent.
 void write_check(config::ForwardCheck, std::uint32_t ring, std::string& out);

@@ -97,7 +97,7 @@ void RingpopClientStream::take_reply(tchannel::CallResponse&& answer) {
   const bool refusal = decoded->status == too_many_status && decoded->fields.empty();
   if (refusal && rejection_of(answer.arg3).type == ringpop::too_many_requests)
     return done().answer(
-        {api::Code::overloaded, "the owner, a ringpop-node, has too many requests under way"});
+        {api::Code::overloaded, "the owner, a ringpop-node, has too many requests in flight"});
   reply_ = std::move(*decoded);
   reply_body_ = std::move(answer.arg3);
   std::erase_if(reply_.fields, [](const auto& field) { return is_ringside_field(field.first); });
@@ -269,7 +269,7 @@ void RingpopServerRequest::send_reply_end(const http::Trailers&) {  // /proxy/re
   if (row == nullptr || row->executed_maybe)
     return answer({ok, ringpop::encode(reply_), std::move(reply_body_)});
   if (row->code == api::Code::overloaded || row->code == api::Code::key_queue_full)
-    return answer(net::proxy_overload("this node has too many requests under way"));
+    return answer(net::proxy_overload("this node has too many requests in flight"));
   answer(net::proxy_refusal("ringside." + std::string(row->name),
                             std::string(row->title) + ". " + std::string(row->remedy)));
 }

@@ -20,11 +20,11 @@ class AdmissionStage final : public Stage, RingWaiter {
     if (!admit())
       return refuse(context_.metrics.full_in_flight,
                     std::to_string(context_.config.forward.in_flight) +
-                        " requests are under way on this worker (forward.in_flight)");
+                        " requests are in flight on this worker (forward.in_flight)");
     if (!take_route_slot())
       return refuse(context_.metrics.full_route, routes::name_of(*request_.route) + " has " +
                                                      std::to_string(*request_.route->rule.concurrency) +
-                                                     " requests under way (its concurrency)");
+                                                     " requests in flight (its concurrency)");
     if (request_.runs_in_circle(view.name))
       return answer({api::Code::loop,
                      "its Via names " + view.name + " " + std::to_string(limits::via_same) + " times"});

@@ -135,7 +135,7 @@ class AffinityStage final : public Stage {
       return retry(forward::Outcome::not_executed);
     // If an earlier attempt may have run, "executed: no" is wrong, so another error replaces the refusal.
     if (refusal.executed_maybe || !routing.executed_maybe()) return Next::go;
-    return answer({code, "an earlier try was lost under way, and " + routing.owner() +
+    return answer({code, "an earlier try was lost in flight, and " + routing.owner() +
                              " answered the last one with " + std::string(refusal.name)});
   }
 

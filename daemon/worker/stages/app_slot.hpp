@@ -113,7 +113,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
       case AppQueue::Entry::key_full:
         exchange_.limit_reached(api::Code::key_queue_full, context_.metrics.full_key,
                                 std::to_string(config.forward.queue_per_key) +
-                                    " requests for the key are under way (forward.queue_per_key)");
+                                    " requests for the key are in flight (forward.queue_per_key)");
         break;
       case AppQueue::Entry::queue_full:
         exchange_.limit_reached(api::Code::overloaded, context_.metrics.full_queue,

@@ -21,14 +21,14 @@ class CommitStage final : public Stage {
         state_(state),
         record_(std::move(record)),
         timer_(context_.timers,
-               [this] { end_gathering(held_->has_ended() ? Replayable::yes : Replayable::stream); }) {}
+               [this] { end_gathering(pending_->has_ended() ? Replayable::yes : Replayable::stream); }) {}
 
   // Sends a stored response in place of the app's.
   void replay(WholeResponse response) {
     const bool is_bodyless = !response.trailers;
-    hold(std::move(response), is_bodyless);
-    held_->repeat = "replayed";
-    commit_held(std::nullopt);
+    keep_pending(std::move(response), is_bodyless);
+    pending_->repeat = "replayed";
+    commit_pending(std::nullopt);
   }
 
   Next on_response(Response& response) override {
@@ -43,43 +43,43 @@ class CommitStage final : public Stage {
     const auto change = state_.take_change(head, none, is_failure(head, response.end ? &none : nullptr));
     if (!change) return answer(change.error());
     const keys::Committed committed = commit(*change);
-    if (committed == keys::Committed::waits) hold({OwnedReply(head)}, response.end);
+    if (committed == keys::Committed::waits) keep_pending({OwnedReply(head)}, response.end);
     return committed == keys::Committed::stored ? Next::go : Next::stop;
   }
 
   [[nodiscard]] std::optional<std::size_t> backlog() const override {
-    return gathers() ? 0 : held_->body.size();
+    return gathers() ? 0 : pending_->body.size();
   }
 
   Next on_response_body(std::string_view data) override {
-    held_->body.append(data);
+    pending_->body.append(data);
     if (!gathers()) return Next::stop;
     auto most = static_cast<std::size_t>(context_.config.state.answer_max);
-    if (is_grpc(held_->head.get().fields)) {
+    if (is_grpc(pending_->head.get().fields)) {
       most = limits::rpc_message_bytes + empty_grpc_message.size();
       const Instant latest = Clock::now() + limits::answer_gather_time;  // the first message has begun
       if (timer_.pending() && timer_.due() > latest) timer_.at(latest);
     }
-    if (held_->body.size() > most) end_gathering(Replayable::too_large);
+    if (pending_->body.size() > most) end_gathering(Replayable::too_large);
     return Next::stop;
   }
 
   Next on_response_end(const http::Trailers& trailers) override {
-    held_->trailers.emplace().assign(trailers);
+    pending_->trailers.emplace().assign(trailers);
     return gathers() ? gathered_all() : Next::stop;
   }
 
   Next on_response_broken() override {
-    held_->is_broken = true;
+    pending_->is_broken = true;
     if (!gathers()) return Next::stop;
-    drop_held();  // nothing is committed for a truncated response
+    take_pending();  // nothing is committed for a truncated response
     exchange_.failed(forward::Outcome::maybe_executed, "the app's answer broke off");
     return Next::stop;
   }
 
   Next on_body_end() override {
     if (!gathers()) return Next::go;
-    if (held_->has_ended()) return gathered_all();
+    if (pending_->has_ended()) return gathered_all();
     time_gathering();
     return Next::go;
   }
@@ -95,12 +95,12 @@ class CommitStage final : public Stage {
 
   void on_end() override {
     timer_.cancel();
-    held_.reset();
+    pending_.reset();
     was_stale_ = false;
   }
 
  private:
-  struct Held : WholeResponse {
+  struct Pending : WholeResponse {
     bool is_bodyless = false;
     bool is_broken = false;
     std::string_view repeat{};  // the Ringside-Repeat value to send; empty: none
@@ -109,25 +109,25 @@ class CommitStage final : public Stage {
 
   [[nodiscard]] bool gathers() const { return gate_.turn.lasts_for_body; }
 
-  void hold(WholeResponse response, bool is_bodyless) {
-    held_.reset(new Held{std::move(response), is_bodyless});
+  void keep_pending(WholeResponse response, bool is_bodyless) {
+    pending_.reset(new Pending{std::move(response), is_bodyless});
     exchange_.divert(this);
     forwarding_.response_waits();
     exchange_.set_timer();
   }
 
-  std::unique_ptr<Held> drop_held() {
-    if (held_) forwarding_.response_settled();
+  std::unique_ptr<Pending> take_pending() {
+    if (pending_) forwarding_.response_settled();
     gate_.turn.lasts_for_body = false;
     timer_.cancel();
     exchange_.divert(nullptr);
-    return std::move(held_);
+    return std::move(pending_);
   }
 
   // --- responses that are committed as a whole
 
   Next gather(const http::ResponseHead& head, bool end) {
-    hold({OwnedReply(head)}, end);
+    keep_pending({OwnedReply(head)}, end);
     gate_.turn.lasts_for_body = true;
     if (end) return gathered_all();
     const auto type = http::find(head.fields, http::Name::content_type).value_or("");
@@ -144,9 +144,9 @@ class CommitStage final : public Stage {
     if (request_.alarm) return Next::stop;
     const Instant now = Clock::now();
     Duration time = (gate_.end_of_turn(now) - now) / 2;  // leaves time for the commit
-    if (!exchange_.body_finished() && !held_->has_ended() && gate_.is_grpc_call())
+    if (!exchange_.body_finished() && !pending_->has_ended() && gate_.is_grpc_call())
       time = std::min<Duration>(time, limits::duplex_gather_time);
-    else if (!awaits_first_message(held_->head.get(), held_->body, bool(gate_.turn.repeat)))
+    else if (!awaits_first_message(pending_->head.get(), pending_->body, bool(gate_.turn.repeat)))
       time = std::min<Duration>(time, limits::answer_gather_time);
     timer_.at(now + time);
     return Next::stop;
@@ -167,25 +167,25 @@ class CommitStage final : public Stage {
   Next end_gathering(Replayable replayable) {
     gate_.turn.lasts_for_body = false;
     timer_.cancel();
-    http::ResponseHead& head = held_->head.get();
+    http::ResponseHead& head = pending_->head.get();
     // Only gRPC may have state in its trailers, even if a response was gathered for an Idempotency-Key.
-    const bool takes_trailers = held_->trailers && is_grpc(head.fields);
-    http::Trailers trailers = takes_trailers ? held_->trailers->get() : http::Trailers();
+    const bool takes_trailers = pending_->trailers && is_grpc(head.fields);
+    http::Trailers trailers = takes_trailers ? pending_->trailers->get() : http::Trailers();
     const bool failed = is_failure(head, replayable == Replayable::yes ? &trailers : nullptr);
     auto change = state_.take_change(head, trailers, failed);
     if (!change) return answer(change.error());
     if (takes_trailers) {
       http::OwnedTrailers rest;
       rest.assign(trailers);
-      held_->trailers = std::move(rest);
+      pending_->trailers = std::move(rest);
     }
     // A response that changes the state is always stored, because a second run would change the state again.
     if (gate_.turn.repeat && !failed && (*change || is_final(head.status))) {
       if (!*change) change->emplace();
-      (*change)->response = record_(*held_, replayable);
-      held_->repeat = repeat_note(replayable);
+      (*change)->response = record_(*pending_, replayable);
+      pending_->repeat = repeat_note(replayable);
     }
-    commit_held(*change);
+    commit_pending(*change);
     return Next::stop;
   }
 
@@ -204,7 +204,7 @@ class CommitStage final : public Stage {
     return committed;
   }
 
-  void commit_held(const std::optional<keys::Change>& change) {
+  void commit_pending(const std::optional<keys::Change>& change) {
     if (commit(change) == keys::Committed::stored) pass_on();
   }
 
@@ -220,18 +220,18 @@ class CommitStage final : public Stage {
   }
 
   void pass_on() {
-    const auto held = drop_held();
-    Response response{.head = held->head.get(), .end = held->is_bodyless, .repeat = held->repeat};
+    const auto pending = take_pending();
+    Response response{.head = pending->head.get(), .end = pending->is_bodyless, .repeat = pending->repeat};
     exchange_.resume(*this, response);
-    if (exchange_.active() && !held->body.empty()) exchange_.reply_body(held->body);
+    if (exchange_.active() && !pending->body.empty()) exchange_.reply_body(pending->body);
     if (!exchange_.active()) return;
-    if (held->is_broken) return exchange_.reply_broken();
-    if (held->trailers) exchange_.reply_end(held->trailers->get());
+    if (pending->is_broken) return exchange_.reply_broken();
+    if (pending->trailers) exchange_.reply_end(pending->trailers->get());
   }
 
   // The app's response is based on outdated state. The request is retried if a second run is harmless.
   void run_again() {
-    drop_held();
+    take_pending();
     was_stale_ = true;
     exchange_.failed(forward::Outcome::maybe_executed, "the key's state had changed");
   }
@@ -239,9 +239,9 @@ class CommitStage final : public Stage {
   GateStage& gate_;
   StateStage& state_;
   Record record_;
-  std::unique_ptr<Held> held_;  // null: no response is held back
-  net::Timer timer_;            // limits the gathering; when it fires, the response counts as a stream
-  bool was_stale_ = false;      // the state has changed during an attempt
+  std::unique_ptr<Pending> pending_;  // null: no response is held back
+  net::Timer timer_;                  // limits the gathering; when it fires, the response counts as a stream
+  bool was_stale_ = false;            // the state has changed during an attempt
 };
 
 }  // namespace ringside::worker

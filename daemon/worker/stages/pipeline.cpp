@@ -41,7 +41,8 @@ class Stages final : public Pipeline {
     if (request.metadata.session || !request.sessions.empty()) stages_.push_back(&sessions_);
     stages_.insert(stages_.end(), {&report_, &waits_});
 
-    // The rest act only at the serving member. Every member adds them, as the request is not routed yet.
+    // The rest are for the serving member, and every member adds them: the request is not routed yet. Only
+    // the adapter's first stage also acts elsewhere. It refuses a call that has no host.
     if (is_adapters) stages_.push_back(adapter_stages().before_turn.get());
     if (request.metadata.of_state) return stages_.push_back(&state_api());
     if (!request.other_app.empty()) return;

@@ -48,9 +48,9 @@ struct RefusedField {
 // that a handler set before it crashed. `trailers` is null while the response is incomplete.
 [[nodiscard]] bool is_failure(const http::ResponseHead&, const http::Trailers* trailers);
 
-// Whether a gRPC response is held until its first message before it counts as a stream. A unary call may send
-// its head early and fail afterwards, so the response is held if a commit would store something: the head's
-// state fields or, with `is_stored`, the record that a request with an Idempotency-Key has run.
+// Whether a gRPC response is buffered until its first message, and only then counts as a stream. A unary call
+// may send its head early and fail afterwards. So it is buffered if a commit would store something: the
+// head's state fields or, with `is_stored`, the record that a request with an Idempotency-Key has run.
 [[nodiscard]] bool awaits_first_message(const http::ResponseHead&, std::string_view body, bool is_stored);
 
 // Write and parse Ringside-Waits, which serves deadlock detection. Each path is a chain of waiting requests:

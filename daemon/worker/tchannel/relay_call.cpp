@@ -86,7 +86,7 @@ void RelayCall::start(std::string_view frame, const tchannel::RequestHead& head)
   if (context_.draining) return refuse(api::Code::draining, context_.view->name + " is leaving");
   if (context_.metrics.in_flight.value() + context_.metrics.calls_in_flight.value() > config.in_flight)
     return refuse(api::Code::overloaded,
-                  std::to_string(config.in_flight) + " requests are under way on this worker");
+                  std::to_string(config.in_flight) + " requests are in flight on this worker");
   // A peer that sends a call without a key has already decided that it is for this node.
   const bool has_key = head.shard_key.has_value();
   if (!has_key && hops_ == 0 && config.without_key != config::WithoutKey::local)
@@ -202,7 +202,7 @@ void RelayCall::try_at(TchannelSession& session) {
   const auto id = session.attach(*this);
   if (!id)
     return refuse(api::Code::overloaded,
-                  std::to_string(limits::relay_calls) + " calls are under way on one connection");
+                  std::to_string(limits::relay_calls) + " calls are in flight on one connection");
   callee_ = &session;
   callee_id_ = *id;
   if (session.is_open()) opened();
@@ -245,7 +245,7 @@ void RelayCall::give_up(const forward::GiveUp& end) {
       return refuse(at_app ? api::Code::app_down : api::Code::peer_unreachable,
                     callee + " cannot be reached: " + last_failure_);
     case Failure::maybe_executed:
-      return refuse(api::Code::app_error, callee + " was lost with the call under way: " + last_failure_);
+      return refuse(api::Code::app_error, callee + " was lost with the call in flight: " + last_failure_);
     case Failure::timed_out: return refuse(api::Code::timeout, "the call's ttl is over");
     default: return refuse(api::Code::timeout, "no answer within the call's ttl");
   }

@@ -258,7 +258,7 @@ void AppConnection::head_leaves() {
   request_ = Request::sent;
   if (kept_) return;
   trial_ = pool_.trial();
-  timer_.after(pool_.patience());
+  timer_.after(pool_.room_timeout());
 }
 
 net::Stream* AppConnection::stream_to_flush() {
@@ -475,7 +475,7 @@ void AppConnection::out_of_time() {
       if (kept_) return;  // a reused connection: this is its leftover idle timer
       pool_.claim_room(since_.claimed.has_value());
       since_.claimed = Clock::now();
-      return timer_.after(pool_.patience());
+      return timer_.after(pool_.room_timeout());
     case Phase::parting: return close();
     case Phase::heading:
     case Phase::body:

@@ -126,7 +126,7 @@ class AppPool {
 
   // --- measurements for KeepAlive
   [[nodiscard]] bool measures() { return ++measured_ % limits::app_measured == 0; }
-  [[nodiscard]] Duration patience() const { return keep_alive_.patience(); }
+  [[nodiscard]] Duration room_timeout() const { return keep_alive_.room_timeout(); }
   [[nodiscard]] int trial() const { return keep_alive_.trial(); }
   void served_again(std::optional<Instant> asked_at);  // a kept connection got a response; nullopt: not timed
   // A new connection got a response. `claimed_at`: when its request called AppRoom::claim; nullopt: never.

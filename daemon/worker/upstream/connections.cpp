@@ -99,7 +99,7 @@ void Connections::send(HttpExchange& exchange) {
     return exchange.limit_reached(Code::overloaded, context_.metrics.full_owner,
                                   std::to_string(context_.config.forward.in_flight_per_owner) +
                                       " requests to " + receiver_of(request, routing) +
-                                      " are under way (forward.in_flight_per_owner)");
+                                      " are in flight (forward.in_flight_per_owner)");
   if (!exchange.attempt().active())
     return exchange.failed(Outcome::not_sent, "it does not answer at present");
   context_.metrics.requests_forwarded.add();

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from processes import Timeout, wait_until
 
 TIMEOUT = 60  # seconds for an answer: longer than any server here takes, also on a busy machine
-PATIENCE = 20  # seconds for new processes of a server that may never start them
+WAIT_SECONDS = 20  # seconds for new processes of a server that may never start them
 CROWD = 20
 COOKIES = 3600  # bytes; uWSGI takes a head of 4 KiB by its own count, which leaves 200 for what a proxy adds
 LARGE = random.Random(18).randbytes(1 << 20)
@@ -210,7 +210,7 @@ def renewal(trial):
             wait_until(lambda: len(lately) == lately.maxlen, TIMEOUT, "answers came", [trial.process])
             before = set(lately)
             trial.process.kill(trial.server.renew)
-            limit = PATIENCE if trial.server.renews_badly else TIMEOUT
+            limit = WAIT_SECONDS if trial.server.renews_badly else TIMEOUT
             try:
                 wait_until(lambda: before.isdisjoint(lately.copy()), limit, "new processes answer", [trial.process])
             except Timeout:

@@ -14,7 +14,7 @@ import threading
 from cluster import REPOSITORY, Cluster
 from processes import Process, free_port, wait_until
 
-PATIENCE = 60  # seconds: a bound, not an expectation
+WAIT_SECONDS = 60  # seconds: a bound, not an expectation
 COOKIE = "cookie SRV insert indirect nocache"
 HAPROXY = """
 global
@@ -142,7 +142,7 @@ class Hosts(Cluster):
 
     def settle(self):
         """Until every host, or HAProxy, knows who serves new users."""
-        wait_until(self.settled, PATIENCE, f"all know that {sorted(self.in_ring)} serve new users", self.living())
+        wait_until(self.settled, WAIT_SECONDS, f"all know that {sorted(self.in_ring)} serve new users", self.living())
 
     def living(self):
         return [process for host in self.hosts for process in host.processes() if process.running()]
@@ -162,7 +162,7 @@ class Hosts(Cluster):
                           for host in self.hosts)
         config.write_text(HAPROXY.format(folder=self.folder, port=self.haproxy_port, sticky=self.sticky) + servers, encoding="ascii")
         self.haproxy = Process("HAProxy", ["haproxy", "-db", "-f", config], self.folder / "haproxy.log")
-        wait_until((self.folder / "admin").exists, PATIENCE, "HAProxy runs", [self.haproxy])
+        wait_until((self.folder / "admin").exists, WAIT_SECONDS, "HAProxy runs", [self.haproxy])
 
     def tell(self, command):
         """HAProxy's answer to a command."""

@@ -14,7 +14,7 @@ import subprocess
 import sys
 import time
 
-from hosts import PATIENCE
+from hosts import WAIT_SECONDS
 
 HERE = pathlib.Path(__file__).resolve().parent
 STEPS = 8  # how often each user does something after every change
@@ -80,7 +80,7 @@ def python(packages, program):
 def go_on(groups, steps=STEPS):
     """Waits until each user has done so much more; returns what went wrong: {user: troubles}."""
     before = [group.steps() for group in groups]
-    end, slow = time.monotonic() + PATIENCE, True
+    end, slow = time.monotonic() + WAIT_SECONDS, True
     while slow and time.monotonic() < end:
         time.sleep(0.1)
         slow = [name for group, old in zip(groups, before) for name, now in group.steps().items() if now < old[name] + steps]
@@ -123,7 +123,7 @@ def story(hosts, client, things=(), outlives=False, notices=True):
         ids = {user["id"] for user in groups.pop().look("rest")}
         guests.end()
         if notices:
-            end = time.monotonic() + PATIENCE / 2
+            end = time.monotonic() + WAIT_SECONDS / 2
             while (left := {each for each in ids if f"gone {each}\n" not in hosts.log()}) and time.monotonic() < end:
                 time.sleep(0.1)
             check(f"{when}: the app knows that they have gone", left, set())

@@ -1,6 +1,6 @@
 'use strict';
 // npm's tchannel as a client that a test holds by the hand. A line of JSON on standard input is one call, a line on
-// standard output its answer, in the order in which they end; `id` says which is which. Any number may be under way.
+// standard output its answer, in the order in which they end; `id` says which is which. Any number may be in flight.
 //
 //   {"id": 1, "to": "127.0.0.1:3000", "endpoint": "/admin/stats", "head": "", "body": "", "as": "raw", "checksum": 3,
 //    "service": "ringpop", "key": "what goes into the header sk"}

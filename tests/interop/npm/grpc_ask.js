@@ -4,7 +4,7 @@
 //    "cancel_after": answers}]}
 // (metadata whose name ends in -bin is given in base64, several values as a list) and prints a JSON list in their order:
 //   {"answers": [...], "head": {...}, "trailers": {...}, "code", "details"}
-// All calls of a list are under way at once, on one connection. In Chat each message waits for the answer to the one before.
+// All calls of a list are in flight at once, on one connection. In Chat each message waits for the answer to the one before.
 const grpc = require('@grpc/grpc-js');
 const {service} = require('./grpc_demo');
 

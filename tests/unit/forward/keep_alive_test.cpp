@@ -33,38 +33,38 @@ TEST_CASE("an idle connection is closed well before the timeout that the app has
 
 TEST_CASE("a request on a new connection waits longer for its answer where answers take long") {
   KeepAlive app;
-  CHECK(app.patience() == limits::app_room_time);
+  CHECK(app.room_timeout() == limits::app_room_time);
   for (int i = 0; i < 50; ++i) app.served(20ms);
-  CHECK(app.patience() > limits::app_room_time + 75ms);
-  CHECK(app.patience() <= limits::app_room_time + 80ms);
+  CHECK(app.room_timeout() > limits::app_room_time + 75ms);
+  CHECK(app.room_timeout() <= limits::app_room_time + 80ms);
   app.served({});  // not measured
-  CHECK(app.patience() > limits::app_room_time + 75ms);
+  CHECK(app.room_timeout() > limits::app_room_time + 75ms);
   for (int i = 0; i < 50; ++i) app.served(10s);
-  CHECK(app.patience() == limits::app_room_time_max);
+  CHECK(app.room_timeout() == limits::app_room_time_max);
 }
 
 TEST_CASE("keep-alive pauses when the app serves new connections only after a kept one is closed") {
   KeepAlive app;
   for (int round = 0; round < 2; ++round) {
     CHECK_FALSE(app.served_beside(1ms, app.trial()));
-    CHECK(app.patience() == 2 * limits::app_room_time);
+    CHECK(app.room_timeout() == 2 * limits::app_room_time);
     CHECK_FALSE(app.served_beside(1ms, app.trial()));
-    CHECK(app.patience() == 4 * limits::app_room_time);
+    CHECK(app.room_timeout() == 4 * limits::app_room_time);
     CHECK_FALSE(app.served_beside({}, app.trial()));  // there was room after all
-    CHECK(app.patience() == limits::app_room_time);
+    CHECK(app.room_timeout() == limits::app_room_time);
   }
   CHECK_FALSE(app.served_beside(1ms, app.trial()));
   CHECK_FALSE(app.served_beside(1ms, app.trial()));
   CHECK_FALSE(app.served_beside(1s, app.trial()));  // the response was slow anyway
-  CHECK(app.patience() == 2 * limits::app_room_time);
+  CHECK(app.room_timeout() == 2 * limits::app_room_time);
   for (int i = 0; i < 9; ++i) CHECK_FALSE(app.served_beside(1s, app.trial()));
-  CHECK(app.patience() == 8 * limits::app_room_time);
+  CHECK(app.room_timeout() == 8 * limits::app_room_time);
   CHECK_FALSE(app.served_beside({}, app.trial()));
-  CHECK(app.patience() == 8 * limits::app_room_time);
+  CHECK(app.room_timeout() == 8 * limits::app_room_time);
   CHECK_FALSE(app.served_beside(1ms, app.trial()));
-  CHECK(app.patience() == 2 * limits::app_room_time);
+  CHECK(app.room_timeout() == 2 * limits::app_room_time);
   for (int i = 0; i < 3; ++i) CHECK_FALSE(app.served_beside(1ms, app.trial()));
-  CHECK(app.patience() == 16 * limits::app_room_time);
+  CHECK(app.room_timeout() == 16 * limits::app_room_time);
   CHECK(app.served_beside(1ms, app.trial()));
   CHECK(app.served_beside(1ms, app.trial()));  // after the pause one more time is enough
 }
@@ -83,7 +83,7 @@ TEST_CASE("connections are still kept after one short stall of the app under man
   KeepAlive app;
   const int trial = app.trial();
   for (int i = 0; i < 64; ++i) CHECK_FALSE(app.served_beside(1ms, trial));
-  CHECK(app.patience() == 2 * limits::app_room_time);
+  CHECK(app.room_timeout() == 2 * limits::app_room_time);
 }
 
 }  // namespace keep_alive_test

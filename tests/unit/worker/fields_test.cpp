@@ -75,7 +75,7 @@ TEST_CASE("forwarding metadata is read as it was written") {
       metadata.client = http2 ? "" : "::1";
       metadata.request_id = "0123456789abcdef";
       std::string text;
-      write_passport(metadata, hops, http2 ? "2" : "1.1", text);
+      write_metadata(metadata, hops, http2 ? "2" : "1.1", text);
       auto head = request({{"via", hops > 1 ? "1.1 x, 2 y" : ""}, {"ringside-passport", text}});
       const Metadata read = take_metadata(head, true);
       CHECK(read.hops == hops);

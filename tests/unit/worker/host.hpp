@@ -37,8 +37,8 @@ namespace ringside::test {
 class Peer {
  public:
   explicit Peer(int fd) : fd_(fd) {
-    const timeval patience{10, 0};
-    ::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+    const timeval timeout{10, 0};
+    ::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
   }
   static Peer connect(std::uint16_t port) {
     const int fd = ::socket(AF_INET, SOCK_STREAM, 0);
@@ -119,8 +119,8 @@ class Peer {
   // Sends until all buffers on the way are full: the other side has taken nothing for a while.
   void fill() {
     const std::string piece(64 * 1024, 'x');
-    const timeval patience{0, 200'000};
-    ::setsockopt(fd_, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
+    const timeval timeout{0, 200'000};
+    ::setsockopt(fd_, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
     while (TEMP_FAILURE_RETRY(::send(fd_, piece.data(), piece.size(), MSG_NOSIGNAL)) > 0) {
     }
   }

@@ -328,7 +328,7 @@ TEST_CASE("when its key moves a WebSocket is closed with 1012 between two frames
   std::promise<void> go_on;
   ScriptedApp app(switching_app([&](Peer& peer) {
     std::string got = peer.read_bytes(masked("hello").size());
-    const std::string frame = text("a frame under way");
+    const std::string frame = text("a frame in flight");
     peer.send(frame.substr(0, mid_frame ? 5 : frame.size()));
     go_on.get_future().wait();
     if (mid_frame) peer.send(frame.substr(5) + text("nobody gets this"));
@@ -343,7 +343,7 @@ TEST_CASE("when its key moves a WebSocket is closed with 1012 between two frames
   client.send(upgrade_request(key));
   REQUIRE_THAT(client.read_until("\r\n\r\n"), StartsWith("HTTP/1.1 101"));
   client.send(masked("hello"));
-  const std::string frame = text("a frame under way");
+  const std::string frame = text("a frame in flight");
   CHECK(client.read_bytes(mid_frame ? 5 : frame.size()) == frame.substr(0, mid_frame ? 5 : frame.size()));
 
   const auto& other = far ? pair.a : pair.b;
