@@ -81,7 +81,7 @@ function(ringside_joined)
       elseif(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND text_${i} MATCHES "daemon/worker/|proto/http1/")
         # GCC limits by how much inlining may enlarge a file. At the default of 40 % the strings of such a large file are no
         # longer inlined, and a request costs a sixth more instructions.
-        set_source_files_properties(${file} PROPERTIES COMPILE_OPTIONS --param=inline-unit-growth=150)
+        set_source_files_properties(${file} PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release>:--param=inline-unit-growth=150>)
       endif()
     endforeach()
     set(text_0 "")
@@ -124,9 +124,11 @@ function(ringside_test name)
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR})
   # Tests find their vectors from the root of the checkout, where they are run: no path of this machine in the objects.
   target_compile_definitions(${name} PRIVATE RINGSIDE_SOURCE_DIR=".")
+  # No try block in each assertion: an exception still fails its test case, and ends it.
+  target_compile_definitions(${name} PRIVATE CATCH_CONFIG_FAST_COMPILE)
   # What is tested is in the libraries, compiled as the preset says; Catch's macros optimised and with UBSan cost four
   # times the build and find nothing.
-  target_compile_options(${name} PRIVATE -O0 -U_FORTIFY_SOURCE)
+  target_compile_options(${name} PRIVATE -O0 -U_FORTIFY_SOURCE -fno-stack-protector -fno-function-sections -fno-data-sections -pipe)
   if(RINGSIDE_SANITIZE MATCHES "undefined")
     target_compile_options(${name} PRIVATE -fno-sanitize=undefined)
   endif()

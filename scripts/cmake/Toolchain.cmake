@@ -3,9 +3,18 @@ find_program(RINGSIDE_CCACHE ccache)
 if(RINGSIDE_CCACHE AND NOT RINGSIDE_PGO) # ccache would rewrite the paths in one step only, and the profile would not fit
   # Paths in the checkout are treated as relative, so that a clone elsewhere can use the cache.
   # In the depend mode a file that is not in the cache is preprocessed once instead of twice.
-  set(launcher ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1 ${RINGSIDE_CCACHE})
+  # With huge pages for its heap, the compiler spends less time on page faults.
+  set(launcher ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+      GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ${RINGSIDE_CCACHE})
   set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
   set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
+endif()
+# GCC collects garbage from a heap of 128 MiB on, which takes an eighth of its time here. The generated code is the same.
+cmake_host_system_information(RESULT mebibytes QUERY TOTAL_PHYSICAL_MEMORY)
+cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
+math(EXPR mebibytes_per_job "${mebibytes} / (${cores} + 2)") # Ninja's default number of jobs
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND mebibytes_per_job GREATER 3000)
+  add_compile_options(--param=ggc-min-heapsize=1048576)
 endif()
 find_program(RINGSIDE_MOLD mold)
 if(RINGSIDE_MOLD AND NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang")

@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import signal
+import sys
 from dataclasses import dataclass
 from urllib.parse import quote
 
@@ -14,7 +15,7 @@ from processes import Process, accepts, free_port, wait_until
 
 REPOSITORY = pathlib.Path(__file__).resolve().parent.parent.parent
 APPS = REPOSITORY / "scripts" / "demo_apps"
-LANGUAGES = {"Python": ["python3", APPS / "app.py"], "Node": ["node", APPS / "app.js"], "Ruby": ["ruby", APPS / "app.rb"]}
+LANGUAGES = {"Python": [sys.executable, APPS / "app.py"], "Node": ["node", APPS / "app.js"], "Ruby": ["ruby", APPS / "app.rb"]}
 
 
 @dataclass

@@ -147,6 +147,20 @@ def sanitized_build(preset, fuzz_seconds):
     return configure(preset, f"-DRINGSIDE_FUZZ_SECONDS={fuzz_seconds}") and build(preset, SANITIZED[preset], PATIENT)
 
 
+def sanitized_tests(built, peers):
+    """The tests with real processes under AddressSanitizer take as long as all the others, which therefore run beside them."""
+    with ThreadPoolExecutor(1) as beside:
+        longest = beside.submit(pytest, "asan", "not release_only", peers) if "asan" in built else None
+        if "asan" in built:  # also the second compiler: above all, the simulator's trace hashes are those of g++
+            ctest("asan", "unit")
+            ctest("asan", "fuzzing")
+        if "tsan" in built:
+            ctest("tsan", "threads")
+            pytest("tsan", "keyed", peers)
+    if longest:
+        longest.result()
+
+
 def run_steps(everything, fuzz_seconds):
     with ThreadPoolExecutor(1) as beside:
         peers = beside.submit(missing_peers)
@@ -165,14 +179,7 @@ def run_steps(everything, fuzz_seconds):
             pytest("release", "not long", peers.result(), workers=SHORT_FILES_AT_ONCE)
         for other in others:
             other.result()
-    built = [preset for preset, job in builds.items() if job.result()]
-    if "asan" in built:  # also the second compiler: above all, the simulator's trace hashes are those of g++
-        ctest("asan", "unit")
-        ctest("asan", "fuzzing")
-    if "tsan" in built:
-        ctest("tsan", "threads")
-    for preset in built:
-        pytest(preset, {"asan": "not release_only", "tsan": "keyed"}[preset], peers.result())
+    sanitized_tests([preset for preset, job in builds.items() if job.result()], peers.result())
     if released:
         ctest("release", "alone", *([] if everything else ["-R", "^demo$"]))
 
