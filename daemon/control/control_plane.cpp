@@ -183,7 +183,7 @@ TicketId ControlPlane::ticket(TaskDone done) {
 
 void ControlPlane::on_app() {
   const bool absent = app->app().state == api::AppState::none && !config.ring.without_app;
-  const bool has_state = config.state.store.empty() || (!store.id.empty() && store.differs.empty());
+  const bool has_state = store.differs.empty() && (config.state.store.empty() || !store.id.empty());
   const auto place = absent                          ? swim::App::none
                      : app->has_place() && has_state ? swim::App::ready
                                                      : swim::App::down;
@@ -200,13 +200,15 @@ void ControlPlane::on_app() {
 
 // Returns the name of a member with a different store for which this node must leave the ring; empty: none. A
 // key must not be served without its state, so members with different stores cannot share the ring. The
-// member that is already in the ring stays; if both are, the one with the lower address stays.
+// member that is already in the ring stays; if both are, the one with the lower address stays. A member
+// without a store always leaves, so that a cluster can get its first store host by host.
 std::string ControlPlane::find_other_store() const {
-  if (store.id.empty()) return {};
+  const bool has_none = config.state.store.empty();
+  if (has_none ? app->app().state == api::AppState::none : store.id.empty()) return {};
   for (const auto& row : node->members()) {
     const auto theirs = swim::label_of(row.labels, swim::store_label);
     if (row.address == self || !reachable(row.status) || theirs.empty() || theirs == store.id) continue;
-    if (!node->is_in_ring(self) || row.address < self) return row.name;
+    if (has_none || !node->is_in_ring(self) || row.address < self) return row.name;
   }
   return {};
 }

@@ -80,7 +80,7 @@ def main():
     build = pathlib.Path(options.build)
 
     with tempfile.TemporaryDirectory(prefix="ringside-bench-") as folder, Cluster(build / "ringside", folder) as cluster:
-        app = ["python3", HERE / "limited_app.py", PLACES, HOLD_MS]
+        app = [sys.executable, HERE / "limited_app.py", PLACES, HOLD_MS]
         for name in "abc":
             cluster.add(name, app_command=app, flags=["--app-max-concurrency", PLACES, "--app-queue", QUEUE])
         cluster.start()

@@ -31,7 +31,7 @@ pytestmark = pytest.mark.long
 
 MISSING = [name for name, there in (("chromium", shutil.which("chromium")), ("chromium-driver", shutil.which("chromedriver")),
                                     ("python3-selenium", webdriver)) if not there]
-COUNTER = ["python3", ROOT / "tests" / "apps" / "counter.py"]
+COUNTER = [sys.executable, ROOT / "tests" / "apps" / "counter.py"]
 MARKUP = "<img src=x>"
 WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 GONE = 8  # seconds: the promise of the page

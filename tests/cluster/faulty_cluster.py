@@ -6,6 +6,7 @@ a third of it is then the time in which a suspect can refute, once both others s
 import os
 import random
 import signal
+import sys
 import time
 
 from support import ROOT, ClusterTest, wait_until
@@ -27,7 +28,7 @@ class FaultyCluster(ClusterTest):
 
     def start(self, store):
         for name in "abc":
-            self.cluster.add(name, app_command=["python3", ROOT / "tests" / "apps" / "counter.py"],
+            self.cluster.add(name, app_command=[sys.executable, ROOT / "tests" / "apps" / "counter.py"],
                              flags=["--state-store", store, *FLAGS])
         self.cluster.start()
         self.cluster.wait_agreed()

@@ -15,8 +15,8 @@ from cluster import Cluster, clean_environment, fetch, route  # noqa: E402,F401
 from processes import Timeout, cpu_seconds, free_port, resident_bytes, wait_until  # noqa: E402,F401
 
 BINARY = pathlib.Path(os.environ.get("RINGSIDE_BINARY", ROOT / "build" / "release" / "ringside")).resolve()
-ECHO = ["python3", ROOT / "tests" / "apps" / "echo.py"]
-ACTORS = ["python3", ROOT / "tests" / "apps" / "actors.py"]
+ECHO = [sys.executable, ROOT / "tests" / "apps" / "echo.py"]
+ACTORS = [sys.executable, ROOT / "tests" / "apps" / "actors.py"]
 
 
 def run(*arguments, timeout=10, env=None):

@@ -10,6 +10,7 @@ import os
 import signal
 import socket
 import socketserver
+import sys
 import threading
 import time
 
@@ -95,7 +96,7 @@ def lives(journal):
 class AppHealth(ClusterTest):
     def add(self, name, *flags):
         journal = self.cluster.folder / f"journal-{name}"
-        host = self.cluster.add(name, app_command=["python3", ROOT / "tests" / "apps" / "journal.py", journal],
+        host = self.cluster.add(name, app_command=[sys.executable, ROOT / "tests" / "apps" / "journal.py", journal],
                                 flags=["--workers", "2", *flags])
         host.journal = journal
         return host
@@ -232,7 +233,7 @@ class AppHealth(ClusterTest):
     def test_an_app_with_one_connection_keeps_its_keys_during_a_long_request(self):
         app = self.cluster.folder / "one.py"
         app.write_text(ONE_CONNECTION)
-        a = self.cluster.add("a", app_command=["python3", app], flags=[  # it would count as hanging after half a second
+        a = self.cluster.add("a", app_command=[sys.executable, app], flags=[  # it would count as hanging after half a second
             "--app-health-interval", "100ms", "--app-health-timeout", "100ms", "--app-grace", "200ms"])
         self.cluster.start()
         version = a.version_of_ring(size=1)
@@ -285,7 +286,7 @@ class AppHealth(ClusterTest):
             self.assertNotIn("app_restarting", host.daemon.log())
 
     def test_the_log_has_the_reason_why_a_health_check_failed(self):
-        a = self.cluster.add("a", app_command=["python3", "-c", PARTICULAR], flags=["--app-health-path", "/up"])
+        a = self.cluster.add("a", app_command=[sys.executable, "-c", PARTICULAR], flags=["--app-health-path", "/up"])
         a.start_app()
         a.start_daemon()
         wait_until(lambda: "GET /up was answered 400: no site is called localhost" in a.daemon.log(), 10, "it says why", [a.daemon])

@@ -10,6 +10,7 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 import threading
 import time
 import unittest
@@ -290,7 +291,7 @@ class Hosts(ClusterTest):
         port = free_port()
         environment = {"XDG_RUNTIME_DIR": str(self.folder), "XDG_STATE_HOME": str(self.folder)}
         code, output, _ = run("run", "--app-id", "shop", "--listen-dapr", f"127.0.0.1:{port}", "--state", "--workers", "1", "--",
-                              "python3", "-c", script, timeout=30, env=environment)
+                              sys.executable, "-c", script, timeout=30, env=environment)
         self.assertEqual((code, output.strip().splitlines()[-1]), (0, f"{port} {port} shop True"))
 
 

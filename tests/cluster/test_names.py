@@ -6,6 +6,7 @@ import os
 import pathlib
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 
@@ -66,7 +67,7 @@ class Names(unittest.TestCase):
         fresh.rename(self.records)
 
     def serve_names(self):
-        return self.inside("python3", ROOT / "tests" / "support" / "name_server.py", self.records)
+        return self.inside(sys.executable, ROOT / "tests" / "support" / "name_server.py", self.records)
 
     def app(self, address):
         return self.inside(BINARY, "echo", "--listen", f"{address}:5000")

@@ -7,6 +7,7 @@ import asyncio
 import itertools
 import os
 import random
+import sys
 import threading
 import unittest
 
@@ -81,7 +82,7 @@ async def send_all(ports, progress):
 class Repeats(ClusterTest):
     def test_each_request_counts_once_through_kills(self):
         for name in "abc":
-            self.cluster.add(name, app_command=["python3", ROOT / "tests" / "apps" / "counter.py"],
+            self.cluster.add(name, app_command=[sys.executable, ROOT / "tests" / "apps" / "counter.py"],
                              flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1", "--gossip-damping-enabled", "false"])
         self.cluster.start()
         self.cluster.wait_agreed()

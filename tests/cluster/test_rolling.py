@@ -28,7 +28,7 @@ ROUNDS = int(os.environ.get("RINGSIDE_ROLLING_ROUNDS", 1))
 class Rolling(ClusterTest):
     def add(self, name, flags=()):
         journal = self.folder / f"journal-{name}"
-        host = self.cluster.add(name, app_command=["python3", ROOT / "tests" / "apps" / "journal.py", journal],
+        host = self.cluster.add(name, app_command=[sys.executable, ROOT / "tests" / "apps" / "journal.py", journal],
                                 flags=["--workers", "2", *flags])
         host.journal = journal
         return host

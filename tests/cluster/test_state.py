@@ -9,6 +9,7 @@ import signal
 import shutil
 import sqlite3
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -23,7 +24,7 @@ from processes import Process
 
 pytestmark = [pytest.mark.data_plane, pytest.mark.keyed]
 PAUSE = 1  # seconds; more than limits::state_pause
-COUNTER = ["python3", ROOT / "tests" / "apps" / "counter.py"]
+COUNTER = [sys.executable, ROOT / "tests" / "apps" / "counter.py"]
 
 
 def count(host, key):
@@ -421,6 +422,12 @@ class LastMember(ClusterTest):
         answer = host.get("/v1/state/k", method="PUT", body=b"1", headers={"Content-Type": "application/vnd.ringside.own"})
         self.assertEqual((answer.status, state(host, "k").status), (400, 404))
 
+    def test_an_empty_condition_is_refused(self):
+        host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", f"file:{self.folder}/state.db"])
+        self.cluster.start()
+        answer = host.get("/v1/state/k", method="PUT", body=b"1", headers={"If-Match": ""})
+        self.assertEqual((answer.status, state(host, "k").status), (400, 404))
+
 
 class OtherStore(ClusterTest):
     def test_a_member_that_an_operator_joins_to_another_store_leaves_the_ring(self):
@@ -434,6 +441,19 @@ class OtherStore(ClusterTest):
         self.assertEqual(run("join", stays.peer, "--addr", yields.api_address, timeout=WAIT_SECONDS)[0], 0)
         wait_until(lambda: [member["name"] for member in yields.members() if member["in_ring"]] == [stays.name], WAIT_SECONDS,
                    "only one store is in the ring", [yields.daemon])
+
+    def test_a_member_without_a_store_owns_no_keys_beside_one_with_a_store(self):
+        without = self.cluster.add("a", app_command=COUNTER)
+        self.cluster.start()
+        stores = self.cluster.add("b", app_command=COUNTER, flags=["--state-store", f"file:{self.folder}/state.db"])
+        stores.seeds = [without.peer]
+        stores.start_app()
+        stores.start_daemon()
+        wait_until(lambda: [member["name"] for member in without.members() if member["in_ring"]] == ["b"], WAIT_SECONDS,
+                   "only the member with the store is in the ring", [without.daemon])
+        wait_until(lambda: "store_differs" in without.daemon.log(), WAIT_SECONDS, "the log says why", [without.daemon])
+        keys = [f"k{number}" for number in range(20)]
+        self.assertEqual([count(without, key) for key in keys * 2], [1] * 20 + [2] * 20)
 
 
 class FailingReads(ClusterTest):

@@ -18,7 +18,7 @@ CUTS = int(os.environ.get("RINGSIDE_POWER_CUTS", 6))
 SEED = int(os.environ.get("RINGSIDE_SEED", 1))
 RATE = 300
 KEYS = [f"counter:{number}" for number in range(20)]
-COUNTER = ["python3", ROOT / "tests" / "apps" / "counter.py"]
+COUNTER = [sys.executable, ROOT / "tests" / "apps" / "counter.py"]
 
 
 class Log:

@@ -24,7 +24,7 @@ REQUESTS = int(os.environ.get("RINGSIDE_STATE_REQUESTS", 1))
 class StateRolling(ClusterTest):
     def test_restarts_one_by_one_fail_no_request_and_lose_no_state(self):
         for name in "abc":
-            self.cluster.add(name, app_command=["python3", ROOT / "tests" / "apps" / "counter.py"],
+            self.cluster.add(name, app_command=[sys.executable, ROOT / "tests" / "apps" / "counter.py"],
                              flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "2", "--gossip-damping-enabled", "false"])
         self.cluster.start()
         self.cluster.wait_agreed()

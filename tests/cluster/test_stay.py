@@ -292,6 +292,13 @@ class StayWithState(ClusterTest):
                    WAIT_SECONDS, "each room has its new host alone", [self.a.daemon])
         self.assertEqual([stream.read() for stream in streams], [b""] * len(streams))
 
+    def test_the_streams_of_a_holder_whose_app_is_removed_end(self):
+        rooms = {self.b.owner(room): room for room in ROOMS}.values()  # one for each owner
+        streams = [self.open_stream(room) for room in rooms]
+        self.assertEqual(self.a.get("/v1/app", method="DELETE").status, 204)
+        self.assertEqual([stream.read() for stream in streams], [b""] * len(streams))
+        self.assertLessEqual({self.ask(self.a, f"/{room}", "POST") for room in rooms}, {"b 2", "c 2"})
+
     def test_a_holder_that_its_owner_could_not_reach_for_a_time_is_the_only_one_afterwards(self):
         rooms = [room for room in ROOMS if self.b.owner(room) == "c"]
         # b owned some of them before c joined. It keeps a's claims to those until a has reported for the new ring.

@@ -15,7 +15,7 @@ from tchannel import (BAD_REQUEST, CANCELLED, CRC32, DECLINED, ERROR, NETWORK, N
                       Call, CallError, Connection, Wire, call_frames, cancel_frame, parse_error)
 
 pytestmark = pytest.mark.data_plane
-APP = ["python3", ROOT / "tests" / "apps" / "tchannel_echo.py"]
+APP = [sys.executable, ROOT / "tests" / "apps" / "tchannel_echo.py"]
 KEYS = [f"user:{i}" for i in range(40)]
 
 

@@ -13,8 +13,11 @@ class AffinityStage final : public Stage {
  public:
   explicit AffinityStage(HttpExchange& exchange) : Stage(exchange), stay_(*context_.key_service) {}
 
-  // Whether the request began here while this node held the key, and another member has since won the key.
-  [[nodiscard]] bool has_lost_key() const { return stay_.use() == keys::StayUse::request && !is_held_here(); }
+  // Whether the request began here while this node held the key, and the stay has ended: another member has
+  // won the key, or this node's app is out of service. `placed` is the address that serves the key now.
+  [[nodiscard]] bool has_lost_key(std::string_view placed) const {
+    return stay_.use() == keys::StayUse::request && (placed != context_.view->address || !is_held_here());
+  }
 
   Next on_start() override {
     if (request_.from_member && request_.here_only) ignore_name_of_host();

@@ -19,10 +19,10 @@ class OpenEndedStage final : public Stage {
   void end_if_moved() {
     // A request for a specific app does not depend on the ring, and a generated key has no owner.
     if (!request_.follows_ring() || request_.metadata.keyless) return;
-    const bool has_lost_key = affinity_.has_lost_key();
-    if (request_.stays() && !has_lost_key) return;
     const forward::Facts facts = exchange_.facts();
     const forward::Peer owner = facts.cluster.owner;
+    const bool has_lost_key = affinity_.has_lost_key(owner.address);
+    if (request_.stays() && !has_lost_key) return;
     const bool has_owner = !owner.address.empty();
     if (!has_lost_key && has_owner && owner.address == forwarding_.routing().owner_address()) return;
     // If the key has no owner, the app goes on serving it, unless this node drains as the last member.
