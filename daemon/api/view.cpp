@@ -78,11 +78,14 @@ std::string_view session_mark_of(const View& view, std::string_view name) noexce
 }
 
 const MemberView* find_member(const View& view, std::string_view name) noexcept {
+  const auto rank = [&](const MemberView& member) {
+    const bool in_ring = server_at(*view.ring, member.address).has_value();
+    return std::array{in_ring, member.self, member.status != ringpop::Status::tombstone};
+  };
   const MemberView* found = nullptr;
   for (const MemberView& member : view.members) {
     if (member.name != name && member.address != name) continue;
-    if (found == nullptr || (!server_at(*view.ring, found->address) && server_at(*view.ring, member.address)))
-      found = &member;
+    if (found == nullptr || rank(member) > rank(*found)) found = &member;
   }
   return found;
 }
@@ -114,7 +117,7 @@ bool still_serves(const View& view, const MemberView& member) noexcept {
   const AppView& app = view.app;
   const bool is_missing =
       app.state == AppState::down || (app.state == AppState::starting && !app.reason.empty());
-  if (member.self) return !has_drained(view.drain) && !(app.required && is_missing);
+  if (member.self) return !has_drained(view.drain) && !(app.required && is_missing) && !view.store_differs;
   const bool leaves = member.status == ringpop::Status::leave && !member.silent &&
                       (member.app == MemberApp::up || member.app == MemberApp::unknown);
   return reachable(member.status) || leaves;

@@ -178,6 +178,7 @@ struct View : Process {
   std::string phase_reason;  // why not ready, one sentence with the remedy; empty when ready
   // Set if this node left the ring because a live member has the same name: a sentence with the remedy.
   std::string name_conflict;
+  bool store_differs = false;  // this node is out of the ring, because the other members have another store
   std::vector<Warning> warnings;
   std::string cluster_app;  // app.id of the cluster's members; empty: not known yet
 };
@@ -191,7 +192,7 @@ using ViewPtr = std::shared_ptr<const View>;
 [[nodiscard]] std::string_view session_mark_of(const View&, std::string_view name) noexcept;
 
 // The member with that name or address, or null. A member that changes its address is briefly listed twice by
-// name. The entry in the ring is preferred.
+// name. The entry in the ring is preferred, then this node's own, then one that is no tombstone.
 [[nodiscard]] const MemberView* find_member(const View&, std::string_view name) noexcept;
 // The member at that address, or null. Uses a binary search.
 [[nodiscard]] const MemberView* member_at(const View&, std::string_view address) noexcept;

@@ -299,9 +299,10 @@ void ViewMaker::warn_of_self(const swim::Node& node, const Circumstances& circum
         "' too, and this node has left the ring for it; give one of the two another node.name";
     view.warnings.push_back({"name_conflict", view.name_conflict});
   }
-  if (const std::string& other = circumstances.other_store; !other.empty())
+  view.store_differs = !circumstances.other_store.empty();
+  if (view.store_differs)
     add_error(view, {"store_differs",
-                     "the member " + other +
+                     "the member " + circumstances.other_store +
                          " keeps the state of keys in another store, and this one owns no keys for "
                          "it; give all members the same state.store (a file is for the members of "
                          "one machine, postgres://... for several)"});

@@ -171,6 +171,23 @@ class Counter:
         self.address = serve(test, Handler)
 
 
+class FirstStore(ClusterTest):
+    def test_a_holder_without_a_store_gives_up_its_rooms_to_a_member_with_one(self):
+        settings = self.folder / "ringside.yaml"
+        settings.write_text(ROUTES, encoding="utf-8")
+        port = free_port()
+        a = self.cluster.add("a", app_address=Counter(self, "a", []).address, flags=["-c", settings, "--listen-ingress", f"127.0.0.1:{port}"])
+        self.cluster.start()
+        stream = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=WAIT_SECONDS)))
+        stream.request("GET", "/room?events", headers={"Accept": "text/event-stream"})
+        events = stream.getresponse()
+        b = self.cluster.add("b", app_address=Counter(self, "b", []).address, flags=["--state-store", f"file:{self.folder}/state.db"])
+        b.seeds = [a.peer]
+        b.start_daemon()
+        self.assertEqual(events.read(), b"")
+        self.assertEqual([fetch(port, "/room", method="POST", timeout=WAIT_SECONDS).body for _ in range(2)], [b"b 1", b"b 2"])
+
+
 class StayWithState(ClusterTest):
     """The host a holds a room that the ring gives to b. The host c is neither its holder nor its owner."""
 

@@ -42,9 +42,9 @@ FAULTS = {
     "a repeat with another body gets the stored response": [
         ("worker/stages/replay.hpp", "if (body && *body !=", "if (!PLANTED && body && *body !=")],
     "a response leaves before its change is stored": [
-        ("worker/stages/commit.hpp", "    if (committed == keys::Committed::waits) hold(",
+        ("worker/stages/commit.hpp", "    if (committed == keys::Committed::waits) keep_pending(",
          "    if (PLANTED && committed == keys::Committed::waits) return gate_.release(), Next::go;\n"
-         "    if (committed == keys::Committed::waits) hold(")],
+         "    if (committed == keys::Committed::waits) keep_pending(")],
     "a request that ends while it waits for its turn stays in the queue": [
         ("key_service/lease.cpp", "  all_.waiting_.erase(id.value);\n", "  if (all_.waiting_.erase(id.value) > 0 && PLANTED) return;\n")],
     "the events of all requests go to the first worker": [

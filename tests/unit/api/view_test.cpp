@@ -37,4 +37,16 @@ TEST_CASE("an IP address identifies a member if exactly one member there is not 
   CHECK((member == nullptr ? "none" : member->name) == name);
 }
 
+TEST_CASE("a member that has moved while it is out of the ring is found at its new address") {
+  const bool is_self = GENERATE(false, true);
+  const auto [before, now] = GENERATE(table<std::string, std::string>(
+      {{"10.0.0.1:7000", "10.0.0.2:7000"}, {"10.0.0.2:7000", "10.0.0.1:7000"}}));
+  api::View view;
+  view.ring = ring::build({}, 10, 1);
+  view.members = {{.name = "a", .address = before, .status = Status::tombstone, .labels = {}},
+                  {.name = "a", .address = now, .status = Status::leave, .labels = {}, .self = is_self}};
+  std::ranges::sort(view.members, {}, &api::MemberView::address);
+  CHECK(api::find_member(view, "a")->address == now);
+}
+
 }  // namespace view_test
