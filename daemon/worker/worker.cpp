@@ -129,7 +129,9 @@ struct Worker::State {
   void set_view(api::ViewPtr view) {
     if (view->ring != context.view->ring && context.view->has_joined)
       context.past_rings.note(Clock::now(), context.view->ring);
-    if (view->app.required && view->app.state != api::AppState::up) context.past_rings.forget();
+    // A former owner serves a key for members with an older ring, unless it lacks the app or the key's state.
+    if (view->store_differs || (view->app.required && view->app.state != api::AppState::up))
+      context.past_rings.forget();
     const bool new_routes = view->routes != context.view->routes;
     const bool app_moved = view->app_at != context.view->app_at;
     const bool self_moved = view->address != context.view->address;
