@@ -193,7 +193,7 @@ void ControlPlane::on_app() {
       // Only sessions need AppWatch::life(). It is gossiped as a label, and labels need ring.identity: name.
       if (has_sessions && config.ring.identity == config::Identity::name)
         core.set_app_life(time, app->life(), out);
-      core.set_app(time, place, out);
+      core.set_app(time, place, out, !store.differs.empty());  // each further request could lose a change
     });
   publish_soon();
 }

@@ -307,9 +307,9 @@ void Node::rejoin(Now now, Outbox& out) {
   update_self(now, out);
 }
 
-void Node::set_app(Now now, App app, Outbox& out) {
+void Node::set_app(Now now, App app, Outbox& out, bool is_urgent) {
   own_.wanted_app = app;
-  if (now.steady >= own_.next_app_change) take_app(now, out);
+  if (is_urgent || now.steady >= own_.next_app_change) take_app(now, out);
 }
 
 void Node::set_app_life(Now now, std::string life, Outbox& out) {

@@ -65,8 +65,8 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // Returns to the ring after leave(), if the app is ready.
   void rejoin(Now, Outbox&);
   // Sets the app's state. Without a ready app this node has status `leave`, with a label for the reason, and
-  // still gossips. A change within app_pause of the previous change is delayed until the pause ends.
-  void set_app(Now, App, Outbox&);
+  // still gossips. A change within app_pause of the previous change is delayed, unless `is_urgent`.
+  void set_app(Now, App, Outbox&, bool is_urgent = false);
 
   void set_app_life(Now, std::string life, Outbox&);      // sets Config::app_life
   void set_store(Now, std::string store, Outbox&);        // sets Config::store

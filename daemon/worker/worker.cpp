@@ -136,6 +136,9 @@ struct Worker::State {
     const bool app_moved = view->app_at != context.view->app_at;
     const bool self_moved = view->address != context.view->address;
     const bool ring_moved = view->ring != context.view->ring || view->phase != context.view->phase;
+    // A draining node is out of the ring already. It loses the keys that it holds with its app or its store.
+    const bool keys_moved = ring_moved || view->app.state != context.view->app.state ||
+                            view->store_differs != context.view->store_differs;
     const bool holders_known = view->holder_rings != context.view->holder_rings;
     const bool may_stand_in = view->drain.leaving && view->ring->servers().empty();
     const bool lost_owners = view->ring->servers().empty() && !context.view->ring->servers().empty();
@@ -156,9 +159,9 @@ struct Worker::State {
     if (ring_moved || holders_known || may_stand_in) context.ring_waiters.wake();
     if (ring_moved) leases.ring_changed();
     // A leaving node ends tunnels and streams after a delay, or uninformed members would route clients back.
-    if (ring_moved && context.view->drain.state == api::DrainState::announcing)
+    if (keys_moved && context.view->drain.state == api::DrainState::announcing)
       after_announcement.after(limits::announced_time);
-    else if (ring_moved)
+    else if (keys_moved)
       end_moved();
     restart_queue.on_view(ring_moved);
     if (ring_moved && context.view->app.state == api::AppState::down) cut(Cut::hanging);

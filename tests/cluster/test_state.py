@@ -425,8 +425,9 @@ class LastMember(ClusterTest):
     def test_an_empty_condition_is_refused(self):
         host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", f"file:{self.folder}/state.db"])
         self.cluster.start()
-        answer = host.get("/v1/state/k", method="PUT", body=b"1", headers={"If-Match": ""})
-        self.assertEqual((answer.status, state(host, "k").status), (400, 404))
+        for name in "If-Match", "If-None-Match":
+            answer = host.get("/v1/state/k", method="PUT", body=b"1", headers={name: ""})
+            self.assertEqual((name, answer.status, state(host, "k").status), (name, 400, 404))
 
 
 class OtherStore(ClusterTest):
@@ -454,6 +455,21 @@ class OtherStore(ClusterTest):
         wait_until(lambda: "store_differs" in without.daemon.log(), WAIT_SECONDS, "the log says why", [without.daemon])
         keys = [f"k{number}" for number in range(20)]
         self.assertEqual([count(without, key) for key in keys * 2], [1] * 20 + [2] * 20)
+
+    def test_a_member_that_joins_without_a_store_serves_no_key_for_a_moment(self):
+        """Its app is up before it joins, and gossip spaces the changes that an app causes."""
+        stores = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", f"file:{self.folder}/state.db"])
+        self.cluster.start()
+        without = self.cluster.add("b", app_command=COUNTER)
+        without.seeds = [stores.peer]
+        without.start_app()
+        stores.daemon.kill(signal.SIGSTOP)
+        self.addCleanup(stores.daemon.kill, signal.SIGCONT)
+        without.start_daemon()
+        wait_until(lambda: "app_up" in without.daemon.log(), WAIT_SECONDS, "the app is up", [without.daemon])
+        stores.daemon.kill(signal.SIGCONT)
+        wait_until(lambda: "store_differs" in without.daemon.log(), WAIT_SECONDS, "it has joined", [without.daemon])
+        self.assertEqual([count(stores, f"k{number}") for number in [*range(20)] * 2], [1] * 20 + [2] * 20)
 
 
 class FailingReads(ClusterTest):

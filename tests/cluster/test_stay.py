@@ -316,6 +316,20 @@ class StayWithState(ClusterTest):
         self.assertEqual([stream.read() for stream in streams], [b""] * len(streams))
         self.assertLessEqual({self.ask(self.a, f"/{room}", "POST") for room in rooms}, {"b 2", "c 2"})
 
+    def test_the_streams_of_a_draining_holder_whose_app_is_removed_end_before_the_drain(self):
+        self.a.kill()
+        self.a.flags[self.a.flags.index("--drain-timeout") + 1] = "10m"
+        self.a.seeds = [self.b.peer]
+        self.a.start_daemon()
+        self.cluster.wait_ready(self.a)
+        self.cluster.wait_agreed()
+        room = next(room for room in map("new-{}".format, range(1000)) if self.a.owner(room) == "a")
+        stream = self.open_stream(room)
+        self.assertEqual(self.a.get("/v1/drain", method="POST").status, 202)
+        wait_until(lambda: self.a.get("/v1/drain").json()["state"] == "finishing", WAIT_SECONDS, "a has left the ring", [self.a.daemon])
+        self.assertEqual(self.a.get("/v1/app", method="DELETE").status, 204)
+        self.assertEqual(stream.read(), b"")
+
     def test_a_holder_that_its_owner_could_not_reach_for_a_time_is_the_only_one_afterwards(self):
         rooms = [room for room in ROOMS if self.b.owner(room) == "c"]
         # b owned some of them before c joined. It keeps a's claims to those until a has reported for the new ring.

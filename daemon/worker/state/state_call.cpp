@@ -89,8 +89,9 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   if (type_ == keys::own_type)
     return refuse(
         {.code = Code::bad_request, .detail = "the Content-Type " + type_ + " is reserved for ringside"});
-  if (http::find(head.fields, "if-match") == "")  // e.g. an unset variable; it must not mean "no condition"
-    return refuse({.code = Code::bad_request, .detail = "If-Match is empty; send the ETag of a read, or *"});
+  for (const std::string_view name : {"if-match", "if-none-match"})
+    if (http::find(head.fields, name) == "")  // e.g. an unset variable; it must not mean "no condition"
+      return refuse({.code = Code::bad_request, .detail = std::string(name) + " is empty; use an ETag or *"});
   if_match_ = field("if-match");
   if_none_match_ = field("if-none-match");
   lifetime_ = context_.config.state.ttl;
