@@ -137,7 +137,8 @@ struct Worker::State {
     const bool self_moved = view->address != context.view->address;
     const bool ring_moved = view->ring != context.view->ring || view->phase != context.view->phase;
     // A draining node is out of the ring already. It loses the keys that it holds with its app or its store.
-    const bool keys_moved = ring_moved || view->app.state != context.view->app.state ||
+    const bool lacks_app = view->app.state == api::AppState::down || view->app.state == api::AppState::none;
+    const bool keys_moved = ring_moved || (lacks_app && view->app.state != context.view->app.state) ||
                             view->store_differs != context.view->store_differs;
     const bool holders_known = view->holder_rings != context.view->holder_rings;
     const bool may_stand_in = view->drain.leaving && view->ring->servers().empty();

@@ -176,7 +176,8 @@ class FirstStore(ClusterTest):
         settings = self.folder / "ringside.yaml"
         settings.write_text(ROUTES, encoding="utf-8")
         port = free_port()
-        a = self.cluster.add("a", app_address=Counter(self, "a", []).address, flags=["-c", settings, "--listen-ingress", f"127.0.0.1:{port}"])
+        a = self.cluster.add("a", app_address=Counter(self, "a", []).address,
+                             flags=["-c", settings, "--listen-ingress", f"127.0.0.1:{port}", "--workers", "1"])
         self.cluster.start()
         stream = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=WAIT_SECONDS)))
         stream.request("GET", "/room?events", headers={"Accept": "text/event-stream"})
