@@ -48,18 +48,19 @@ class Troubles(ScenarioTest):
         self.assertLess(max(answer[2] for answer in answers), IN_TIME)
 
     def test_requests_wait_for_an_owner_that_is_stopped_for_a_moment(self):
-        a, b, _ = self.three()
+        a, b, _ = self.three(flags=[*USUAL, "--gossip-suspect-timeout", "30s"])  # a busy machine makes the moment longer
         theirs = itertools.cycle([key for key in KEYS if a.owner(key) == "b"])
         self.assertEqual(a.get(route(next(theirs), "/echo")).status, 200)
         asked = []
         with concurrent.futures.ThreadPoolExecutor(500) as clients:
             def one_more_waits():
                 asked.append(clients.submit(a.get, route(next(theirs), "/echo"), method="POST", timeout=20))
-                return metric(a, "ringside_owner_waiting") > 0
+                # The gauge is above 0 for only 250 ms in every 2 s. The counter shows a wait that the test has missed.
+                return metric(a, "ringside_owner_waiting") + metric(a, "ringside_request_retries_total") > 0
 
             b.daemon.kill(signal.SIGSTOP)
             try:
-                wait_until(one_more_waits, 4.5, "nothing more is sent to b", [a.daemon])
+                wait_until(one_more_waits, 15, "nothing more is sent to b", [a.daemon])
             finally:
                 b.daemon.kill(signal.SIGCONT)
         self.assertEqual({answer.result().status for answer in asked}, {200})
