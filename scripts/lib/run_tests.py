@@ -148,11 +148,14 @@ def sanitized_build(preset, fuzz_seconds):
 
 
 def sanitized_tests(built, peers):
-    """The tests with real processes under AddressSanitizer take as long as all the others, which therefore run beside them."""
+    """The tests with real processes under AddressSanitizer take as long as all the others, which therefore run beside them.
+    Only the unit tests with threads run before: under that sanitizer they fill both cores, and their workers have real clocks."""
+    if "asan" in built:
+        ctest("asan", "threads")
     with ThreadPoolExecutor(1) as beside:
         longest = beside.submit(pytest, "asan", "not release_only", peers) if "asan" in built else None
         if "asan" in built:  # also the second compiler: above all, the simulator's trace hashes are those of g++
-            ctest("asan", "unit")
+            ctest("asan", "unit", "-LE", "threads")
             ctest("asan", "fuzzing")
         if "tsan" in built:
             ctest("tsan", "threads")
