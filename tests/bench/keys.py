@@ -7,6 +7,7 @@
 """
 import argparse
 import contextlib
+import itertools
 import pathlib
 import sqlite3
 import statistics
@@ -23,14 +24,17 @@ from due_alarms import write_alarms  # noqa: E402
 from processes import wait_until  # noqa: E402
 from proxies import KEYS, Scenario  # noqa: E402
 
+CALLING_APP = [sys.executable, ROOT / "tests" / "bench" / "calling_app.py"]
 CLIENTS = 64
 DAPR_REMINDERS = 15_463  # a second, as Dapr has published for a cluster
 
+bursts = itertools.count()  # each burst has keys of its own
 
-def start(ends, options, names, app, *flags):
+
+def start(ends, build, names, app, *flags):
     """A cluster with a store of its own, until `ends` is closed."""
     folder = ends.enter_context(tempfile.TemporaryDirectory(prefix="ringside-bench-"))
-    cluster = ends.enter_context(Cluster(options.build / "ringside", folder))
+    cluster = ends.enter_context(Cluster(build / "ringside", folder))
     for name in names:
         cluster.add(name, app_command=app, flags=["--workers", "1", "--state-store", f"file:{folder}/state.db", *flags])
     cluster.start()
@@ -38,9 +42,13 @@ def start(ends, options, names, app, *flags):
     return cluster
 
 
-def burst(cluster, number, count):
+def alarm_app(build):
+    return ["sh", "-c", 'exec "$0" "$2" "$1"', build / "bench_app"]  # it takes the port first
+
+
+def burst(cluster, count):
     """Alarms a second, from the time at which the first is due until the store has none left."""
-    file = cluster.folder / "state.db"
+    file, number = cluster.folder / "state.db", next(bursts)
     first = write_alarms(file, [f"round-{number}-{n}" for n in range(count)], after=2)
     with contextlib.closing(sqlite3.connect(f"file:{file}?mode=ro", uri=True)) as store:
         wait_until(lambda: not store.execute("SELECT 1 FROM ringside_state WHERE alarm > 0 LIMIT 1").fetchall(), 120,
@@ -49,14 +57,13 @@ def burst(cluster, number, count):
 
 
 def alarms(ends, options):
-    app = ["sh", "-c", 'exec "$0" "$2" "$1"', options.build / "bench_app"]  # it takes the port first
-    cluster = start(ends, options, "abc", app)
+    cluster = start(ends, options.build, "abc", alarm_app(options.build))
     entry = cluster.hosts[0]
     requests = Scenario("requests", entry.api_port, KEYS, cluster.processes())
     results = {"alarms": [], "requests": []}
     for number in range(options.rounds):
         print(f"round {number + 1} of {options.rounds}: alarms", file=sys.stderr, flush=True)
-        results["alarms"].append(burst(cluster, number, options.alarms))
+        results["alarms"].append(burst(cluster, options.alarms))
         results["requests"].append(measure.measure(requests, [options.build / "bench_load", entry.api_port, CLIENTS, options.warmup,
                                                               options.seconds]))
     measure.report(results, options, alarm_table)
@@ -83,9 +90,8 @@ def times_of(ports, keys, seconds):
 
 
 def calls(ends, options):
-    app = [sys.executable, ROOT / "tests" / "bench" / "calling_app.py"]
-    a, b = start(ends, options, "ab", app).hosts
-    only_a, only_b = start(ends, options, "ab", app, "--state-only", "true").hosts
+    a, b = start(ends, options.build, "ab", CALLING_APP).hosts
+    only_a, only_b = start(ends, options.build, "ab", CALLING_APP, "--state-only", "true").hosts
     keys = [next(key for key in KEYS if a.owner(key) == name) for name in "ab"]
     ways = {"from app to app": (a.app_port, b.app_port, a.app_port), "through ringside": (a.api_port, a.api_port, b.api_port),
             "through ringside, state.only": (only_a.api_port, only_a.api_port, only_b.api_port)}

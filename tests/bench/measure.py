@@ -14,7 +14,7 @@ def add_options(parser, only):
     parser.add_argument("--build", default="build/release", help="folder of the release build")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=2)
-    parser.add_argument("--warmup", type=float, default=0.5, help="seconds before each measurement (default 0.5)")
+    parser.add_argument("--warmup", type=float, default=0.5, help="seconds before each measurement (default %(default)s)")
     parser.add_argument("--only", default=only, help=f"comma-separated candidates (default {only})")
     parser.add_argument("--json", action="store_true", help="print all rounds as JSON instead of the table")
 

@@ -64,17 +64,18 @@ LONGEST_WAIT_MS = 200
 class Stands:
     """Starts databases, ringsides and apps. Leaving the `with` block ends them."""
 
-    def __init__(self, build, folder, packages):
+    def __init__(self, build, folder, packages, databases=("redis", "postgres")):
         self.build, self.folder, self.packages = build, pathlib.Path(folder), packages
         self.ends = contextlib.ExitStack()
         self.urls = {"header": "header"}
+        self.databases = set(databases)
 
     def __enter__(self):
-        if shutil.which("redis-server"):
+        if "redis" in self.databases and shutil.which("redis-server"):
             self.urls["redis"] = self.start_redis()
-        if postgres.programs():
+        if "postgres" in self.databases and postgres.programs():
             self.urls["postgres"] = self.url_without_password(self.ends.enter_context(postgres.Postgres()))
-        for name in {"redis", "postgres"} - set(self.urls):
+        for name in self.databases - set(self.urls):
             print(f"skipped: {name} is not installed (scripts/bootstrap bench)", file=sys.stderr)
         return self
 
@@ -190,6 +191,12 @@ def hot(stands, options):
     report("hot", f"uvicorn, one key, {HOT_CLIENTS} clients", results, options)
 
 
+def store_values(port):
+    for key in NAMES:
+        if fetch(port, f"/v1/state/{key}", "PUT", body="1").status // 100 != 2:
+            sys.exit(f"bench: the state of {key} was not stored")
+
+
 def reads(stands, options):
     port = free_port()
     app = Process("app", [options.build / "bench_app", port, "a"], stands.folder / "app.log")
@@ -197,9 +204,7 @@ def reads(stands, options):
     wait_until(lambda: accepts(port), 10, "the app listens", [app])
     for server, where in (("uvicorn", stands.app("uvicorn")), ("C++", port)):
         scenarios = [scenario(name, stands.cluster(f"{server} {name}", STORES[name][0], [where]), NAMES) for name in (FILE, NONE)]
-        for key in NAMES:
-            if fetch(scenarios[0].port, f"/v1/state/{key}", "PUT", body="1").status // 100 != 2:
-                sys.exit(f"bench: the state of {key} was not stored")
+        store_values(scenarios[0].port)
         results = run(scenarios, options, CLIENTS, "GET")
         if server == "uvicorn" and counted(scenarios[0].port, NAMES) != KEYS:
             sys.exit("bench: the app did not get the state of all keys")
