@@ -35,7 +35,7 @@ struct Connector::State : std::enable_shared_from_this<State> {
         on_done(std::move(done)),
         timeout(time),
         error_pause(pause),
-        over(timers, [this] { finish(pending == 0 ? failure : make_error_code(Errc::timed_out)); }),
+        over(timers, [this] { on_deadline(); }),
         next(timers, [this] { dial_next(); }),
         again(timers, [this] { dial_unix(); }) {
     endpoints.reserve(to.size());
@@ -59,10 +59,10 @@ struct Connector::State : std::enable_shared_from_this<State> {
       next.after(std::min<Duration>(limits::next_address_time, timeout / endpoints.size()));
     else
       next.cancel();
-    if (endpoints[index].protocol().family() == AF_UNIX) return dial_unix();
     boost::system::error_code not_opened;
     sockets[index].open(endpoints[index].protocol(), not_opened);
     if (not_opened) return on_result(index, not_opened);
+    if (endpoints[index].protocol().family() == AF_UNIX) return dial_unix();
     tune_for_loopback(sockets[index].native_handle(), endpoints[index].data());
     sockets[index].async_connect(endpoints[index],
                                  [self = shared_from_this(), index](boost::system::error_code error) {
@@ -80,6 +80,16 @@ struct Connector::State : std::enable_shared_from_this<State> {
     if (pending == 0) fail(failure);
   }
 
+  // A busy thread can run this timer before it has polled an attempt that succeeded in time.
+  void on_deadline() {
+    for (std::size_t index = 0; index < sockets.size(); ++index) {
+      boost::system::error_code not_connected;
+      sockets[index].remote_endpoint(not_connected);
+      if (!not_connected) return succeed(index);
+    }
+    finish(pending == 0 ? failure : make_error_code(Errc::timed_out));
+  }
+
   void fail(boost::system::error_code error) {
     failure = error;
     if (nobody_listens(error) || error_pause == Duration::zero()) return finish(error);
@@ -92,8 +102,7 @@ struct Connector::State : std::enable_shared_from_this<State> {
     const std::size_t index = sockets.size() - 1;
     Socket& socket = sockets[index];
     boost::system::error_code error;
-    if (!socket.is_open()) socket.open(endpoints[index].protocol(), error);
-    if (!error) socket.non_blocking(true, error);
+    socket.non_blocking(true, error);
     if (error) return on_result(index, error);
     if (::connect(socket.native_handle(), endpoints[index].data(),
                   static_cast<socklen_t>(endpoints[index].size())) == 0)

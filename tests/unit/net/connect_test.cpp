@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 
 #include <boost/asio/error.hpp>
+#include <boost/asio/post.hpp>
 #include <catch2/catch.hpp>
 #include <optional>
 
@@ -111,6 +112,25 @@ TEST_CASE("the last address has all the time that is left") {
   const auto dialled = dial({{"127.0.0.2", silent.port, {}}, {"127.0.0.1", silent.port, {}}}, 600ms);
   CHECK(dialled.result->error() == Errc::timed_out);
   CHECK(dialled.took >= 600ms);
+}
+
+TEST_CASE("a connection that is established when its timer runs is no timeout") {
+  const SilentPort listening;
+  ::close(::accept(listening.fd, nullptr, nullptr));  // makes room for one connection
+  boost::asio::io_context io{1};
+  Timers timers(io);
+  std::optional<Result<Socket>> result;
+  // As in a busy thread, the handler of the timers is queued already when the connect begins.
+  Timer earlier(timers, [] {});
+  earlier.after({});
+  const Connector connector(io, timers, {{"127.0.0.1", listening.port, {}}}, 0s,
+                            [&](Result<Socket> socket) { result.emplace(std::move(socket)); });
+  boost::asio::post(io, [&] {
+    pollfd established{listening.fd, POLLIN, 0};
+    REQUIRE(::poll(&established, 1, 10'000) == 1);
+  });
+  REQUIRE(run_until(io, [&] { return result.has_value(); }));
+  CHECK(result->has_value());
 }
 
 TEST_CASE("a short connect timeout is shared among the addresses") {

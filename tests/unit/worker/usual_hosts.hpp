@@ -29,8 +29,6 @@ inline std::string key_owned_by(const std::vector<ring::Server>& servers, const 
 struct Pair {
   Pair(const ScriptedApp& app_a, const ScriptedApp& app_b)
       : a("a", app_a.address()), b("b", app_b.address()) {
-    // Both apps always accept. On a busy machine, a worker may not get to see that within the default 500 ms.
-    a.config.app.connect_timeout = b.config.app.connect_timeout = std::chrono::seconds(10);
     a.open();
     b.open();
     both = {a.server(), b.server()};
