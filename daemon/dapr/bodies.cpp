@@ -60,10 +60,10 @@ Result<Operation, Error> make_operation(std::string_view type, std::string key, 
 }
 
 Result<Operation, Error> read_json_operation(const Members& members) {
-  const auto request = members_of(member(members, "request"));
+  const auto request = members_of_part(member(members, "request"));
   if (!request) return bad_operation("an operation has no request");
   std::string key = string_of(member(*request, "key")).value_or("");
-  const auto metadata = members_of(member(*request, "metadata")).value_or(Members());
+  const auto metadata = members_of_part(member(*request, "metadata")).value_or(Members());
   if (has_etag(members) || has_etag(*request) || has_etag(metadata)) return etag_mismatch(key);
   const auto ttl = member(metadata, "ttlInSeconds");
   return make_operation(string_of(member(members, "operation")).value_or(""), std::move(key),
@@ -172,7 +172,7 @@ Result<FailurePolicy, Error> read_json_policy(std::string_view json) {
   auto kinds = members_of(json);
   if (kinds) std::erase_if(*kinds, [](const auto& each) { return is_absent(each.second); });
   if (kinds && kinds->empty()) return FailurePolicy();
-  const auto settings = kinds && kinds->size() == 1 ? members_of(kinds->front().second) : std::nullopt;
+  const auto settings = kinds && kinds->size() == 1 ? members_of_part(kinds->front().second) : std::nullopt;
   if (!settings) return not_readable("a failurePolicy has one object, either drop or constant");
   const std::string& kind = kinds->front().first;
   if (is_among(kind, {"constant"})) return read_json_constant(*settings);
@@ -275,7 +275,7 @@ Result<std::vector<Operation>, Error> read_operations(std::string_view body, Enc
     const auto elements = elements_of(body);
     if (!elements) return not_readable("the body is a JSON list of operations");
     for (const auto element : *elements) {
-      const auto members = members_of(element);
+      const auto members = members_of_part(element);
       if (!members) return not_readable("an operation is a JSON object");
       if (auto error = add(read_json_operation(*members))) return std::move(*error);
     }

@@ -162,7 +162,7 @@ void Import::add_old_reminders(std::string_view key, std::string_view value) {
   const auto elements = elements_of(value);
   if (!elements) return add_problem(key, "it is no list of reminders as Dapr kept them before 1.15");
   for (const auto element : *elements) {
-    const Members members = members_of(element).value_or(Members());
+    const Members members = members_of_part(element).value_or(Members());
     const auto part = [&members](std::string_view name) {
       return string_of(member(members, name)).value_or("?");
     };

@@ -1,6 +1,7 @@
 #include "daemon/dapr/json_parts.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <nlohmann/json.hpp>
 
 #include "proto/http/message.hpp"
@@ -11,10 +12,10 @@ namespace {
 constexpr std::string_view spaces = " \t\r\n";
 
 // Returns the text after the opening bracket of an object or array, without leading whitespace. nullopt:
-// `json` is not valid, or does not begin with `bracket`.
+// `json`, which is valid or empty, does not begin with `bracket`.
 std::optional<std::string_view> inside_of(std::string_view json, char bracket) {
   const std::size_t at = json.find_first_not_of(spaces);
-  if (at == json.npos || json[at] != bracket || !nlohmann::ordered_json::accept(json)) return std::nullopt;
+  if (at == json.npos || json[at] != bracket) return std::nullopt;
   return json.substr(json.find_first_not_of(spaces, at + 1));
 }
 
@@ -43,6 +44,11 @@ std::string_view take_value(std::string_view& rest) {
 }  // namespace
 
 std::optional<Members> members_of(std::string_view json) {
+  return nlohmann::ordered_json::accept(json) ? members_of_part(json) : std::nullopt;
+}
+
+std::optional<Members> members_of_part(std::string_view json) {
+  assert(json.empty() || nlohmann::ordered_json::accept(json));
   auto rest = inside_of(json, '{');
   if (!rest) return std::nullopt;
   Members members;
@@ -54,7 +60,7 @@ std::optional<Members> members_of(std::string_view json) {
 }
 
 std::optional<std::vector<std::string_view>> elements_of(std::string_view json) {
-  auto rest = inside_of(json, '[');
+  auto rest = nlohmann::ordered_json::accept(json) ? inside_of(json, '[') : std::nullopt;
   if (!rest) return std::nullopt;
   std::vector<std::string_view> elements;
   while (!rest->starts_with(']')) elements.push_back(take_value(*rest));

@@ -51,10 +51,6 @@ std::vector<std::string> segments_of(std::string_view path) {
   return segments;
 }
 
-bool contains_in_any_case(std::string_view text, std::string_view lower_case) {
-  return lower_case.empty() || !std::ranges::search(text, lower_case, {}, http::lower).empty();
-}
-
 }  // namespace
 
 Callback::Callback(std::string_view option, std::string_view target)
@@ -81,8 +77,10 @@ bool Callback::matches(std::string_view method, std::string_view target) const {
   const std::string_view path = path_of(target);
   const bool is_safe = http::is_safe(method);
   if (shared_ && is_safe) return false;
-  if (!segments_.empty() && path.find('%') == path.npos && !contains_in_any_case(path, segments_.front()))
-    return false;
+  const auto is_missing = [path](std::string_view segment) {
+    return std::ranges::search(path, segment, {}, http::lower).empty();
+  };
+  if (path.find('%') == path.npos && std::ranges::any_of(segments_, is_missing)) return false;
   // Servers remove parameters before or after decoding, and some end the path at a decoded ?, # or NUL. So
   // every such reading is tried.
   constexpr std::string_view ends("?#\0", 3);

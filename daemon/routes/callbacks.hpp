@@ -44,8 +44,8 @@ class Callback {
 
 using Callbacks = std::vector<Callback>;
 
-// Returns the first callback that matches; nullptr: none. Allocates only if the path has a % or contains the
-// first segment of a callback, or for the callback "/".
+// Returns the first callback that matches; nullptr: none. Allocates only if the path has a % or contains
+// all segments of a callback, or for the callback "/".
 [[nodiscard]] const Callback* find_callback(const Callbacks&, std::string_view method,
                                             std::string_view target);
 // Like the overload above, but also tries the path without the prefix in a SCRIPT_NAME field (RFC 3875

@@ -28,7 +28,7 @@ function(ringside_library name)
     target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR})
     target_link_libraries(${name} PUBLIC ${ARG_LINK} PRIVATE ringside_warnings)
     set_target_properties(${name} PROPERTIES UNITY_BUILD ${RINGSIDE_UNITY} UNITY_BUILD_BATCH_SIZE 16)
-    if(ARG_SMALL OR ARG_RARE) # runs once, or for one person: its code is to take little memory beside the daemon's
+    if(ARG_SMALL) # runs once, or for one person: its code is to take little memory beside the daemon's
       target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-Os>)
     endif()
   else()
@@ -76,7 +76,7 @@ function(ringside_joined)
       list(APPEND files ${file})
       if(RINGSIDE_PGO AND NOT speed STREQUAL "small")
         set_source_files_properties(${file} PROPERTIES COMPILE_OPTIONS "${RINGSIDE_PGO_OPTIONS}")
-      elseif(NOT speed STREQUAL "fast")
+      elseif(speed STREQUAL "small")
         set_source_files_properties(${file} PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release>:-Os>)
       elseif(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND text_${i} MATCHES "daemon/worker/|proto/http1/")
         # GCC limits by how much inlining may enlarge a file. At the default of 40 % the strings of such a large file are no

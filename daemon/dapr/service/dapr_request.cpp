@@ -199,10 +199,7 @@ void DaprRequest::start(const http::RequestHead& head, bool end) {
   phase_ = Phase::asked;
   const bool calls = target_.what == What::call;
   http::RequestHead& sent = sent_;
-  auto fields = std::move(sent.fields);
   sent = head;
-  fields.assign(head.fields.begin(), head.fields.end());
-  sent.fields = std::move(fields);
   std::erase_if(sent.fields, [this](const http::Field& field) { return is_of_this_hop(field, is_rpc_); });
   if (calls) sent.method = "PUT";
   if (!route_.other_app.empty()) sent.authority = *sidecar_.other_apps.address_of(route_.other_app);
