@@ -50,7 +50,8 @@ LAYERS = {
     "daemon/sim": ["daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "proto/ringpop"],
     "daemon/control": ["daemon/base", "daemon/keys/handover.hpp", "daemon/security", "daemon/ring", "daemon/swim", "daemon/obs", "daemon/routes/rule.hpp", "daemon/config", "daemon/net",
                        "daemon/api", "proto/"],
-    "daemon/key_service": ["daemon/base", "daemon/ring", "daemon/keys", "daemon/store/store.hpp", "daemon/obs", "daemon/net/clock.hpp"],
+    "daemon/key_service": ["daemon/base", "daemon/ring", "daemon/keys", "daemon/store/store.hpp", "daemon/obs", "daemon/net/clock.hpp",
+                           "daemon/net/write_batch.hpp"],
     "daemon/worker/request": in_worker(),
     "daemon/worker/exchange": in_worker("request"),  # it knows no feature, and so nothing of keys
     "daemon/worker/state": in_worker("request", "exchange") + KEYS,

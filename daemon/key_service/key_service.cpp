@@ -11,9 +11,8 @@ namespace ringside::keys {
 
 static_assert(limits::key_shards <= 8 * sizeof(ShardSet));
 
-void PendingShards::add(std::size_t shard) {
-  const ShardSet bit = ShardSet{1} << shard;
-  if ((shards_.load() & bit) != 0 || shards_.fetch_or(bit) != 0) return;
+void PendingShards::add(ShardSet shards) {
+  if (shards == 0 || (shards_.load() & shards) == shards || shards_.fetch_or(shards) != 0) return;
   // Taking the lock prevents a lost wakeup: the store thread is then waiting, or has yet to check `shards_`.
   std::unique_lock(mutex_).unlock();
   changed_.notify_one();
@@ -21,7 +20,7 @@ void PendingShards::add(std::size_t shard) {
 
 ShardSet PendingShards::take(Instant until) {
   std::unique_lock lock(mutex_);
-  const auto has_work = [this] { return closed_ || shards_ != 0; };
+  const auto has_work = [this] { return shards_ != 0; };
   if (until == never)
     changed_.wait(lock, has_work);
   else
@@ -29,18 +28,9 @@ ShardSet PendingShards::take(Instant until) {
   return shards_.exchange(0);
 }
 
-void PendingShards::close() {
-  const std::lock_guard lock(mutex_);
-  closed_ = true;
-  changed_.notify_one();
-}
-
 KeyService::KeyService(const Options& options, obs::StateMetrics& metrics, std::size_t workers,
                        std::uint64_t seed)
-    : gives_turns_(options.gives_turns),
-      has_store_(options.settings.stored),
-      metrics_(metrics),
-      workers_(workers) {
+    : gives_turns_(options.gives_turns), metrics_(metrics), workers_(workers) {
   Settings each = options.settings;
   const auto count = std::clamp<std::size_t>(each.memory / (4 * options.value_max), 1, limits::key_shards);
   each.memory /= count;
@@ -51,13 +41,13 @@ KeyService::KeyService(const Options& options, obs::StateMetrics& metrics, std::
 
 // --- locks
 
-// Other threads are woken only after the shard is unlocked; otherwise they would block on its lock.
-void KeyService::unlock(std::size_t index, std::vector<Event>& events) {
+void KeyService::unlock(std::size_t index, Wakeups& wakeups) {
   Shard& shard = *shards_[index];
   Table& table = shard.table;
-  if (table.has_events()) std::ranges::move(table.take_events(), std::back_inserter(events));
+  if (table.has_events()) std::ranges::move(table.take_events(), std::back_inserter(wakeups.events));
+  if (table.has_reads() || table.has_lookups()) wakeups.reads |= ShardSet{1} << index;
+  if (table.has_writes()) wakeups.writes |= ShardSet{1} << index;
   publish(shard.counts, table.counts());
-  const bool reads = table.has_reads() || table.has_lookups(), writes = table.has_writes();
   bool is_sooner = false;
   for (const Lane lane : lanes) {
     const Instant due = table.next_due(lane);
@@ -69,8 +59,6 @@ void KeyService::unlock(std::size_t index, std::vector<Event>& events) {
   }
   shard.mutex.unlock();
 
-  if (reads) to_read.add(index);
-  if (writes) to_write.add(index);
   if (!is_sooner) return;
   const std::lock_guard lock(mutex_);
   if (sooner_) sooner_();
@@ -88,28 +76,35 @@ void KeyService::publish(Table::Counts& before, const Table::Counts& now) {
   before = now;
 }
 
-KeyService::EventBatch::~EventBatch() {
-  const auto worker_of = [](const Event& event) { return id_of(event).value >> worker_shift; };
-  while (!events.empty()) {
-    const auto worker = worker_of(events.front());
-    std::vector<Event> others;
-    std::erase_if(events, [&](Event& event) {
-      const bool is_other = worker_of(event) != worker;
-      if (is_other) others.push_back(std::move(event));
-      return is_other;
+KeyService::ScopedWakeups::~ScopedWakeups() {
+  service.send_events(*this);
+  service.wake_store(*this);
+}
+
+void KeyService::send_events(Wakeups& wakeups, std::optional<std::size_t> except) {
+  for (std::size_t worker = 0; worker < workers_.size() && !wakeups.events.empty(); ++worker) {
+    if (worker == except) continue;
+    std::vector<Event> events;
+    std::erase_if(wakeups.events, [&](Event& event) {
+      const bool is_for_worker = id_of(event).value >> worker_shift == worker;
+      if (is_for_worker) events.push_back(std::move(event));
+      return is_for_worker;
     });
-    service.workers_[worker](std::exchange(events, std::move(others)));
+    if (!events.empty()) workers_[worker](std::move(events));
   }
+}
+
+void KeyService::wake_store(Wakeups& wakeups) {
+  to_read.add(std::exchange(wakeups.reads, 0));
+  to_write.add(std::exchange(wakeups.writes, 0));
 }
 
 void KeyService::in_shards(ShardSet set, const std::function<void(Table&, std::size_t)>& use,
                            std::size_t first) {
-  EventBatch events{*this};
+  ScopedWakeups wakeups{{}, *this};
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     const std::size_t shard = (first + i) % shards_.size();
-    if ((set >> shard & 1U) == 0) continue;
-    const ShardLock lock(events, shard);
-    use(shards_[shard]->table, shard);
+    if ((set >> shard & 1U) != 0) in_shard(shard, wakeups, [&](Table& table) { use(table, shard); });
   }
 }
 

@@ -23,16 +23,23 @@ inline constexpr ShardSet all_shards = ~ShardSet{0};
 // The shards that have work for one of the store's threads.
 class PendingShards {
  public:
-  void add(std::size_t shard);
-  // Waits until a shard has work, `until` passes or close() is called. Returns and clears the pending set.
+  void add(ShardSet);
+  // Waits until a shard has work or `until` passes. Returns and clears the pending set.
   [[nodiscard]] ShardSet take(Instant until = never);
-  void close();
 
  private:
   std::atomic<ShardSet> shards_ = 0;
   std::mutex mutex_;
   std::condition_variable changed_;
-  bool closed_ = false;
+};
+
+// The events for workers, and the work for the store's threads, that tables have produced. Sent after the shards are
+// unlocked, because a woken thread would block on their locks.
+struct Wakeups {
+  std::vector<Event> events{};
+  ShardSet reads = 0, writes = 0;  // the shards that have work for the store
+
+  [[nodiscard]] bool empty() const { return events.empty() && reads == 0 && writes == 0; }
 };
 
 class KeyService {
@@ -46,20 +53,25 @@ class KeyService {
   KeyService(const Options&, obs::StateMetrics&, std::size_t workers, std::uint64_t seed);
 
   [[nodiscard]] bool gives_turns() const { return gives_turns_; }
-  [[nodiscard]] bool has_store() const { return has_store_; }
   [[nodiscard]] std::size_t shards() const { return shards_.size(); }
   [[nodiscard]] std::size_t shard_of(std::uint32_t hash) const { return hash % shards_.size(); }
 
   // Calls `use` with the shard's locked table, and returns the result. `use` must not call the service.
-  // Afterwards the table's events go to their workers, and its work for the store to the store's threads.
-  template <class Use>
-  auto in_shard(std::size_t shard, const Use& use) {
-    EventBatch events{*this};
-    const ShardLock lock(events, shard);
+  // The table's events and its work for the store are added to `wakeups`, which the caller has to send.
+  auto in_shard(std::size_t shard, Wakeups& wakeups, const auto& use) {
+    shards_[shard]->mutex.lock();
+    const ScopedUnlock unlock{*this, shard, wakeups};
     return use(shards_[shard]->table);
   }
-  template <class Use>
-  auto with_key(std::string_view key, const Use& use) {
+  void send_events(Wakeups&, std::optional<std::size_t> except = {});  // those of the worker `except` remain
+  void wake_store(Wakeups&);
+
+  // The following functions send their wakeups before they return.
+  auto in_shard(std::size_t shard, const auto& use) {
+    ScopedWakeups wakeups{{}, *this};
+    return in_shard(shard, wakeups, use);
+  }
+  auto with_key(std::string_view key, const auto& use) {
     return in_shard(shard_of(ring::fingerprint32(key)), use);
   }
   // Calls in_shard() for each shard of the set in turn. Each worker gets its events at the end, in one batch.
@@ -127,31 +139,22 @@ class KeyService {
     Table::Counts counts;
     PerLane<std::atomic<Instant>> due{{never, never}};
   };
-  // Delivers its events on destruction, after unlocking, because a woken worker may need a shard's lock.
-  struct EventBatch {
+  struct ScopedWakeups : Wakeups {  // sent on destruction
     KeyService& service;
-    std::vector<Event> events{};
-    ~EventBatch();
+    ~ScopedWakeups();
   };
-  class ShardLock {
-   public:
-    ShardLock(EventBatch& batch, std::size_t shard) : batch_(batch), shard_(shard) {
-      batch.service.shards_[shard]->mutex.lock();
-    }
-    ~ShardLock() { batch_.service.unlock(shard_, batch_.events); }
-    ShardLock(const ShardLock&) = delete;
-    ShardLock& operator=(const ShardLock&) = delete;
-
-   private:
-    EventBatch& batch_;
-    std::size_t shard_;
+  struct ScopedUnlock {
+    KeyService& service;
+    std::size_t shard;
+    Wakeups& wakeups;
+    ~ScopedUnlock() { service.unlock(shard, wakeups); }
   };
 
-  void unlock(std::size_t shard, std::vector<Event>& events);
+  void unlock(std::size_t shard, Wakeups&);
   void publish(Table::Counts& before, const Table::Counts& now);
   [[nodiscard]] std::pair<Instant, std::size_t> earliest(Lane) const;  // the next due time and its shard
 
-  const bool gives_turns_, has_store_;
+  const bool gives_turns_;
   obs::StateMetrics& metrics_;
   std::vector<std::unique_ptr<Shard>> shards_;
   std::vector<std::function<void(std::vector<Event>)>> workers_;

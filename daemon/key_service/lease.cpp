@@ -1,18 +1,31 @@
 #include "daemon/key_service/lease.hpp"
 
 #include <algorithm>
-#include <boost/asio/post.hpp>
 #include <cassert>
 
 #include "daemon/net/clock.hpp"
 
 namespace ringside::keys {
 
-Leases::Leases(boost::asio::io_context& io, KeyService& service, std::size_t worker)
-    : service_(service), worker_(worker) {
-  service.connect(worker, [this, &io](std::vector<Event> events) {
-    boost::asio::post(io, [this, events = std::move(events)]() mutable { take(std::move(events)); });
+Leases::Leases(net::WriteBatch& batch, KeyService& service, std::size_t worker)
+    : batch_(batch), service_(service), worker_(worker) {
+  service.connect(worker, [this](std::vector<Event> events) {
+    batch_.post([this, events = std::move(events)]() mutable { take(std::move(events)); });
   });
+}
+
+void Leases::in_shard(std::size_t shard, const auto& use) {
+  service_.in_shard(shard, wakeups_, use);
+  if (!wakeups_.empty()) batch_.flush_link(*this);
+}
+
+// The app is idle between two turns of a popular key. So the next request is written in the iteration that
+// ends the turn, and the store's threads, whose wakeup is a system call, come after it.
+void Leases::flush() {
+  if (wakeups_.events.empty()) return service_.wake_store(wakeups_);
+  service_.send_events(wakeups_, worker_);
+  take(std::exchange(wakeups_.events, {}));
+  batch_.flush(*this);
 }
 
 // A request may end while its event is in flight, so the lease is looked up first.
@@ -60,8 +73,8 @@ Begun Lease::acquire(std::string_view key, Access access, bool reread, Seen& see
   key_ = key;
   shard_ = service.shard_of(hash);
 
-  const Begun begun =
-      service.in_shard(shard_, [&](Table& table) { return table.begin(key, access, now, seen); });
+  Begun begun{};
+  all_.in_shard(shard_, [&](Table& table) { begun = table.begin(key, access, now, seen); });
   if (begun == Begun::runs || begun == Begun::waits) access_ = access.id;
   if (begun == Begun::waits) all_.waiting_.emplace(access_.value, this);
   return begun;
@@ -70,8 +83,8 @@ Begun Lease::acquire(std::string_view key, Access access, bool reread, Seen& see
 Committed Lease::commit(const Change* change) {
   assert(is_active());
   const Now now = net::now();
-  const Committed committed =
-      all_.service_.in_shard(shard_, [&](Table& table) { return table.commit(key_, access_, change, now); });
+  Committed committed{};
+  all_.in_shard(shard_, [&](Table& table) { committed = table.commit(key_, access_, change, now); });
   if (committed == Committed::waits)
     all_.waiting_.emplace(access_.value, this);
   else
@@ -83,7 +96,7 @@ void Lease::release() {
   if (!is_active()) return;
   const AccessId id = std::exchange(access_, {});
   all_.waiting_.erase(id.value);
-  all_.service_.in_shard(shard_, [&](Table& table) { table.end(key_, id, net::now()); });
+  all_.in_shard(shard_, [&](Table& table) { table.end(key_, id, net::now()); });
 }
 
 bool Lease::was_shown() const {

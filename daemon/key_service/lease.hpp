@@ -2,20 +2,20 @@
 // outlive its request. Everything here belongs to one worker's thread.
 #pragma once
 
-#include <boost/asio/io_context.hpp>
 #include <boost/unordered/unordered_flat_map.hpp>
 
 #include "daemon/key_service/key_service.hpp"
+#include "daemon/net/write_batch.hpp"
 #include "daemon/ring/tenure.hpp"
 
 namespace ringside::keys {
 
 class Lease;
 
-// The leases of one worker that wait for an event.
-class Leases {
+// The leases of one worker. Other threads learn of their calls at the end of the event loop's iteration.
+class Leases final : net::Flushable {
  public:
-  Leases(boost::asio::io_context&, KeyService&, std::size_t worker);
+  Leases(net::WriteBatch&, KeyService&, std::size_t worker);
 
   // Call with `tenure` and `alone_since` of each new api::View. The two decide which cached rows are valid.
   void set_tenure(ring::TenurePtr tenure, std::int64_t alone_since) {
@@ -27,10 +27,14 @@ class Leases {
  private:
   friend class Lease;
 
+  void in_shard(std::size_t shard, const auto& use);  // as KeyService::in_shard(), but flush() sends
+  void flush() override;
   void take(std::vector<Event>);
 
+  net::WriteBatch& batch_;
   KeyService& service_;
   std::size_t worker_;
+  Wakeups wakeups_;
   std::uint64_t last_ = 0;
   ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();
   std::int64_t alone_since_ = 0;

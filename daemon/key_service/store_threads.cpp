@@ -83,8 +83,8 @@ void StoreThreads::stop() {
   }
   has_queries_.notify_all();
   has_stopped_.notify_all();
-  service_.to_read.close();
-  service_.to_write.close();
+  service_.to_read.add(all_shards);
+  service_.to_write.add(all_shards);
   for (auto& thread : std::exchange(threads_, {})) thread.join();
 }
 
@@ -152,13 +152,14 @@ store::Answer<void> StoreThreads::probe_reads(Connection& connection) {
 // Each batch begins with a different shard, so that no shard starves when batches are full.
 void StoreThreads::serve_writes(Connection connection) {
   for (std::size_t first = 0;; ++first) {
-    // Pending changes are stored before the thread ends, except those of locked rows.
+    // Pending changes are stored before the thread ends, except those of locked rows. Any shard may have
+    // some, because a worker may have stopped before it sent its wakeups.
     const bool is_last = stopping_;
-    const ShardSet shards = service_.to_write.take(service_.store.retry_at);
-    if (is_last && shards == 0) return;
-    Batch batch = service_.store.next_batch(Clock::now());
+    const ShardSet shards = is_last ? all_shards : service_.to_write.take(service_.store.retry_at);
+    Batch batch = is_last ? Batch() : service_.store.next_batch(Clock::now());
     const Shares shares(service_, batch.retries_locked ? all_shards : shards, first,
                         [&](Table& table) { return table.take_writes(batch, Clock::now()); });
+    if (shares.empty() && is_last) return;
     if (shares.empty()) continue;
 
     const auto results = write(connection, batch.writes);

@@ -47,6 +47,15 @@ class WriteBatch {
   void flush_link(Flushable& link) { schedule(links_, link); }
   void flush(Flushable& session) { schedule(sessions_, session); }
 
+  // Runs `handler` on the batch's thread, and writes its output without a poll in between. For any thread.
+  void post(auto handler) {
+    boost::asio::post(io_, [this, handler = std::move(handler)]() mutable {
+      running_ = true;
+      handler();
+      run();
+    });
+  }
+
   // Deletes `object` after this iteration. Cancels the flush of `flushable`, which must not be rescheduled.
   void delete_later(std::unique_ptr<Deletable> object, Flushable* flushable) {
     if (flushable != nullptr && std::exchange(flushable->scheduled_, true)) {  // true blocks schedule()
@@ -67,14 +76,12 @@ class WriteBatch {
 
   // Posts run(), except in a poller round, which ends with run(): a post would poll before writing.
   void end_soon() {
-    if (poller_.in_round() || std::exchange(posted_, true)) return;
-    boost::asio::post(io_, [this] {
-      posted_ = false;
-      run();
-    });
+    if (poller_.in_round() || running_ || std::exchange(posted_, true)) return;
+    post([this] { posted_ = false; });
   }
 
   void run() {
+    running_ = true;
     for (auto* list : {&links_, &sessions_}) {
       send_together(*list);
       for (std::size_t i = 0; i < list->size(); ++i) {  // flushing may schedule more
@@ -86,6 +93,8 @@ class WriteBatch {
       }
       list->clear();
     }
+    running_ = false;
+    if (!links_.empty()) end_soon();  // scheduled by the flush of a session
     finished_.clear();
   }
 
@@ -101,6 +110,7 @@ class WriteBatch {
   std::vector<std::unique_ptr<Deletable>> finished_;
   SendBatch sends_;
   bool posted_ = false;
+  bool running_ = false;  // run() is in progress, or follows the current handler
 };
 
 }  // namespace ringside::net

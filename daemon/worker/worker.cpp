@@ -56,7 +56,7 @@ struct Worker::State {
         Control& control, Shared& shared)
       : thread("worker/" + std::to_string(index)),
         context(thread.context(), config, metrics, *metrics.workers[index], seed),
-        leases(context.io, shared.key_service, index),
+        leases(context.batch, shared.key_service, index),
         app_queue(context, shared.slots, index),
         connections(context, shared.room, index),
         relay(context, [this] { finish_draining(); }),

@@ -48,14 +48,14 @@ FAULTS = {
     "a request that ends while it waits for its turn stays in the queue": [
         ("key_service/lease.cpp", "  all_.waiting_.erase(id.value);\n", "  if (all_.waiting_.erase(id.value) > 0 && PLANTED) return;\n")],
     "the events of all requests go to the first worker": [
-        ("key_service/key_service.cpp", "service.workers_[worker]", "service.workers_[PLANTED ? 0 : worker]")],
+        ("key_service/key_service.cpp", "workers_[worker](", "workers_[PLANTED ? 0 : worker](")],
     "the reading thread gives the rows of a batch to the wrong keys": [
         ("key_service/store_threads.cpp", "shares.give(*rows, &Table::read);",
          "shares.give(PLANTED ? std::vector(rows->rbegin(), rows->rend()) : *rows, &Table::read);")],
     "a request that ends changes the table without the lock": [
-        ("key_service/lease.cpp", "  all_.service_.in_shard(shard_, [&](Table& table) { table.end(",
+        ("key_service/lease.cpp", "  all_.in_shard(shard_, [&](Table& table) { table.end(",
          "  if (PLANTED) all_.service_.in_shard(shard_, [](Table& table) { return &table; })->end(key_, id, net::now());\n"
-         "  all_.service_.in_shard(shard_, [&](Table& table) { table.end(")],
+         "  all_.in_shard(shard_, [&](Table& table) { table.end(")],
 }
 
 

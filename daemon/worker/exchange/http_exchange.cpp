@@ -67,10 +67,10 @@ void HttpExchange::start(bool end) {
   request_.prepare(forwarding_, context_, started_, request_.http().expect_continue && !end);
   context_.retry_budget.count_request(started_);
   if (!stages_) stages_ = context_.make_pipeline(*this);
-  stages_->choose(request_);
-  if (stages_->in_order(&Stage::on_start) == Next::stop) return;
+  stages_->choose();
+  if (stages_->on_start() == Next::stop) return;
   forward::Facts known{.now = started_};
-  stages_->in_order(&Stage::on_facts, known);
+  stages_->on_facts(known);
   act(forwarding_.start(known));
 }
 
@@ -91,7 +91,7 @@ void HttpExchange::body(std::string_view data) {
   if (!forwarding_.is<forward::Tunnel>() && forwarding_.body_arrived(Clock::now()))
     downstream_->send_continue();
   body_.add(data);
-  if (stages_->in_order(&Stage::on_body, data) == Next::stop) return;
+  if (stages_->on_body(data) == Next::stop) return;
   if (forwarding_.is<forward::Attempting>()) set_timer();
   attempt_.send_body(data);
 }
@@ -99,7 +99,7 @@ void HttpExchange::body(std::string_view data) {
 void HttpExchange::body_end(const http::Trailers& trailers) {
   if (body_.ended()) return;
   body_.end(trailers);
-  if (active() && stages_->in_order(&Stage::on_body_end) == Next::go) attempt_.send_end(trailers);
+  if (active() && stages_->on_body_end() == Next::go) attempt_.send_end(trailers);
 }
 
 void HttpExchange::body_drained() {
@@ -110,13 +110,13 @@ void HttpExchange::body_drained() {
 
 forward::Facts HttpExchange::facts() const {
   forward::Facts facts{.now = Clock::now(), .replayable = body_.replayable()};
-  stages_->in_order(&Stage::on_facts, facts);
+  stages_->on_facts(facts);
   return facts;
 }
 
 void HttpExchange::act(const forward::Action& action) {
   set_timer();
-  if (stages_->in_reverse(&Stage::on_action, action) == Next::stop) return;
+  if (stages_->on_action(action) == Next::stop) return;
   std::visit([this](const auto& what) { carry_out(what); }, action);
 }
 
@@ -127,7 +127,7 @@ void HttpExchange::set_timer() {
 
 void HttpExchange::on_timer() {
   const auto known = facts();
-  if (stages_->in_order(&Stage::on_timeout, known) == Next::stop) return;
+  if (stages_->on_timeout(known) == Next::stop) return;
   act(forwarding_.timeout(known, {.client_is_slow = has_client() && body_room() > 0,
                                   .sent = !attempt_.active() || attempt_.sent(),
                                   .backlog = downstream_->reply_backlog()}));
@@ -140,7 +140,7 @@ void HttpExchange::carry_out(const forward::SendToApp& attempt) {
 
 void HttpExchange::carry_out(const forward::Proceed& proceed) {
   using From = forward::Proceed::From;
-  if (proceed.from == From::limits && stages_->in_order(&Stage::on_app) == Next::stop) return;
+  if (proceed.from == From::limits && stages_->on_app() == Next::stop) return;
   context_.dispatcher->to_app(*this, proceed.from == From::connection);
 }
 
@@ -164,7 +164,7 @@ void HttpExchange::carry_out(const forward::Abort&) {
 void HttpExchange::compose(UpstreamHead::Towards towards) {
   upstream_head_->compose(towards, context_, request_, forwarding_, body_.ended(), attempt_.is_detour);
   if (towards != UpstreamHead::Towards::app) return;
-  stages_->in_order(&Stage::on_send, *upstream_head_);
+  stages_->on_send(*upstream_head_);
   upstream_head_->fit();
 }
 
@@ -186,7 +186,7 @@ void HttpExchange::failed(forward::Outcome outcome, std::string_view why) {
 
 void HttpExchange::app_unreachable(const std::string& why, bool nobody_listens) {
   last_failure_ = why;
-  [[maybe_unused]] const Next next = stages_->in_order(&Stage::on_unreachable, why, nobody_listens);
+  [[maybe_unused]] const Next next = stages_->on_unreachable(why, nobody_listens);
   assert(next == Next::stop);
 }
 
@@ -220,14 +220,14 @@ bool HttpExchange::may_run_twice() const {
 
 // RFC 9110 15.2: interim responses are passed on if there is room; a 100 only if the client waits for one.
 void HttpExchange::interim(http::ResponseHead& head) {
-  if (stages_->in_reverse(&Stage::on_interim, head) == Next::stop) return;
+  if (stages_->on_interim(head) == Next::stop) return;
   if (head.status == 100 && forwarding_.awaits_continue()) return carry_out(forward::AllowBody{});
   if (head.status != 100 && reply_room() > 0) downstream_->send_interim(head);
 }
 
 void HttpExchange::reply(http::ResponseHead& head, bool end) {
   Response response{head, end};
-  if (stages_->in_reverse(&Stage::on_response, response) == Next::go) pass_on(response);
+  if (stages_->on_response(response) == Next::go) pass_on(response);
 }
 
 void HttpExchange::resume(const Stage& stage, Response& response) {
@@ -277,7 +277,7 @@ void HttpExchange::reply_end(const http::Trailers& trailers) {
   if (diverted_to_ != nullptr && diverted_to_->on_response_end(trailers) == Next::stop) return;
   std::optional<http::Trailers> changed;
   if (std::ranges::any_of(trailers, http::is_ringside, &http::Field::known))
-    stages_->in_reverse(&Stage::on_trailers, changed.emplace(trailers));
+    stages_->on_trailers(changed.emplace(trailers));
   finish();
   downstream_->send_reply_end(changed ? *changed : trailers);
 }
@@ -294,7 +294,7 @@ void HttpExchange::reply_drained() {
 
 api::Problem HttpExchange::problem_of(const forward::GiveUp& end) const {
   api::Problem problem = describe(end, *context_.view, request_, forwarding_.routing(), last_failure_);
-  stages_->in_order(&Stage::on_failure, end.why, problem);
+  stages_->on_failure(end.why, problem);
   return problem;
 }
 
@@ -327,7 +327,7 @@ void HttpExchange::fail_client(forward::Failure why) {
 // --- the end
 
 bool HttpExchange::client_ended() {
-  stages_->in_order(&Stage::on_half_close);
+  stages_->on_half_close();
   attempt_.client_ended();
   if (const forward::Flow* response = forwarding_.flow()) return !response->endless;
   return !request_.waits_for_events(context_);
@@ -336,7 +336,7 @@ bool HttpExchange::client_ended() {
 bool HttpExchange::outlive_client(Downstream& nobody) {
   if (!active()) return false;
   std::optional<Instant> until;
-  stages_->in_order(&Stage::on_client_left, until);
+  stages_->on_client_left(until);
   if (!until) {
     finish();
     return false;
@@ -366,7 +366,7 @@ void HttpExchange::finish() {
   forwarding_.ended();
   timer_.cancel();
   diverted_to_ = nullptr;
-  stages_->in_reverse(&Stage::on_end);
+  stages_->on_end();
   body_.free_memory();
   if (!has_client()) context_.detached->ended(*this);
   // The response may still point into the upstream head. A pooled head stays valid until it is reused.

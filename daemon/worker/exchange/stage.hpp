@@ -6,8 +6,6 @@
 // request active. A stage serves the requests of one connection, one after the other.
 #pragma once
 
-#include <boost/container/static_vector.hpp>
-
 #include "daemon/worker/exchange/upstream_head.hpp"
 #include "daemon/worker/request/reply_links.hpp"
 
@@ -77,37 +75,12 @@ class Stage {
   forward::Request& forwarding_;
 };
 
-// Owns the stages of one HttpExchange, and lists the stages that the current request passes.
-class Pipeline {
+// Owns the stages of one HttpExchange. Each hook calls that hook of the stages that the request passes.
+class Pipeline : public Stage {
  public:
-  virtual ~Pipeline() = default;
-  virtual void choose(const IncomingRequest&) = 0;
-
-  template <class Hook, class... Arguments>
-  Next in_order(Hook hook, Arguments&&... arguments) {
-    return call(stages_.begin(), stages_.end(), hook, arguments...);
-  }
-  template <class Hook, class... Arguments>
-  Next in_reverse(Hook hook, Arguments&&... arguments) {
-    return call(stages_.rbegin(), stages_.rend(), hook, arguments...);
-  }
-  Next resume(const Stage& after, Response& response) {
-    const auto next = std::find(stages_.rbegin(), stages_.rend(), &after) + 1;
-    return call(next, stages_.rend(), &Stage::on_response, response);
-  }
-
- protected:
-  boost::container::static_vector<Stage*, 20> stages_;
-
- private:
-  static Next call(auto at, auto end, auto hook, auto&... arguments) {
-    for (; at != end; ++at)
-      if constexpr (std::is_void_v<decltype(((*at)->*hook)(arguments...))>)
-        ((*at)->*hook)(arguments...);
-      else if (((*at)->*hook)(arguments...) == Next::stop)
-        return Next::stop;
-    return Next::go;
-  }
+  using Stage::Stage;
+  virtual void choose() = 0;                               // call before the first hook of each request
+  virtual Next resume(const Stage& after, Response&) = 0;  // on_response() of the stages above `after`
 };
 
 }  // namespace ringside::worker

@@ -1,4 +1,4 @@
-// To add a stage: derive a class from Stage in a header of this folder, make it a member here, and give it its place
+// To add a stage: derive a final class from Stage in a header of this folder, make it a member here, and give it its place
 // in choose(). tests/unit/stages runs stages without sockets.
 #include "daemon/worker/stages/pipeline.hpp"
 
@@ -26,36 +26,39 @@ struct TurnStages {
   AdapterStages adapter;  // null until the adapter gets a request
 };
 
-class Stages final : public Pipeline {
+class Stages {
  public:
   explicit Stages(HttpExchange& exchange) : exchange_(exchange) {}
 
-  void choose(const IncomingRequest& request) override {
-    const Context& context = exchange_.context();
+  // Returns the stages in their order. Null: this request does not pass the stage.
+  auto choose(const Context& context, const IncomingRequest& request) {
     const bool is_adapters =
         context.adapter != nullptr && (!request.other_app.empty() || context.adapter->owns(request.key));
-
-    // These stages act at every member that the request passes.
-    stages_ = {&admission_, &open_ended_, &affinity_};
-    if (!request.http().upgrade.empty()) stages_.push_back(&tunnel_);
-    if (request.metadata.session || !request.sessions.empty()) stages_.push_back(&sessions_);
-    stages_.insert(stages_.end(), {&report_, &waits_});
-
-    // The rest are for the serving member, and every member adds them: the request is not routed yet. Only
-    // the adapter's first stage also acts elsewhere. It refuses a call that has no host.
-    if (is_adapters) stages_.push_back(adapter_stages().before_turn.get());
-    if (request.metadata.of_state) return stages_.push_back(&state_api());
-    if (!request.other_app.empty()) return;
-    stages_.push_back(&app_);
-    if (context.key_service->gives_turns() && request.has_key()) {
-      TurnStages& turn = turn_stages();
-      stages_.insert(stages_.end(), {&turn.gate, &turn.commit, &turn.state});
-      if (is_adapters)
-        stages_.push_back(turn.adapter.in_turn.get());
-      else if (http::find(request.http().fields, http::Name::idempotency_key))
-        stages_.push_back(&turn.replay);
-    }
-    stages_.push_back(&app_slot_);
+    const bool is_for_app = !request.metadata.of_state && request.other_app.empty();
+    const bool has_turn = is_for_app && context.key_service->gives_turns() && request.has_key();
+    const bool replays =
+        has_turn && !is_adapters && http::find(request.http().fields, http::Name::idempotency_key);
+    return std::tuple{
+        // These stages act at every member that the request passes.
+        &admission_,
+        &open_ended_,
+        &affinity_,
+        !request.http().upgrade.empty() ? &tunnel_ : nullptr,
+        request.metadata.session || !request.sessions.empty() ? &sessions_ : nullptr,
+        &report_,
+        &waits_,
+        // The rest are for the serving member, and every member adds them: the request is not routed yet.
+        // Only the adapter's first stage also acts elsewhere. It refuses a call that has no host.
+        is_adapters ? adapter_stages().before_turn.get() : nullptr,
+        request.metadata.of_state ? &state_api() : nullptr,
+        is_for_app ? &app_ : nullptr,
+        has_turn ? &turn_stages().gate : nullptr,
+        has_turn ? &turn_stages().commit : nullptr,
+        has_turn ? &turn_stages().state : nullptr,
+        has_turn && is_adapters ? adapter_stages().in_turn.get() : nullptr,
+        replays ? &turn_stages().replay : nullptr,
+        is_for_app ? &app_slot_ : nullptr,
+    };
   }
 
  private:
@@ -71,7 +74,7 @@ class Stages final : public Pipeline {
     return turn.adapter;
   }
 
-  Stage& state_api() {
+  StateApiStage& state_api() {
     if (!state_api_) state_api_ = std::make_unique<StateApiStage>(exchange_);
     return *state_api_;
   }
@@ -90,10 +93,71 @@ class Stages final : public Pipeline {
   std::unique_ptr<StateApiStage> state_api_;
 };
 
+#define HOOK(call) [&](auto& stage) { return stage.call; }
+
+// Calls each stage by its own type, so a hook that a stage does not override costs nothing (decisions/0086).
+class TypedPipeline final : public Pipeline {
+ public:
+  using Pipeline::Pipeline;
+
+  void choose() override { chosen_ = stages_.choose(context_, request_); }
+
+  Next on_start() override { return in_order(HOOK(on_start())); }
+  void on_facts(forward::Facts& facts) override { in_order(HOOK(on_facts(facts))); }
+  Next on_app() override { return in_order(HOOK(on_app())); }
+  void on_send(UpstreamHead& head) override { in_order(HOOK(on_send(head))); }
+  Next on_body(std::string_view data) override { return in_order(HOOK(on_body(data))); }
+  Next on_body_end() override { return in_order(HOOK(on_body_end())); }
+  Next on_timeout(const forward::Facts& facts) override { return in_order(HOOK(on_timeout(facts))); }
+  Next on_unreachable(const std::string& why, bool nobody_listens) override {
+    return in_order(HOOK(on_unreachable(why, nobody_listens)));
+  }
+  void on_half_close() override { in_order(HOOK(on_half_close())); }
+  void on_client_left(std::optional<Instant>& until) override { in_order(HOOK(on_client_left(until))); }
+  void on_failure(forward::Failure why, api::Problem& out) override { in_order(HOOK(on_failure(why, out))); }
+
+  Next on_action(const forward::Action& action) override { return in_reverse(HOOK(on_action(action))); }
+  Next on_interim(http::ResponseHead& head) override { return in_reverse(HOOK(on_interim(head))); }
+  Next on_response(Response& response) override { return in_reverse(HOOK(on_response(response))); }
+  void on_trailers(http::Trailers& trailers) override { in_reverse(HOOK(on_trailers(trailers))); }
+  void on_end() override { in_reverse(HOOK(on_end())); }
+
+  Next resume(const Stage& after, Response& response) override {
+    bool is_above = false;
+    return in_reverse([&](auto& stage) {
+      if (is_above) return stage.on_response(response);
+      is_above = &stage == &after;
+      return Next::go;
+    });
+  }
+
+ private:
+  Stages stages_{exchange_};
+  decltype(stages_.choose(context_, request_)) chosen_{};
+  static constexpr int count = std::tuple_size_v<decltype(chosen_)>;
+
+  Next in_order(const auto& hook) { return call<0, 1>(hook); }
+  Next in_reverse(const auto& hook) { return call<count - 1, -1>(hook); }
+
+  template <int at, int step>
+  [[gnu::always_inline]] Next call(const auto& hook) {
+    if (auto* const stage = std::get<at>(chosen_)) {
+      if constexpr (std::is_void_v<decltype(hook(*stage))>)
+        hook(*stage);
+      else if (hook(*stage) == Next::stop)
+        return Next::stop;
+    }
+    if constexpr (at + step >= 0 && at + step < count) return call<at + step, step>(hook);
+    return Next::go;
+  }
+};
+
+#undef HOOK
+
 }  // namespace
 
 std::unique_ptr<Pipeline> make_pipeline(HttpExchange& exchange) {
-  return std::make_unique<Stages>(exchange);
+  return std::make_unique<TypedPipeline>(exchange);
 }
 
 }  // namespace ringside::worker

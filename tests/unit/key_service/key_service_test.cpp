@@ -32,15 +32,16 @@ bool any_key(const Key&) {
 }
 
 struct Worker {
-  Worker(KeyService& service, std::size_t number) : leases(io, service, number) {}
+  Worker(KeyService& service, std::size_t number) : leases(batch, service, number) {}
 
-  // Returns the number of event batches that the worker has taken.
+  // Returns the number of handlers that have run, such as one for a batch of events.
   std::size_t poll() {
     io.restart();
     return io.poll();
   }
 
   boost::asio::io_context io;
+  net::WriteBatch batch{io};
   Leases leases;
 };
 
@@ -131,6 +132,29 @@ TEST_CASE("a lease gives its turn to the next one when it is destroyed") {
   third.reset();
   CHECK(node.metrics.keys.value() == 0);
   CHECK(Request(worker, "k").begun == Begun::runs);
+}
+
+TEST_CASE("a turn passes to a lease of the same worker in the same iteration, and to others after it") {
+  Node node;
+  Worker &here = node.workers[0], &there = node.workers[1];
+  Request first(here, "k"), second(here, "k"), third(there, "k");
+  here.batch.post([&] { first.lease.release(); });
+  CHECK(here.poll() == 1);
+  CHECK(second.grants == 1);
+
+  here.batch.post([&] { second.lease.release(); });
+  CHECK(here.poll() == 1);
+  CHECK(third.grants == 0);
+  CHECK(there.poll() == 1);
+  CHECK(third.grants == 1);
+}
+
+TEST_CASE("the store's reader learns of all keys of an iteration at its end") {
+  Node node(true);
+  const Request first(node.workers[0], node.key_in(0)), second(node.workers[0], node.key_in(2));
+  CHECK(node.service.to_read.take(Clock::now()) == 0);
+  node.workers[0].poll();
+  CHECK(node.service.to_read.take(Clock::now()) == 0b101);
 }
 
 TEST_CASE("a stay ends after its idle time only when its lease is destroyed") {
@@ -440,6 +464,23 @@ class Append final : Lease::Listener {
 };
 
 }  // namespace
+
+TEST_CASE("a change is stored although its worker has stopped before the end of the iteration") {
+  const test::TempDir folder;
+  const store::Options options{.where = "file:" + folder.path("state.db")};
+  Node node(true);
+  Worker& worker = node.workers[0];
+  StoreThreads store_threads(node.service, options, node.metrics);
+  REQUIRE(store_threads.start([](std::string, std::string) {}).has_value());
+  Request request(worker, "k");
+  const auto work = boost::asio::make_work_guard(worker.io);
+  while (request.grants == 0) REQUIRE(worker.io.run_one_for(2min) == 1);
+
+  const Change change{.value = std::make_shared<const Value>(Value{"last"})};
+  REQUIRE(request.lease.commit(&change) == Committed::waits);
+  store_threads.stop();
+  CHECK(node.metrics.writes.value() == 1);
+}
 
 TEST_CASE("changes that several workers make to the keys of all shards are all stored") {
   constexpr std::size_t worker_count = 4, key_count = 200;

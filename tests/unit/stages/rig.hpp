@@ -402,7 +402,7 @@ class Rig : worker::Dispatcher, worker::Control {
   api::View view_;
   std::uint64_t rings_ = 0;
   worker::UpstreamHeads heads_;
-  keys::Leases leases_{io_, service, 0};
+  keys::Leases leases_{context.batch, service, 0};
   worker::AppQueue app_queue_{context, shared_.slots, 0};
   worker::RestartQueue restart_queue_{context};
   std::shared_ptr<void> adapter_shared_;
