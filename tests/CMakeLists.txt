@@ -73,6 +73,8 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
   check(benchmark_tchannel alone 120 python3 tests/bench/tchannel.py ${briefly} --only direct,relay,tchannel,http)
   check(benchmark_state alone 120 python3 tests/bench/state.py ${briefly} --only hot,cold)
   check(benchmark_keys alone 120 python3 tests/bench/keys.py ${briefly} --only alarms,calls --alarms 1000)
+  check(benchmark_against alone 120 python3 tests/bench/against.py $<TARGET_FILE:ringside> ${briefly} --starts 1
+        --only two-hops,tchannel,reads,hot-file,calls)
   check(benchmark_ring alone 120 python3 tests/bench/ring.py --build ${CMAKE_BINARY_DIR} --rounds 1 --seconds 0.01)
   check(overload alone 120 python3 tests/bench/overload.py --build ${CMAKE_BINARY_DIR} --seconds 5 --loose)
   check(demo alone 600 ${CMAKE_SOURCE_DIR}/scripts/demo)
