@@ -190,9 +190,7 @@ std::string event_id(const View& view, std::uint64_t number) {
 }
 
 std::optional<std::uint64_t> event_number(const View& view, std::string_view id) {
-  const std::string prefix = view.boot_id + "-";
-  if (!id.starts_with(prefix)) return std::nullopt;
-  id.remove_prefix(prefix.size());
+  if (!take_prefix(id, view.boot_id + "-")) return std::nullopt;
   std::uint64_t number = 0;
   const auto [end, error] = std::from_chars(id.data(), id.data() + id.size(), number);
   if (error != std::errc{} || end != id.data() + id.size()) return std::nullopt;

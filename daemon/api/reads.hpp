@@ -7,7 +7,6 @@
 #include <string>
 #include <string_view>
 #include <type_traits>
-#include <vector>
 
 #include "daemon/api/admin.hpp"
 #include "daemon/api/api.hpp"

@@ -11,7 +11,6 @@
 #include <csignal>
 #include <cstdio>
 #include <memory>
-#include <random>
 #include <string>
 #include <thread>
 #include <tuple>
@@ -65,11 +64,6 @@ std::string store_of(const config::Config& config) {
   return "file:" + (folder ? *folder : "/var/lib/ringside/" + config.cluster) + "/state.db";
 }
 
-std::uint64_t random_seed() {
-  std::random_device device;
-  return (std::uint64_t{device()} << 32) | device();
-}
-
 // Raises the soft limit of open files to the hard limit, because each connection needs a descriptor.
 void raise_descriptor_limit() {
   rlimit limit{};
@@ -102,7 +96,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
         service_manager_(io_) {
     for (std::size_t i = 0; i < worker_count(config_); ++i)
       metrics_.workers.push_back(std::make_unique<obs::WorkerMetrics>());
-    shared_.emplace(config_, metrics_, random_seed());
+    shared_.emplace(config_, metrics_, control::random_bits());
 #if RINGSIDE_DAPR
     if (!config_.state.store.empty()) {
       dapr_.emplace(shared_->key_service, !config_.listen.dapr.empty());
@@ -344,7 +338,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   void start_workers(const api::ViewPtr& view) {
     for (std::size_t i = 0; i < metrics_.workers.size(); ++i)
       workers_.push_back(std::make_unique<worker::Worker>(static_cast<int>(i), config_, metrics_,
-                                                          random_seed(), view, *this, *shared_));
+                                                          control::random_bits(), view, *this, *shared_));
     use_secrets(settings_.secrets());
     for (std::size_t i = 0; i < workers_.size(); ++i)
       workers_[i]->start(

@@ -19,8 +19,7 @@ constexpr std::string_view common_flags =
 // Appends to `out` a flag for each help line in `text`, such as "  -n, --owners N    show N owners".
 std::vector<Flag> with_flags(std::string_view text, std::vector<Flag> out = {}) {
   while (!text.empty()) {
-    const std::string_view line = text.substr(0, text.find('\n'));
-    text.remove_prefix(std::min(line.size() + 1, text.size()));
+    const std::string_view line = take_until(text, '\n');
     if (!line.starts_with("  -") && !line.starts_with("      --")) continue;
     const auto end = line.find("  ", 6);
     const std::string form(line.substr(6, end - 6));

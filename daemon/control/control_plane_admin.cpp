@@ -316,9 +316,8 @@ api::Response ControlPlane::set_fault(const std::string& peer, const std::option
     changed.by_address[peer] = *fault;
   }
   if (changed.by_address.size() > limits::faults)
-    return api::render({.code = api::Code::conflict,
-                        .detail = "at most " + std::to_string(limits::faults) +
-                                  " faults at once; * stands for all members"});
+    return conflict("at most " + std::to_string(limits::faults) +
+                    " faults at once; * stands for all members");
   faults = changed.empty() ? nullptr : std::make_shared<const Faults>(std::move(changed));
   const Fault shown = fault.value_or(Fault{});
   obs::log(Level::warn, fault ? "fault_made" : "fault_mended",

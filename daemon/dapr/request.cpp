@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "daemon/base/text.hpp"
 #include "daemon/dapr/errors.hpp"
 #include "daemon/dapr/json_parts.hpp"
 #include "proto/http/message.hpp"
@@ -47,18 +48,11 @@ constexpr std::array<Part, 19> elsewhere{{
     {"shutdown", "Shutdown", "end ringside by SIGTERM; `ringside run` ends it with its app"},
 }};
 
-std::string_view take_segment(std::string_view& rest) {
-  const auto end = std::min(rest.find('/'), rest.size());
-  const auto segment = rest.substr(0, end);
-  rest.remove_prefix(std::min(end + 1, rest.size()));
-  return segment;
-}
-
 Target actor_target(std::string_view target) {
   const std::string_view path = target.substr(0, target.find('?'));
   std::string_view rest = path.substr(actors_path.size());
   Target found;
-  const auto type = take_segment(rest), id = take_segment(rest), part = take_segment(rest);
+  const auto type = take_until(rest, '/'), id = take_until(rest, '/'), part = take_until(rest, '/');
   if (!http::percent_decode(type, found.actor.type) || !http::percent_decode(id, found.actor.id) ||
       !http::percent_decode(rest, found.name) || found.actor.type.empty() || found.actor.id.empty())
     return {};
@@ -79,7 +73,7 @@ Target actor_target(std::string_view target) {
 // /v1.0/invoke/APP/method/PATH?QUERY
 Target invocation(std::string_view rest) {
   Target found;
-  const auto app = take_segment(rest), method = take_segment(rest);
+  const auto app = take_until(rest, '/'), method = take_until(rest, '/');
   if (method != "method" || !http::percent_decode(app, found.name) || found.name.empty()) return {};
   found.what = What::invoke;
   found.rest = "/" + std::string(rest);
@@ -92,7 +86,7 @@ Target read_target(std::string_view target) {
   if (target.starts_with(actors_path)) return actor_target(target);
   if (!target.starts_with("/v1.0")) return {};
   std::string_view rest = target.substr(1);
-  take_segment(rest);  // v1.0, v1.0-alpha1, ...
+  take_until(rest, '/');  // v1.0, v1.0-alpha1, ...
   if (rest.starts_with("invoke/")) return invocation(rest.substr(7));
   const auto path = rest.substr(0, rest.find('?'));
   if (path == "healthz" || path == "healthz/outbound") return {.what = What::health};

@@ -102,8 +102,7 @@ Result<Period, std::string> parse_period(std::string_view text) {
     text.remove_prefix(slash + 1);
   }
   // Accepts an optional "@every " prefix, because daprd prints periods that way.
-  constexpr std::string_view every = "@every ";
-  if (text.starts_with(every)) text.remove_prefix(every.size());
+  take_prefix(text, "@every ");
   auto step = parse_step(text);
   if (!step) return std::move(step).error();
   period.step = *step;

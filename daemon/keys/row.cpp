@@ -13,22 +13,6 @@ std::string to_string(Version version) {
   return text;
 }
 
-std::optional<Version> parse_version(std::string_view text) {
-  if (text == "0") return Version{};
-  constexpr std::size_t digits = Version::random_bits / 4;
-  const auto dash = text.find('-');
-  if (dash == text.npos || text.size() != dash + 1 + digits) return std::nullopt;
-  std::int64_t count = 0, random = 0;
-  const char* const end = text.data() + text.size();
-  const auto first = std::from_chars(text.data(), text.data() + dash, count);
-  const auto second = std::from_chars(text.data() + dash + 1, end, random, 16);
-  constexpr std::int64_t most = std::int64_t{1} << (63 - Version::random_bits);
-  if (first.ec != std::errc() || first.ptr != text.data() + dash || count <= 0 || count >= most)
-    return std::nullopt;
-  if (second.ec != std::errc() || second.ptr != end || random < 0) return std::nullopt;
-  return Version{(count << Version::random_bits) | random};
-}
-
 std::string to_string(RepeatId id) {
   return hex(id.high, 16) + hex(id.low, 16);
 }

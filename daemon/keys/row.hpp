@@ -30,7 +30,6 @@ struct Version {
   friend auto operator<=>(const Version&, const Version&) = default;
 };
 [[nodiscard]] std::string to_string(Version);
-[[nodiscard]] std::optional<Version> parse_version(std::string_view);
 
 struct Value {
   std::string bytes;

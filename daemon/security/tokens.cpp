@@ -1,7 +1,6 @@
 #include "daemon/security/tokens.hpp"
 
 #include <algorithm>
-#include <array>
 
 #include "daemon/base/limits.hpp"
 

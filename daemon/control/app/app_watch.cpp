@@ -190,11 +190,9 @@ void AppWatch::advance() {
 
 AppSigns AppWatch::signs() const {
   AppSigns all;
-  for (const auto& worker : metrics_.workers) {
-    all.heard += worker->app_reads.value();
-    all.timeouts += worker->app_timeouts.value();
-    all.open += worker->app_open.value();
-  }
+  all.heard = metrics_.sum(&obs::WorkerMetrics::app_reads);
+  all.timeouts = metrics_.sum(&obs::WorkerMetrics::app_timeouts);
+  all.open = metrics_.sum(&obs::WorkerMetrics::app_open);
   const auto& at = host_.addresses();
   if (probe_ && all.open > 0 && !at.empty() && !at.front().is_unix())
     all.untaken = net::all_untaken(at.front().port);

@@ -38,8 +38,7 @@ std::string checksum_line(std::string_view text) {
 Result<MembersFile, std::string> read_fields(std::string_view lines) {
   MembersFile file;
   while (!lines.empty()) {
-    const std::string_view line = lines.substr(0, lines.find('\n'));
-    lines.remove_prefix(line.size() + 1);
+    const std::string_view line = take_until(lines, '\n');
     if (line.starts_with(cluster_field)) file.cluster = line.substr(cluster_field.size());
     if (line.starts_with(name_field) && !file.addresses.empty())
       file.names[file.addresses.back()] = line.substr(name_field.size());

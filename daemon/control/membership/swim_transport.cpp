@@ -17,10 +17,6 @@ constexpr ringpop::DecodeLimits decode_limits{.changes_max = limits::members};
 constexpr std::uint8_t ok = 0;
 constexpr std::uint8_t application_error = 1;
 
-std::string text_of(const wire::WireError& error) {
-  return std::string(wire::describe(error.code)) + " at byte " + std::to_string(error.offset);
-}
-
 bool is_its(const Speaker& speaker, const std::string& name) {
   return std::ranges::find(speaker.names, name) != speaker.names.end();
 }
@@ -106,7 +102,7 @@ void SwimTransport::on_answer(CallId call, const std::string& to, std::string_vi
   if (!response) {
     metrics_.gossip_errors.add();
     obs::log(obs::Level::warn, "bad_answer",
-             {{"peer", to}, {"endpoint", endpoint}, {"cause", text_of(response.error())}});
+             {{"peer", to}, {"endpoint", endpoint}, {"cause", net::text_of(response.error())}});
   } else if (const auto fault = false_source({to, peers_.peer_names(to)}, *response); !fault.empty()) {
     events_.misbehaved(to, fault);
   } else {
@@ -123,9 +119,9 @@ void SwimTransport::receive(net::IncomingCall&& call) {
   if (!request) {
     metrics_.gossip_errors.add();
     obs::log(obs::Level::debug, "bad_request",
-             {{"endpoint", call.request.arg1}, {"cause", text_of(request.error())}});
+             {{"endpoint", call.request.arg1}, {"cause", net::text_of(request.error())}});
     return reject(call.responder, "ringside.bad-request",
-                  "cannot read the body: " + text_of(request.error()));
+                  "cannot read the body: " + net::text_of(request.error()));
   }
   if (const auto fault = false_source({call.peer, call.peer_names}, *request, events_.name_of);
       !fault.empty()) {

@@ -132,17 +132,11 @@ void StatsdExporter::on_second() {
     const auto increase = static_cast<std::int64_t>(total - std::exchange(counted_[stat.name], total));
     if (increase > 0) add({stat, increase});
   };
-  for (const auto& [counter, stat] : worker_stats) {
-    std::uint64_t sum = 0;
-    for (const auto& worker : metrics_.workers) sum += ((*worker).*counter).value();
-    add_increase(stat, sum);
-  }
+  for (const auto& [counter, stat] : worker_stats) add_increase(stat, metrics_.sum(counter));
   add_increase("requestProxy.checksumsDiffer", metrics_.control.proxy_checksums_differ.value());
   add_increase("requestProxy.keysDiffer", metrics_.control.proxy_keys_differ.value());
   add_increase("requestProxy.refused.inflight", metrics_.control.proxy_refused.value());
-  std::int64_t in_flight = 0;
-  for (const auto& worker : metrics_.workers) in_flight += worker->in_flight.value();
-  add({"requestProxy.inflight", in_flight});
+  add({"requestProxy.inflight", metrics_.sum(&WorkerMetrics::in_flight)});
   if (++seconds_ % ticks_between_checksums != 0) return;
   if (checksum_) add({"membership.checksum-periodic", *checksum_});
   if (!ring_) return;

@@ -1,8 +1,6 @@
 #include "daemon/dapr/service/other_apps.hpp"
 
-#include <algorithm>
 #include <cassert>
-#include <utility>
 
 #include "daemon/base/address.hpp"
 

@@ -3,10 +3,8 @@
 #pragma once
 
 #include <map>
-#include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "daemon/net/host_watch.hpp"
 #include "daemon/worker/upstream/http2_link.hpp"

@@ -118,9 +118,6 @@ class Http2Server final : public net::StreamEvents,
   ServedStream* find(http2::StreamId id);
   ServedStream& open(http2::StreamId id);
   void rest();
-  [[nodiscard]] std::uint64_t body_max() const {
-    return static_cast<std::uint64_t>(context_.config.forward.body_max);
-  }
   [[nodiscard]] bool crowded() const;
   void count_out(std::size_t bytes);
   [[nodiscard]] bool awaits_answer() const override { return false; }

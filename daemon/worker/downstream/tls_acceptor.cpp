@@ -1,6 +1,5 @@
 #include "daemon/worker/downstream/tls_acceptor.hpp"
 
-#include <chrono>
 #include <utility>
 
 #include "daemon/base/limits.hpp"

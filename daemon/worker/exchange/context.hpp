@@ -5,7 +5,6 @@
 #include <boost/asio/io_context.hpp>
 #include <list>
 #include <memory>
-#include <optional>
 #include <set>
 #include <string>
 #include <string_view>

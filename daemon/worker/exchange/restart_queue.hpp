@@ -10,7 +10,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <string>
 
 #include "daemon/worker/exchange/context.hpp"
 

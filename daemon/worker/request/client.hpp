@@ -4,7 +4,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
-#include <string_view>
 
 #include "daemon/base/address.hpp"
 #include "daemon/base/limits.hpp"

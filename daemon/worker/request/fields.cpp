@@ -31,20 +31,14 @@ bool nominates(std::string_view value) noexcept {
   return false;
 }
 
-std::string_view next_word(std::string_view& text) noexcept {
-  const auto word = text.substr(0, text.find(' '));
-  text.remove_prefix(std::min(word.size() + 1, text.size()));
-  return word;
-}
-
 // Parses Ringside-Passport into `metadata`. Returns the HTTP version that the client used at the entry node.
 std::string_view read_metadata(std::string_view text, Metadata& metadata) {
-  const auto hops = next_word(text);
+  const auto hops = take_until(text, ' ');
   std::from_chars(hops.data(), hops.data() + hops.size(), metadata.hops);
   metadata.hops = std::max(metadata.hops, 1);
-  const auto version = next_word(text);
-  metadata.from = next_word(text);
-  metadata.client = next_word(text);
+  const auto version = take_until(text, ' ');
+  metadata.from = take_until(text, ' ');
+  metadata.client = take_until(text, ' ');
   if (metadata.client == nobody) metadata.client.clear();
   metadata.request_id = text;
   return version;
@@ -106,7 +100,7 @@ bool take_hex(std::string_view text, std::uint32_t& number) {
 // Reads the check that the entry node requests of the receiver. An unknown word comes from a newer ringside.
 // The default then applies: the key's ownership is checked.
 void take_check(std::string_view value, Metadata& metadata) {
-  const auto word = next_word(value);
+  const auto word = take_until(value, ' ');
   if (word == "none") metadata.check = config::ForwardCheck::none;
   if (word == "view" && take_hex(value, metadata.ring)) metadata.check = config::ForwardCheck::view;
 }

@@ -8,7 +8,6 @@
 #include "daemon/api/query.hpp"
 #include "daemon/api/state_keys.hpp"
 #include "daemon/base/limits.hpp"
-#include "daemon/base/text.hpp"
 #include "daemon/key_service/store_threads.hpp"
 #include "daemon/net/clock.hpp"
 #include "daemon/worker/state/adapter.hpp"

@@ -2,7 +2,6 @@
 // call while it already has that key's turn.
 #pragma once
 
-#include <cstddef>
 #include <memory>
 #include <optional>
 #include <string>

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "daemon/api/reads.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/obs/log.hpp"
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "daemon/api/reads.hpp"
 #include "daemon/base/error.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/worker/upstream/breakers.hpp"

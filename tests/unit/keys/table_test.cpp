@@ -133,17 +133,13 @@ struct Node {
 
 }  // namespace
 
-TEST_CASE("versions count up, are unique, and can be printed and parsed") {
+TEST_CASE("versions count up, are unique, and can be printed") {
   Rng rng(1);
   const Version first = Version{}.next(rng), second = first.next(rng);
   CHECK(second.count() == 2);
   CHECK(to_string(Version{}) == "0");
   CHECK(to_string(second).starts_with("2-"));
-  CHECK(parse_version(to_string(second)) == second);
   CHECK(Version{}.next(rng) != first);
-  for (const auto* const text : {"", "1", "1-", "1-12345", "1-1234567", "0-123456", "-1-123456", "x-123456",
-                                 "1-12345g", "99999999999999999999-123456"})
-    CHECK_FALSE(parse_version(text));
 }
 
 TEST_CASE("the first request reads the row, the next ones have it from memory") {
