@@ -3,8 +3,8 @@
 
 It shows whether a change has cost speed. Both programs are measured in turn, in many short rounds, because a shared machine drifts
 within seconds. Two starts of one program can differ by several percent, so each set-up is started anew several times.
-"this / other" is the ratio of the medians. "paired" is the median of the rounds' ratios, which drift affects less; its 90 % confidence
-interval comes from resampling the starts (Efron 1979). With this build as PROGRAM the table shows the machine's noise.
+"this / other" is the ratio of the medians. "paired" compares each round with its neighbour, so drift affects it less; its standard error
+follows it. With this build as PROGRAM the table shows the machine's noise.
 """
 import argparse
 import contextlib
@@ -30,7 +30,6 @@ from proxies import KEYS, Bench, Scenario  # noqa: E402
 
 BODY_BYTES = 256 << 20
 ALARMS = 30_000
-RESAMPLES = 2000
 
 
 class Side:
@@ -87,7 +86,12 @@ class Side:
         port, processes = self.ends.enter_context(dapr.Stands(self.build, self.folder)).ringside()
         wait_until(lambda: dapr.count(port, "first"), 60, "the app has the actors", processes)
         names = [f"{part}-{n}" for n in range(count)]
-        return self.load(Scenario(part, port, random.sample(names, count), processes), clients, "POST", dapr.PATH)
+        for_all = [self.build / "bench_load", port, 64, 0, 0.2, "POST", dapr.PATH]
+        activated = 0
+        while activated < count:
+            activated += measure.measure(Scenario(part, port, names[activated:]), for_all)["total"]
+        # A round is too short to call all actors, so each has them in another order.
+        return lambda: self.load(Scenario(part, port, random.sample(names, count)), clients, "POST", dapr.PATH)()
 
     def alarms(self):
         cluster = keys.start(self.ends, self.build, "abc", keys.alarm_app(self.build))
@@ -146,14 +150,15 @@ def median_rate(starts, side):
 
 
 def paired_ratio(starts):
-    return statistics.median(this / other for start in starts for this, other in zip(start["this"], start["other"]))
+    """As text, with its standard error. The rounds of one start are not independent, so each start counts as one sample."""
+    ratios = [statistics.median(this / other for this, other in zip(start["this"], start["other"])) for start in starts]
+    error = f" +- {statistics.stdev(ratios) / len(ratios) ** 0.5:.3f}" if len(ratios) > 1 else ""
+    return f"{statistics.geometric_mean(ratios):.3f}{error}"
 
 
 def print_row(row, starts):
-    low, *_, high = statistics.quantiles([paired_ratio(random.choices(starts, k=len(starts))) for _ in range(RESAMPLES)], n=20)
-    interval = f" [{low:.3f} .. {high:.3f}]" if len(starts) > 1 else ""
     this, other = median_rate(starts, "this"), median_rate(starts, "other")
-    print(f"{row:<20}{this:>10,.0f}{other:>10,.0f}{this / other:>14.3f}{paired_ratio(starts):>10.3f}{interval}", flush=True)
+    print(f"{row:<20}{this:>10,.0f}{other:>10,.0f}{this / other:>14.3f}    {paired_ratio(starts)}", flush=True)
 
 
 def main():
