@@ -63,7 +63,7 @@ struct Words {
 [[nodiscard]] Result<Words, Response> patched(const View&, const Words&, const SelfPatch&);
 [[nodiscard]] Response self_answer(const Context&);  // the same response as GET /v1/self
 
-// The body of GET /v1/app with the given status. Callers pass 201 if there was no app before.
+// The body of GET /v1/app with HTTP status `status`. Callers pass 201 if the node had no app before.
 [[nodiscard]] Response app_answer(const Context&, int status);
 // The 422 response to an invalid PUT /v1/app. Each error is one line.
 [[nodiscard]] Response bad_app_answer(std::vector<std::string> errors);

@@ -43,9 +43,9 @@ struct Request {
 // Work that handle() defers to its caller, which owns the clock and the connection.
 enum class Later : std::uint8_t {
   no,      // the response is complete
-  poll,    // no change yet: call again when the view's index changes or the wait times out
-  stream,  // endless body, produced by the subscription
-  stats,   // gather the workers' statistics, then call again with Context::stats set
+  poll,    // no change yet: call handle() again when the view's index changes or the wait times out
+  stream,  // send an endless body, which Response::subscription produces
+  stats,   // gather the workers' statistics, then call handle() again with Context::stats set
   logs,    // endless body: log lines at Response::log_level and above
 };
 

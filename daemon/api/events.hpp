@@ -28,7 +28,7 @@ struct News {
 // The events between two views, in this order: members by address, partition, app, ring, draining.
 [[nodiscard]] std::vector<News> what_happened(const View& before, const View& after, WallTime now);
 
-// True if the two views are equal in everything that a read of the API shows.
+// True if the API shows the same ring, members, phase, warnings, app and drain for both. Ignores Measured.
 [[nodiscard]] bool looks_the_same(const View&, const View&);
 
 struct Event {
@@ -40,7 +40,7 @@ using EventPtr = std::shared_ptr<const Event>;
 
 class EventLog {
  public:
-  // Returns a copy with the events added, less the oldest beyond limits::events_kept or events_kept_bytes.
+  // Returns a copy with the events added. Old events are dropped at limits::events_kept or events_kept_bytes.
   [[nodiscard]] std::shared_ptr<const EventLog> with(std::vector<News>) const;
 
   [[nodiscard]] std::uint64_t last() const noexcept { return last_; }              // newest number; 0: none

@@ -69,7 +69,7 @@ Json around_json(const ring::Snapshot& ring, std::size_t position) {
   return around;
 }
 
-// Walks the ring from the key and lists the first point of each distinct server.
+// Walks the ring from `position` and lists the first point of each server, up to `servers` entries.
 Json walk_json(const ring::Snapshot& ring, std::size_t position, std::size_t servers) {
   const std::size_t count = ring.points().size();
   std::vector<bool> met(ring.servers().size());

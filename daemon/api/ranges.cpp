@@ -43,7 +43,7 @@ Result<ring::Server, std::string> read_newcomer(const View& view, const Json& en
   if (name.empty()) return where + " has no name";
   if (name.size() > limits::host_name_bytes || address.size() > limits::host_name_bytes)
     return where + ": a name or address has at most " + std::to_string(limits::host_name_bytes) + " bytes";
-  if (view.identity == "address") address = name;  // with this identity, the ring hashes addresses
+  if (view.identity == "address") address = name;  // the ring hashes addresses, so `name` is the address
   if (view.ring->find_name(name)) return where + ": '" + name + "' is in the ring already";
   return newcomer;
 }

@@ -32,8 +32,8 @@ struct Asked {
   std::string_view member, key;
 };
 
-// Whether to show a body as text, not base64. Without a type, `first_bytes` decide; they may end
-// in the middle of a character.
+// Whether to show a body as text, not base64. If `content_type` is empty, the body is text if `first_bytes`
+// are valid UTF-8. They may end in the middle of a character.
 [[nodiscard]] bool is_text(std::string_view content_type, std::string_view first_bytes);
 
 // Writes the line for one response. The body arrives in pieces of any length.

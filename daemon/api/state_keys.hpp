@@ -10,7 +10,7 @@
 
 namespace ringside::api {
 
-// Each function renders one page as JSON. A full page (`limit` entries) links to a possible next page.
+// Each function renders `limit` or fewer entries as JSON. With `limit` entries, it links to the next page.
 [[nodiscard]] std::string state_keys(const std::vector<store::Listed>&, std::string_view prefix, int limit);
 
 [[nodiscard]] std::string state_alarms(const std::vector<keys::Alarm>&, int limit);

@@ -44,7 +44,7 @@ enum class DrainState : std::uint8_t {
 struct DrainView {
   DrainState state = DrainState::none;
   bool leaving = false;  // the process ends when it is drained
-  bool overdue = false;  // past the deadline: the app gets no new requests while the aborted ones end
+  bool overdue = false;  // the deadline has passed: open requests are aborted, the app gets no new ones
   WallTime since{}, deadline{};
   std::int64_t cut = 0;  // requests still in flight at the deadline
   friend bool operator==(const DrainView&, const DrainView&) = default;
@@ -65,7 +65,7 @@ struct AppView {
 };
 [[nodiscard]] std::string_view to_string(AppState) noexcept;
 
-// The state of a member's app. Off the ring it is `unknown`, unless the member left for damping or its app.
+// The state of a member's app. Off the ring it is `unknown`, unless the member is damped or has no app up.
 enum class MemberApp : std::uint8_t { unknown, up, down, none };
 [[nodiscard]] std::string_view to_string(MemberApp) noexcept;
 
@@ -87,19 +87,19 @@ struct MemberView {
   std::string actor_types{};  // its app's actor types, in a format that only the adapter reads
   friend bool operator==(const MemberView&, const MemberView&) = default;
 };
-// Measurements of a member. They change constantly, so they are not treated as a change of the view.
+// Measurements of a member. They change constantly, so a new measurement does not advance View::index.
 struct Measured {
   std::optional<Duration> rtt{};  // smoothed round-trip time of this node's direct pings
   int damp_score = 0;             // rises when this node sees the member return to the ring (flapping)
 };
-// The status shown to users. A member that left only for its app or damping is `alive`, not gossip's `leave`.
+// The status for users: `alive` instead of `leave` if a responding member is only damped or has no app up.
 [[nodiscard]] ringpop::Status shown_status(const MemberView&) noexcept;
 
 // A mark is the part of a session id that says which member has the session (routes/session.hpp).
 struct SessionMark {
   std::string mark;
   std::string name;
-  bool current = false;  // used for new ids; false: made with another cluster key that is still accepted
+  bool current = false;  // new session ids get this mark; false: it is from another accepted cluster key
   friend bool operator==(const SessionMark&, const SessionMark&) = default;
 };
 

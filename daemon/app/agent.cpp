@@ -57,7 +57,7 @@ std::string status_line(const api::View& view) {
   return "";
 }
 
-// Returns the store's location. The value `file` means one database for this cluster's nodes on this machine.
+// Returns the store's location. `state.store: file` means one file for this cluster's nodes on this machine.
 std::string store_of(const config::Config& config) {
   if (config.state.store != "file") return config.state.store;
   const auto folder = run::group_folder(config::environment(::environ), config.cluster);
@@ -426,7 +426,7 @@ int run_agent(std::span<const char* const> args) {
     return 2;
   }
   ::signal(SIGPIPE, SIG_IGN);  // writing to a closed connection returns an error instead
-  ::mallopt(M_ARENA_MAX, 2);   // more arenas only cost memory: the threads are few and alike
+  ::mallopt(M_ARENA_MAX, 2);   // more malloc arenas only cost memory: the threads are few and alike
   raise_descriptor_limit();
   const auto& log = loaded->config.observability.log;
   obs::start_log(log_level(log.level), log.format == config::LogFormat::json);

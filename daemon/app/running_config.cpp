@@ -18,7 +18,7 @@ namespace {
 
 using obs::Level;
 
-// Sets the log level. Calls `log_change` under the more verbose of both levels, so that its lines appear.
+// Sets the log level. `log_change` runs at the more verbose of the old and new levels, so its lines appear.
 void change_level(Level level, const auto& log_change) {
   obs::set_log_level(std::min(level, obs::log_level()));
   log_change();

@@ -1,7 +1,7 @@
 // The configuration of a running daemon: the options and secrets in force, and their reload. A reload reads
-// file, environment and flags as at startup, and is rejected as a whole on any error. Options that the table
-// marks as live apply at once; the others need a restart. Main thread, except that files are read on another
-// thread: they may be pipes or on a slow disk.
+// file, environment and flags as at startup, and is rejected as a whole on any error. Options with
+// Option::live apply at once; the others need a restart. The code runs on the main thread. A reload reads its
+// files on another thread, because they may be pipes or on a slow disk.
 #pragma once
 
 #include <boost/asio/io_context.hpp>

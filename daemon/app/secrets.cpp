@@ -38,7 +38,7 @@ Result<std::optional<security::StoredKeyring>, std::string> read_stored(const co
   return Stored(std::move(*stored));
 }
 
-// Reads security.cluster_key_file. The keyring in node.data_dir wins unless that file's keys changed since.
+// Reads security.cluster_key_file. Until its keys change, a keyring saved in node.data_dir overrides them.
 Result<TlsPtr, std::string> read_keys(const config::Config& config, Secrets& into) {
   const auto& file = config.security.cluster_key_file;
   const auto text = security::read_secret_file(file);

@@ -19,7 +19,7 @@ struct Fault {
   friend bool operator==(const Fault&, const Fault&) = default;
 };
 
-// When an attempt under this fault continues (after `delay`) or fails (with `drop`). The failure comes after
+// Returns the time at which a delayed attempt continues or a dropped attempt fails. The failure comes after
 // limits::peer_connect_time, as if the connection had timed out.
 [[nodiscard]] inline Instant noticed_at(const Fault& fault, Instant now) noexcept {
   return now + (fault.drop ? Duration(limits::peer_connect_time) : Duration(fault.delay));

@@ -20,7 +20,7 @@ inline constexpr std::size_t trailer_fields = 20;
 inline constexpr std::size_t trailer_bytes = 4 * 1024;
 inline constexpr std::size_t h2_trailer_bytes = 16 * 1024;  // larger than in HTTP/1, for gRPC status details
 inline constexpr int interim_replies = 100;
-inline constexpr auto continue_time = 1s;  // ringside sends 100 Continue if the app has not by then
+inline constexpr auto continue_time = 1s;  // wait for the app's 100 Continue; then ringside sends its own
 inline constexpr auto head_time = 10s;
 inline constexpr auto idle_time = 60s;
 inline constexpr auto body_grace = 20s;                    // body_bytes_a_second applies after this time
@@ -60,7 +60,7 @@ inline constexpr auto owner_expected = 30s;
 // Requests in flight to a member that has left are ended once that member has been silent this long.
 inline constexpr auto left_silence = 5s;
 inline constexpr auto pulse_time = 500ms;  // interval of liveness checks on a connection to a member
-// If gossip says an owner is alive but this node cannot reach it this long, requests go via another member.
+// Requests go via another member once an owner has been unreachable this long while gossip says it is alive.
 inline constexpr auto detour_time = 2s;
 inline constexpr auto greeting_time = 2s;     // longest wait for a member's first bytes on a new link
 inline constexpr auto owned_lately = 10s;     // a key's former owner may serve it this long after a move
@@ -122,7 +122,7 @@ inline constexpr std::size_t tchannel_in_flight = 1024;  // most unanswered call
 // Most bytes of frames that are buffered between the control thread and a worker, each way.
 inline constexpr std::size_t tchannel_foreign_bytes = 1024 * 1024;
 inline constexpr std::size_t tchannel_write_bytes = 16 * 1024 * 1024;  // send queue of one connection
-inline constexpr std::size_t tchannel_app_bytes = 8 * 1024 * 1024;     // that queue's limit for app frames
+inline constexpr std::size_t tchannel_app_bytes = 8 * 1024 * 1024;     // most app frame bytes in that queue
 inline constexpr std::size_t relay_calls = 4096;  // most open calls on a relayed connection, each way
 inline constexpr std::size_t relay_queue_bytes = 256 * 1024;  // senders pause at this send queue size
 inline constexpr auto relay_stall_time = 10s;  // a peer that reads nothing this long is disconnected
@@ -295,9 +295,9 @@ inline constexpr std::size_t deadlock_key_bytes = 64;      // most bytes of a ke
 inline constexpr std::size_t deadlock_paths_bytes = 2048;  // Ringside-Waits stops growing at this size
 
 // Turns: the requests of one key run one after another
-// After this long a wait for its key, a request counts only against the key's limit, not the shared ones.
+// A request that has waited this long for its key counts only against the key's limit, not the shared limits.
 inline constexpr auto queued_grace = 100ms;
-// An upload may outlast its turn's time while no request waits for the key. Waiters are checked this often.
+// An upload may exceed its turn's time limit until a request waits for the key, which is checked this often.
 inline constexpr auto upload_check_pause = 250ms;
 // How long to wait for the end of a gRPC request after its first message, to recognize a unary call.
 inline constexpr auto grpc_end_time = 10ms;
@@ -318,7 +318,7 @@ inline constexpr std::size_t state_key_bytes = 2600;
 inline constexpr auto store_pause = 100ms;      // delay before a store that has failed is tried again
 inline constexpr auto store_timeout = 1s;       // a store that is silent this long counts as unavailable
 inline constexpr auto state_pause = 750ms;      // if the process stalls longer, its keys may have moved
-inline constexpr auto state_doubt = 1s;         // cached state is distrusted this long after a stall
+inline constexpr auto state_doubt = 1s;         // cached state is distrusted this long after such a stall
 inline constexpr std::size_t state_lists = 64;  // most listings of keys or alarms waiting for the store
 inline constexpr int state_list = 1000;         // most keys on one page of GET /v1/state
 // Upper bounds of the options state.answer_max and state.value_max, in bytes.

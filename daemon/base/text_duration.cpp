@@ -14,7 +14,7 @@ __extension__ using Nanos = __int128;
 constexpr Nanos nanos_ms = 1'000'000, nanos_s = 1000 * nanos_ms, nanos_m = 60 * nanos_s,
                 nanos_h = 60 * nanos_m, nanos_d = 24 * nanos_h;
 // Each part of a duration is clamped to this, so that no sum overflows. It is a day more than duration_max,
-// because a negative Python timedelta ("-2 days, 23:00:00") is up to a day shorter than its days.
+// because a negative Python timedelta adds its hours to its days: "-2 days, 23:00:00" is only -25 hours.
 constexpr Nanos too_many_nanos = duration_max.count() * nanos_ms + nanos_d;
 
 struct TimeUnit {

@@ -1,5 +1,5 @@
-// Time as a value. The cores get it as an argument, so that a run can be repeated. Timeouts use the steady
-// clock, incarnations the wall clock (Ringpop: milliseconds since 1970).
+// Time as a value. The cores (code without I/O) get it as an argument, so a run can be repeated. Timeouts use
+// the steady clock. Incarnation numbers use the wall clock (Ringpop: milliseconds since 1970).
 #pragma once
 
 #include <chrono>

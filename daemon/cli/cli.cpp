@@ -407,7 +407,7 @@ int run_command(const Command& command, std::span<const char* const> args, Termi
   return ok;
 } catch (const Stop& stop) {
   return *stop.what() == '\0' ? stop.code() : fail(terminal, stop.code(), stop.what());
-} catch (const std::exception& error) {  // assumes that a JSON response lacks an expected field
+} catch (const std::exception& error) {  // the likely cause is a JSON response without an expected field
   const std::string text = "unexpected response; does the daemon have another version than " RINGSIDE_VERSION;
   return fail(terminal, failed, text + "? (" + error.what() + ")");
 }

@@ -127,7 +127,7 @@ struct Handlers {
 // prints all of them and throws Stop.
 [[nodiscard]] config::Loaded load_settings(const Terminal&, std::span<const std::string> arguments);
 
-// Returns the result of run::make_plan() after this binary's adapters have amended it. Throws Stop.
+// Returns the result of run::make_plan(), amended by the Dapr adapter if that is built in. Throws Stop.
 [[nodiscard]] run::Plan plan_instance(const run::PlanInput&, const run::Ports&);
 
 // Runs a command line and returns the exit code. `args` excludes the program's name.

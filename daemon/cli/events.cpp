@@ -140,7 +140,7 @@ void logs(const Context& cli) {
         const bool is_json = Json::parse(line, nullptr, false).is_object();
         cli.out << (is_json ? std::string(line) : api::dump(Json{{"line", line}})) << "\n";
       });
-    else if (piece != "\n")  // a lone newline stands for an empty log
+    else if (piece != "\n")  // the node sends a lone newline for an empty log; it is not printed
       cli.out << piece;
     cli.out << std::flush;
   };

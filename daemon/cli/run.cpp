@@ -24,8 +24,8 @@ constexpr auto group_end_time = std::chrono::seconds(1);
 constexpr std::array supervised_signals{SIGCHLD, SIGTERM, SIGINT,  SIGHUP,
                                         SIGQUIT, SIGUSR1, SIGUSR2, SIGWINCH};
 
-// Runs a daemon and an app as Supervisor decides. Owns the processes, the signals and the clock. One thread.
-// Can be process 1 of a container. `slot`, if not null, keeps the daemon's seeds up to date.
+// Runs a daemon and an app for Supervisor, on one thread. Owns the processes, signals and clock. Can be PID 1
+// of a container. `slot`, if not null, keeps this machine's other instances in the daemon's seed file.
 class Runner {
  public:
   Runner(const run::Command& daemon, const run::Command& app, const run::Supervisor::Settings& settings,

@@ -92,7 +92,7 @@ struct Copy {
     }
   }
 
-  // Calls `changes` with each row of `listed` and the key's row in `other`. Applies its writes to `to`.
+  // Calls `changes` with each row of `listed` and the key's row in `other`. The resulting writes go to `to`.
   void for_each_page(store::Store& listed, store::Store& other, auto changes) {
     for (Rows rows = must(listed.list("", "", page, now)); !rows.empty();
          rows = must(listed.list("", rows.back().key, page, now))) {

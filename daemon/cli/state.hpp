@@ -24,6 +24,6 @@ void check_store_name(const std::string& where);
 // Throws Stop with the cause unless every row is stored.
 void write_all(store::Store& to, std::span<const keys::Write>, WallTime now);
 
-Run import_state;  // `ringside state import`; in cli.cpp, which knows whether the adapter is built in
+Run import_state;  // `ringside state import`; defined in cli.cpp, which knows whether Dapr is built in
 
 }  // namespace ringside::cli

@@ -56,7 +56,7 @@ struct AppSettings {
   Millis connect_timeout{500};
   int max_concurrency = 0;            // most concurrent requests at the app, from all workers; 0: no limit
   int queue = 128;                    // most requests per worker that wait because of max_concurrency
-  int key_concurrency = 0;            // most concurrent requests per key; 0: 1 with state.store, else any
+  int key_concurrency = 0;            // most requests per key at once; 0: no limit, or 1 with state.store
   std::string alarm_path = "/alarm";  // path of the POST that delivers an alarm
   Millis grace{5000};                 // time for an app to restart before its keys move
   struct Health {

@@ -16,7 +16,7 @@ constexpr std::int64_t second = 1000;
 constexpr std::int64_t minute = 60 * second;
 constexpr std::int64_t hour = 60 * minute;
 
-// Validates an entry of an option that needs the adapter. A build without the adapter refuses every entry.
+// Validates an entry of an option that needs the Dapr adapter. A build without Dapr refuses every entry.
 template <auto check>
 std::string check_with_dapr(const std::string& entry) {
   if (RINGSIDE_DAPR) return check(entry);

@@ -1,5 +1,5 @@
 // The one table of options. A row connects a field of Config with its path in the file, its flag and its
-// variable, and has range, unit, help and the reason for the default. Loading, help, `config show` and
+// environment variable. It has range, unit, help and the default's reason. Loading, help, `config show` and
 // config/ringside.yaml all iterate over the table. The type of the field selects the parser.
 #pragma once
 
@@ -62,7 +62,7 @@ struct Option {
   Syntax syntax = {};
   Alias alias = {};
   // A reload applies a live option at once; others need a restart. Workers read the startup configuration, so
-  // a workers' option is live only if the control thread sends them the new value (app/running_config.cpp).
+  // an option that they use is live only if the control thread sends them its value (app/running_config.cpp).
   bool live = false;
   bool per_member = false;  // the value differs between members: an identity, address or path
   // Whether members are expected to have the same value. digest() (about.hpp) covers only such options.

@@ -233,7 +233,7 @@ std::optional<std::string> assign(const Option& option, Config& config, const Ra
 }
 
 Raw value_of(const Option& option, const Config& config) {
-  Config copy = config;  // Access needs a mutable Config; the copy is made only at startup and on reloads
+  Config copy = config;  // Access needs a mutable Config; this runs only at startup and on reconfiguration
   return std::visit([&](auto access) { return Print{}(access(copy)); }, option.field);
 }
 

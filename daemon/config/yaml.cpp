@@ -1,6 +1,6 @@
 // Validates the bytes of a text, then parses it as YAML. yaml-cpp treats some bytes as internal markers (4 as
 // the end of the text) and others as another encoding, and may then loop forever. An extra closing bracket
-// yields endless documents, so at most two are requested. yaml-cpp limits nesting and does not copy aliases.
+// yields documents without end, so only two are read. yaml-cpp itself limits nesting and copies no aliases.
 #include "daemon/config/yaml.hpp"
 
 #include <yaml-cpp/eventhandler.h>

@@ -67,7 +67,7 @@ void ControlPlane::assemble() {
                                  .name_of = std::bind_front(&ControlPlane::name_of, this)});
   proxy.emplace(io, *peers, config, metrics, std::bind_front(&Workers::serve_proxied, &workers_));
   const auto is_for_us = [this](std::string_view addressee, const std::string& caller, bool is_join) {
-    // An outage can change addresses and names, so accept a join if the members file has addressee or caller.
+    // An outage can change addresses and names, so a join is also accepted if either party is a saved member.
     return addressee == config.node.name || (is_join && members_keeper->remembers(addressee, caller));
   };
   const auto on_request = [this](ReplyId id, const ringpop::Request& request) {
@@ -150,7 +150,7 @@ void ControlPlane::join_seeds(const std::vector<std::string>& addresses) {
 void ControlPlane::carry_out(swim::Outbox& outbox) {
   if (statsd) statsd->on_step(outbox, node->checksum());
   for (auto& call : outbox.sends) {
-    // Names the addressee of a join to a member from the members file: another cluster may have its address.
+    // A join to a saved address carries the saved member's name, as another cluster may have the address now.
     if (call.is_from_join && !seeds->names(call.to))
       call.addressee = members_keeper->remembered_name(call.to);
     transport->send(std::move(call));
@@ -193,7 +193,7 @@ void ControlPlane::on_app() {
       // Only sessions need AppWatch::life(). It is gossiped as a label, and labels need ring.identity: name.
       if (has_sessions && config.ring.identity == config::Identity::name)
         core.set_app_life(time, app->life(), out);
-      core.set_app(time, place, out, !store.differs.empty());  // each further request could lose a change
+      core.set_app(time, place, out, !store.differs.empty());  // urgent: a wrong store could lose changes
     });
   publish_soon();
 }

@@ -45,8 +45,8 @@ class Workers {
   // app has served no other keys. Called once, on the control thread.
   using ServedKeys = std::function<void(const std::vector<std::string>& keys, bool complete)>;
   virtual void gather_served_keys(ServedKeys) = 0;
-  // Collects the keys that this node holds (keys/stay.hpp) or uses, among those that `owner` owns or hosts in
-  // the view. Waits until all workers have that view. Calls back once, on the control thread.
+  // Collects the keys that this node holds (keys/stay.hpp) or uses, and whose owner or actor host in the view
+  // is `owner`. Waits until all workers have that view. Calls back once, on the control thread.
   virtual void gather_held_keys(std::shared_ptr<const api::View>, std::string owner,
                                 std::function<void(keys::HeldAnswer)>) = 0;
   // Sums the counters of GET /v1/stats over all workers. Calls back on any thread.
@@ -57,7 +57,7 @@ class Workers {
   // Replaces the set of this node's keys whose state other members still use. If `wait` is true, requests for
   // these keys wait. Otherwise each request rereads the state from the store.
   virtual void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) = 0;
-  // Returns the adapter's observer; null: no adapter. `changed` gets the app's actor types as a label value.
+  // Returns the adapter's observer; null: no adapter. `changed` gets the gossip label of the actor types.
   virtual std::unique_ptr<AppObserver> observe_app(boost::asio::io_context&, const AppWatch&,
                                                    std::function<void(std::string)> /*changed*/) {
     return nullptr;
@@ -178,7 +178,7 @@ class ControlPlane final : api::Admin, ControlState {
   void check_own_address();
   void recheck_own_address();
   void on_address_taken(const net::TchannelIdentity& by);
-  void on_address_free();  // the other process has released the address, or this node has moved
+  void on_address_free();  // no other process has this node's address any more: it left, or this node moved
   void on_address_claimed(const net::TchannelIdentity& peer);  // the peer advertises this node's address
 
   // --- control_plane_admin.cpp: admin commands for the cluster as a whole

@@ -191,7 +191,7 @@ void ControlPlane::report(std::function<void(std::string)> done) {
 
 // Changes the cluster keys on all members. Asks every member for its keys, rejects a change that would
 // disconnect members (api/keyring.hpp), sends the change to every member, and responds with a row for each.
-// The calls belong to the service `ringside` and require TLS, so both sides must already have a key.
+// The calls belong to the service `ringside` and require TLS, so both sides must already have a cluster key.
 void ControlPlane::change_keyring(const api::KeyringVerb& verb, api::Reply reply) {
   using Kind = api::KeyringVerb::Kind;
   const auto apply = [this, verb](const api::Reply& to) {

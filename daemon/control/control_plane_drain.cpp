@@ -67,7 +67,7 @@ void ControlPlane::leave_ring() {
 }
 
 // Tells the app which keys will move, while this node still owns them. They move once the app responds.
-// Before the join the node serves no key, and waiting for the app would only keep it in the others' rings.
+// A node that has not joined skips this: it serves no key, and would only stay longer in the others' rings.
 void ControlPlane::tell_app() {
   app_ready = !view->has_joined || app->app().state != api::AppState::up ||
               app->settings().protocol != config::AppProtocol::http1;

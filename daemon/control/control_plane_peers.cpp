@@ -153,14 +153,14 @@ void ControlPlane::on_misbehaved(const std::string& peer, const std::string& wha
   obs::log(Level::warn, "peer_misbehaved", {{"peer", peer}, {"cause", what}});
 }
 
-// The step is posted, because the caller may still be using the connection that broke.
+// swim::Node is told asynchronously, because the caller may still be using the connection that broke.
 void ControlPlane::peer_lost(const std::string& address) {
   post([this, address] { step(&swim::Node::connection_lost, address); });
 }
 
-// In a cluster with Ringpop nodes, the kind of each member must be known before the first request for it. So
-// members of unknown kind are dialled, a few at a time. Each handshake publishes a new view, which calls this
-// function again for the next members.
+// In a cluster with Ringpop nodes, each member's kind (ringside or Ringpop) must be known before the first
+// request for that member. So members of unknown kind are dialled, a few at a time. Each handshake leads to
+// publish(), which calls this function again for the next members.
 void ControlPlane::meet_strangers() {
   if (!kinds.full() && !kinds.any_ringpop()) return;
   std::vector<std::string> members;

@@ -90,7 +90,7 @@ struct ControlState {
   bool workers_empty = false;           // while departing: the workers have no connection left
 
   // State of the check whether another process has this node's advertised address.
-  std::string address_taken_by;  // the other process's name; empty: none. While set, no gossip is sent
+  std::string address_taken_by;  // its TChannel process_name; empty: none. While set, no gossip is sent
   obs::LogPace address_claims;
   bool address_confirmed_taken = false;  // the other process has responded since the last check
   Instant first_member_at = never;       // when this node may start a cluster if no seed responds

@@ -57,7 +57,7 @@ class Drain {
 
   // Starts a drain. If one is already in progress, only sets a new deadline.
   void start(Now, Millis timeout);
-  // Drains and then exits. `anew`: gossips the leave again, with a new status, if a drain has announced it.
+  // Drains and then exits. If `anew` is set, a leave that was already gossiped is repeated with a new status.
   void leave(Now, Millis timeout, bool anew);
   void cancel();    // ends the drain; call only while active() and not leaving()
   void hurry(Now);  // moves the deadline to now

@@ -171,8 +171,8 @@ void HolderQuery::receive_loss(const net::IncomingCall& call) const {
   call.responder.answer(0, {});
 }
 
-// Makes requests wait briefly for keys whose state a former owner still uses. If the former owner's request
-// outlasts the wait, that request may still change the state, so requests here reread the state meanwhile.
+// Makes requests wait briefly for keys whose state a former owner still uses. After that wait, requests on
+// this node proceed but reread the state each time, because the former owner's request may still change it.
 void HolderQuery::await_keys_in_use() {
   const Instant now = Clock::now();
   const bool wait = now < round_->in_use_until;

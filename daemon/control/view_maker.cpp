@@ -126,7 +126,7 @@ ViewMaker::ViewMaker(const config::Config& config, obs::ControlMetrics& metrics,
   base.callbacks = config::callbacks_of(config);
   base.serves_metrics = config.observability.metrics;
   base.started = net::wall_now();
-  // The index starts at the time in ms, above those of an earlier run that averaged under one change per ms.
+  // Starting at the time in ms keeps the index rising across restarts, given less than one change per ms.
   base.index = static_cast<std::uint64_t>(base.started.time_since_epoch().count());
   base.events = std::make_shared<const api::EventLog>();
   base.pid = ::getpid();
@@ -191,7 +191,7 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
 }
 
 // Returns the marks by which session ids name members (routes/session.hpp), sorted. A mark is a keyed hash of
-// the member's name and app_life, and reveals neither. A mark survives a restart or move of ringside alone.
+// the member's name and app_life, and reveals neither. It is unchanged if only ringside restarts or moves.
 // The mark changes when the app loses its sessions, so that their requests no longer go to that member.
 std::vector<api::SessionMark> ViewMaker::session_marks(const std::vector<api::MemberView>& members) {
   // Picks one entry per name, preferably a reachable one: a member with a new address may appear twice.

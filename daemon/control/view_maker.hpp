@@ -23,7 +23,7 @@ struct PhaseInput {
   bool draining = false;
   bool leaving = false;            // the node leaves for good; implies `draining`
   bool was_ready = false;          // the node has been ready before, so it does not wait for seeds again
-  std::string address_taken_by{};  // name of another process at this node's address; empty: none
+  std::string address_taken_by{};  // TChannel process_name of another process at this address; empty: none
   bool round_done = false;         // a join round over all seeds has ended, or there was nobody to join
   bool seeds_looked_up = false;    // the seeds have been resolved at least once
   std::size_t seeds = 0;           // number of entries in join.seeds

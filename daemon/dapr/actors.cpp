@@ -11,7 +11,7 @@ namespace {
 
 // Delays before a deactivation is retried: if the app did not receive it, and if the app returned an error.
 constexpr Millis undelivered_pause = std::chrono::seconds(1), refused_pause{100};
-// Most failed deactivations in a row. SDKs also return 500 for an unknown actor, so retries might never end.
+// Limits failed deactivations in a row. SDKs also return 500 for an unknown actor, so retries might not end.
 constexpr int refusals_max = 3;
 constexpr int timeouts_max =
     2;  // after this many unanswered deactivations, the actor is activated before the next attempt
@@ -235,11 +235,11 @@ void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> s
 void Actors::own_call_ended(Record& record, std::optional<int> status, Instant now) {
   const bool is_answered = status && !is_unavailable(*status);
   const bool activates = record.cleanup == Cleanup::activate;
-  // Assumes the instance gone after a few activations, even unanswered: a hung deactivation may block them.
+  // The instance counts as gone after a few activations. Timeouts count: a hung deactivation may cause them.
   if (activates && (is_answered || !status) && ++record.cleanups > refusals_max) return deactivated(record);
   if (activates && is_answered) {
     record.cleanup = Cleanup::deactivate;
-    // Refuse saves of an inherited instance: on deactivation it may write back its outdated state.
+    // An instance from an earlier daemon run must not save: on deactivation it may write back outdated state.
     record.stale = record.stale || may_be_inherited(record.key().name);
     record.timeouts = 0;
     record.deactivation = 0;  // invalidates a repeated activation that still waits for the actor's turn

@@ -26,8 +26,8 @@
 
 namespace ringside::dapr {
 
-// An actor's saves do not identify their turn, so a late save cannot be refused. An actor's turn therefore
-// lasts this many times as long as a normal turn (decisions/0082).
+// A request that saves an actor's state does not identify its turn, so it cannot be refused after that turn
+// has timed out. An actor's turn may thus last this many times as long as a normal turn (decisions/0082).
 inline constexpr int turn_factor = 10;
 
 class Actors {

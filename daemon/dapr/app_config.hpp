@@ -16,7 +16,7 @@ struct ActorType {
   std::string keys{};  // the key prefix of this type's actors: "dapr/TYPE/" (actor_name.hpp)
   Millis idle_timeout = std::chrono::hours(1);
   bool reentrant = false;
-  int stack_depth = 32;  // most calls of one call chain that may be in an actor at the same time
+  int stack_depth = 32;  // maximum number of nested calls that one call chain may have in an actor
   friend bool operator==(const ActorType&, const ActorType&) = default;
 };
 

@@ -124,7 +124,7 @@ std::optional<Import::Named> Import::name_of(std::string_view subject, std::stri
                              "; give the actor a shorter id");
     return std::nullopt;
   }
-  // Reports an ambiguous split, also of `a|||b`. The last `||` wins: ids contain `||` more often than names.
+  // Several `||`, as also in `a|||b`, are ambiguous. The id ends at the last: names contain `||` less often.
   if (text.find(bars) != last)
     add_problem(subject, "its bars allow several readings; it is taken as " + quote(named.name) +
                              " of the actor " + quote(actor.id) +
@@ -150,7 +150,7 @@ void Import::add_row(std::string_view key, std::string value, WallTime expires) 
   auto at = std::ranges::lower_bound(document.state, named->name, {}, &StateValue::key);
   if (at == document.state.end() || at->key != named->name)
     at = document.state.emplace(at);
-  else if (at->value != value)  // Redis may list a key twice, which does no harm
+  else if (at->value != value)  // a repeat with the same value is harmless: Redis may list a key twice
     add_problem(key,
                 "it was read twice, with different values; name one store only, and stop the apps first");
   *at = {named->name, std::move(value), expires};

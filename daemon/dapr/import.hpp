@@ -31,7 +31,7 @@ class Import {
 
   // Adds a row of Dapr's state store. If `expires` is the epoch, the row never expires.
   void add_row(std::string_view key, std::string value, WallTime expires);
-  // Adds a key of the scheduler's etcd with its value. The counters must come before the jobs.
+  // Adds a key and value of the scheduler's etcd. Add all counters first, because a job looks up its counter.
   void add_key(std::string_view key, std::string_view value);
   // `subject` is usually a Dapr key. `text` describes the problem and contains nothing of the key's value.
   void add_problem(std::string_view subject, std::string_view text);

@@ -62,7 +62,7 @@ bool is_of_connection(std::string_view name) {
          http::imitates_reserved_name(name);
 }
 
-// Adds InvokeActor's data as the body and its metadata as headers, validated here as no HTTP parser saw them.
+// Adds InvokeActor's data as the body and its metadata as headers. Checks the headers, as no HTTP parser has.
 Result<Rpc, Error> add_arguments(Rpc rpc, protozero::pbf_reader message) {
   std::size_t bytes = 0;
   while (message.next()) {

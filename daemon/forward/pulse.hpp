@@ -23,7 +23,7 @@ class Pulse {
     return false;
   }
 
-  // Requests an early probe. Returns true if it must be sent now, false if one was already sent.
+  // Asks for a probe before the interval ends. Returns true if it must be sent now, false if already sent.
   [[nodiscard]] bool doubt() noexcept {
     if (state_ >= State::asked) return false;
     state_ = State::asked;

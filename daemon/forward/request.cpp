@@ -92,7 +92,7 @@ Action Request::ring_changed(const Facts& facts) {
   return follow(routing_.on_wake(facts.now, facts.cluster));
 }
 
-// Returns when waits end: just before the deadline, so that the sender learns that the request did not run.
+// The time at which waits end: just before the deadline, so the sender learns that the request did not run.
 Instant Request::last_moment(Instant now) const {
   return deadline() - std::min<Duration>(limits::wait_margin, (deadline() - now) / 10);
 }
@@ -174,7 +174,7 @@ Action Request::key_free(const Facts& facts) {
   return proceed(facts, Proceed::From::limits);
 }
 
-// Requests that waited for an owner arrive in a burst, so at the limit they wait again. Other requests fail.
+// A request that waited for an owner is retried, because such requests arrive in a burst. Any other fails.
 Action Request::limit_reached(const Facts& facts) {
   assert(allows(Event::limit_reached));
   return routing_.has_waited() ? failed(facts, Outcome::not_executed) : give_up(Failure::limit);
@@ -202,7 +202,7 @@ Action Request::accepted(Instant now, bool body_ended) {
   auto* attempt = std::get_if<Attempting>(&state_);
   if (attempt == nullptr || std::exchange(attempt->accepted, true) || body_ended) return Nothing{};
   if (!awaits_continue_ || !at_app()) return AllowBody{};
-  wake_at_ = std::min<Instant>(deadline(), now + limits::continue_time);  // in case the app sends no 100
+  wake_at_ = std::min<Instant>(deadline(), now + limits::continue_time);  // the app may omit 100 Continue
   return Nothing{};
 }
 

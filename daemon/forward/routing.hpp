@@ -14,8 +14,8 @@
 // - A node that receives a request for a key of another member passes it on while hops are left. At the hop
 //   limit it answers not_owner, and the entry looks the owner up again. A node that owned the key a moment
 //   ago (PastRings) serves the request instead, because the members do not agree yet.
-// - An owner that refused a request because its ring differs is asked again for `ring_wait`. A node in
-//   the middle answers the entry at once instead, unless an earlier attempt may have run.
+// - An owner that refused a request because its ring differs is asked again for `ring_wait`. A node other
+//   than the entry answers the entry at once instead, unless an earlier attempt may have run.
 // - A sticky request (of a session) goes to one member. Once that member refuses, it is routed by its key.
 // - A key with `stay` is routed to its holder while it has one, regardless of the ring.
 // - A pinned request is for this node's app only. A request for a named member is for that member only.
@@ -260,7 +260,7 @@ class Routing {
   }
   [[nodiscard]] std::string_view serving_address(const Cluster&) const;
   [[nodiscard]] bool has_moved(const Cluster&) const;
-  // Whether the key's owner from the last lookup still applies. A holder may change without a new ring.
+  // Whether the last owner lookup is still valid. Never with `stay`: a holder can change without a new ring.
   [[nodiscard]] bool is_as_before(const Cluster& cluster) const {
     return cluster.ring_version == ring_version_ && !subject_.stays;
   }

@@ -33,8 +33,8 @@ class PendingShards {
   std::condition_variable changed_;
 };
 
-// The events for workers, and the work for the store's threads, that tables have produced. Sent after the shards are
-// unlocked, because a woken thread would block on their locks.
+// The events for workers, and the work for the store's threads, that tables have produced. They are sent
+// after the shards are unlocked, because a woken thread would block on the shards' locks.
 struct Wakeups {
   std::vector<Event> events{};
   ShardSet reads = 0, writes = 0;  // the shards that have work for the store
@@ -63,7 +63,7 @@ class KeyService {
     const ScopedUnlock unlock{*this, shard, wakeups};
     return use(shards_[shard]->table);
   }
-  void send_events(Wakeups&, std::optional<std::size_t> except = {});  // those of the worker `except` remain
+  void send_events(Wakeups&, std::optional<std::size_t> except = {});  // skips the worker `except`
   void wake_store(Wakeups&);
 
   // The following functions send their wakeups before they return.
@@ -76,7 +76,7 @@ class KeyService {
   }
   // Calls in_shard() for each shard of the set in turn. Each worker gets its events at the end, in one batch.
   void in_shards(ShardSet, const std::function<void(Table&, std::size_t shard)>& use, std::size_t first = 0);
-  // Visits a list's records in all shards, unlocking after every limits::keys_scanned. Control thread only.
+  // Visits a list's records in all shards, limits::keys_scanned per lock acquisition. Control thread only.
   void scan(Table::List, const std::function<void(Table&, Key&)>& visit);
 
   // --- workers
@@ -93,7 +93,7 @@ class KeyService {
   [[nodiscard]] bool was_paused(Instant now) const;
   void note_awake(Instant now);  // heartbeat for was_paused(); call three times per limits::state_pause
 
-  // Wait paths (keys/deadlock.hpp): waits_for() of a call queued for `key`, waits_of() of a running request.
+  // These return the wait paths (keys/deadlock.hpp) of a call queued for `key`, and of a running request.
   [[nodiscard]] WaitPaths waits_for(const std::string& key);
   [[nodiscard]] WaitPaths waits_of(std::uint64_t ticket) const;
   void set_waits(std::uint64_t caller, std::uint64_t call, WaitPaths);

@@ -19,8 +19,8 @@ void Leases::in_shard(std::size_t shard, const auto& use) {
   if (!wakeups_.empty()) batch_.flush_link(*this);
 }
 
-// The app is idle between two turns of a popular key. So the next request is written in the iteration that
-// ends the turn, and the store's threads, whose wakeup is a system call, come after it.
+// Events are delivered first, because the app idles between two turns of a popular key. Waking the store's
+// threads costs a system call, so it is left to a second flush() later in the same event loop iteration.
 void Leases::flush() {
   if (wakeups_.events.empty()) return service_.wake_store(wakeups_);
   service_.send_events(wakeups_, worker_);

@@ -12,7 +12,7 @@ namespace ringside::keys {
 
 class Lease;
 
-// The leases of one worker. Other threads learn of their calls at the end of the event loop's iteration.
+// The leases of one worker. Wakeups of other threads are deferred to the end of the event loop's iteration.
 class Leases final : net::Flushable {
  public:
   Leases(net::WriteBatch&, KeyService&, std::size_t worker);
@@ -27,7 +27,7 @@ class Leases final : net::Flushable {
  private:
   friend class Lease;
 
-  void in_shard(std::size_t shard, const auto& use);  // as KeyService::in_shard(), but flush() sends
+  void in_shard(std::size_t shard, const auto& use);  // locks the shard; defers wakeups to flush()
   void flush() override;
   void take(std::vector<Event>);
 
@@ -44,12 +44,12 @@ class Leases final : net::Flushable {
 // Holds one access to a key at a time (keys/access.hpp): the wait for the turn, the turn, and the commit.
 class Lease {
  public:
-  // Receives the lease's asynchronous results. No method of Lease calls the listener directly.
+  // Gets the result after acquire() or commit() has returned `waits`. No Lease method calls it directly.
   class Listener {
    public:
-    virtual void on_granted(Seen&&) = 0;          // after Begun::waits
-    virtual void on_store_unavailable() = 0;      // after Begun::waits; the access has ended
-    virtual void on_settled(const Settled&) = 0;  // after Committed::waits; the access has ended
+    virtual void on_granted(Seen&&) = 0;          // the request may run now
+    virtual void on_store_unavailable() = 0;      // the request cannot run; the access has ended
+    virtual void on_settled(const Settled&) = 0;  // the commit's result; the access has ended
     // The ring changed during a wait. `has_new_tenure`: the key was gained or lost, so its cache is stale.
     virtual void on_ring_change(bool /*has_new_tenure*/) {}
 
@@ -63,7 +63,7 @@ class Lease {
   Lease& operator=(const Lease&) = delete;
 
   // Begins an access; none may be active. Sets the id and the tenure of `access`. `reread`: the row is read
-  // from the store, even if it is cached. With Begun::runs, `seen` is the key's state.
+  // from the store, even if it is cached. If this returns Begun::runs, `seen` is set to the key's state.
   [[nodiscard]] Begun acquire(std::string_view key, Access access, bool reread, Seen& seen);
   // Ends the turn. `change` is null if the value stays as it is.
   [[nodiscard]] Committed commit(const Change* change);

@@ -1,6 +1,6 @@
 // The threads that wait for the store, so that no worker does. One reads rows, one writes them, and one does
-// maintenance and lists. Each has its own connection. A batch has the work of all shards, so a busy node
-// needs few transactions. A fourth thread detects pauses of the process.
+// maintenance and lists keys and alarms. Each has its own connection. A batch has the work of all shards, so
+// a busy node needs few transactions. A fourth thread detects pauses of the process.
 #pragma once
 
 #include <array>
@@ -34,7 +34,7 @@ class StoreThreads {
   using OnAlarms = std::function<void(store::Answer<std::vector<Alarm>>)>;
   void list(std::string prefix, std::string after, int most, OnList);
   void alarms(Alarm after, WallTime until, int most, OnAlarms);
-  void poll_alarms(AlarmPolls::Page, OnAlarms);  // runs before queued lists, which must not delay alarms
+  void poll_alarms(AlarmPolls::Page, OnAlarms);  // jumps the queue, so listings do not delay alarms
   // `take` gets the alarms that this node has stored and that are due too soon to wait for the next poll of
   // the store. Call before the first request.
   void on_alarms(std::function<void(std::vector<Alarm>)> take) { take_alarms_ = std::move(take); }

@@ -17,7 +17,7 @@ struct Key;
 
 // The rows of one transaction, from all shards. Each Write::key is valid until the result is reported.
 struct Batch {
-  // True: the batch has only rows that were locked before. In a mixed batch their locks would fail others.
+  // True: the batch retries only rows that were found locked, so that their locks cannot fail other rows.
   bool retries_locked = false;
   std::vector<Write> writes{};  // not sorted
   std::size_t bytes = 0;

@@ -98,7 +98,7 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   const bool lacks_data = (wish.unchecked && !(access.reads_only && known)) || (needs_lookup && cannot_read);
   // Even a read-only request depends on a write, if the change that it would see is not stored yet.
   const bool needs_write = !access.reads_only || has_unstored();
-  // After a write without a reply, a locked row's changes cannot be dropped, so new ones would pile up.
+  // A locked row's changes cannot be dropped after an unanswered write. Refusing requests stops a pile-up.
   const bool is_stuck = traffic->in_doubt && store.is_late(traffic->locked_since, now.steady);
   if (lacks_data || is_stuck || (needs_write && store.cannot_write(now.steady)))
     return Begun::store_unavailable;
@@ -223,7 +223,7 @@ void Key::end(AccessId id, Now now, KeyContext& context) {
 
 bool Key::is_in_use() const {
   if (!traffic) return false;
-  // A GET is a use, as it may change the value. A long poll (no turn) is not: it would delay the new owner.
+  // A GET counts, as it may change the value. A long poll (no turn) does not: it would delay the new owner.
   const auto may_change = [](const Traffic::Running& run) { return !run.reads_only || run.takes_turn; };
   return has_unstored() || std::ranges::any_of(traffic->running, may_change) ||
          (!traffic->waiting.empty() && handover == Handover::done);

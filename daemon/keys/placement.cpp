@@ -27,7 +27,7 @@ Place place_in(const ring::Snapshot& ring, std::string_view key, std::uint32_t h
 
 Place place(std::string_view key, std::uint32_t hash, const Knowledge& known) {
   Place found = place_in(known.ring, key, hash, known);
-  // Until this node joins, no key is placed. `no_host` is kept, so the adapter awaits a host's announcement.
+  // No key is placed before the join. `no_host` is still returned, so that the adapter waits for a host.
   if (!known.has_joined) return {found.rule == Place::Rule::no_host ? found.rule : Place::Rule::no_owner};
   if (!known.holder.address.empty())
     return {known.holder.address == found.member.address ? found.rule : Place::Rule::holder, known.holder};

@@ -39,15 +39,15 @@ class Stay final : public Timer {
   [[nodiscard]] Holder holder(Instant now) const;
   void touch(Instant now);  // restarts the idle time when a request for the key passes this node
 
-  // Call when a request enters this node's app; leave() must follow. False: a visit of a key not held here.
-  // A stay cannot end during a visit, because the ring owner could then miss the visit's state change.
+  // Call when a request enters this node's app; leave() must follow a true result. Returns false for a visit
+  // of a key not held here. No stay ends during a visit, or the ring owner could miss the visit's change.
   bool enter(StayUse, Instant now);
   void leave(StayUse, Instant now);
 
   // Records `member` as the holder: a response came from it, although the ring names another owner.
   void learn(std::string_view member, Instant now);
   void forget();   // call when the presumed holder, which may be this node, no longer serves the key
-  void give_up();  // this node's claim has lost to another member's. Open requests must still call leave()
+  void give_up();  // call when another member's claim wins the key. Open requests must still call leave()
 
   // claim() records that a member reports holding the key. If several do in one round, this node wins unless
   // the other member outranks it. Among other members, the first claim wins.

@@ -73,7 +73,7 @@ class Table {
   // Fires the lane's earliest timer if it is due. nullopt: no timer was due, or the timer needs no request.
   [[nodiscard]] std::optional<Due> fire(Lane, Now);
   void add_alarm(const Alarm&, Now);                    // sets the key's alarm; see AlarmTimer::schedule()
-  void end_alarm(std::string_view key, AlarmEnd, Now);  // call once for each Due that Lane::stored has fired
+  void end_alarm(std::string_view key, AlarmEnd, Now);  // call once per Due from fire(Lane::stored)
 
   // --- adapters
 

@@ -80,7 +80,7 @@ struct Connector::State : std::enable_shared_from_this<State> {
     if (pending == 0) fail(failure);
   }
 
-  // A busy thread can run this timer before it has polled an attempt that succeeded in time.
+  // Checks the sockets first: a busy thread can run this timer before it notices a connect that succeeded.
   void on_deadline() {
     for (std::size_t index = 0; index < sockets.size(); ++index) {
       boost::system::error_code not_connected;

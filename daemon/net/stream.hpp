@@ -87,7 +87,7 @@ class Stream {
   void send_through(std::string_view data);
   void send_through(Pipe&, std::size_t bytes);  // like the above, but takes the bytes from a pipe
   void end_output();                            // sends FIN once all output has been written
-  void abort();                                 // sends RST, so the peer cannot take its input as complete
+  void abort();                                 // sends RST, so the peer knows that data was cut off
   [[nodiscard]] bool half_closed() const;       // the peer's EOF was read: no input follows buffered()
 
   [[nodiscard]] std::string local_host() const;           // the address of this end, without the port

@@ -56,7 +56,7 @@ void TchannelConnection::begin(Stage stage) {
   stage_ = stage;
   timer_.after(options_.init_time);
   if (stage == Stage::awaiting_init_req)
-    stream_->close_with_process();  // if this process is killed, callers notice at once and go elsewhere
+    stream_->close_with_process();  // if this process is killed, callers can try another member at once
   stream_->read();
 }
 

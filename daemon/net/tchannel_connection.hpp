@@ -7,8 +7,8 @@
 // Output gathers in out() until flush(), which the owner calls once per iteration of the event loop, so that
 // many frames leave in one write.
 //
-// Every function may be called from inside every event, close() too. The connection itself must live until
-// the event has returned, so its owner destroys it from the event loop. Not thread-safe.
+// Every function, even close(), may be called from a TchannelEvents callback. The connection must live until
+// the callback has returned, so its owner destroys it from the event loop. Not thread-safe.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// Calls of this process and their responses, and the output queues for gossip and app frames. Calls for other
-// services ("foreign calls") are passed on to a worker.
+// The calls that this process makes, their responses, and the output queues for gossip and app frames. Calls
+// from the peer for the app's services ("foreign calls") are passed on to a worker.
 #include "daemon/net/tchannel_link.hpp"
 
 #include <netinet/in.h>

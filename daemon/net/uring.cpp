@@ -25,9 +25,9 @@ constexpr unsigned completion_entries = 2 * limits::uring_buffers;  // the kerne
 constexpr std::size_t buffer_list_bytes = limits::uring_buffers * sizeof(io_uring_buf);
 constexpr std::size_t buffer_memory_bytes =
     buffer_list_bytes + limits::uring_buffers * limits::uring_buffer_bytes;
-// From Linux 6.13 on, one io_uring_enter(2) may serve only this many sockets, so wait() repeats the call.
+// From Linux 6.13 on, io_uring_enter(2) may stop after this many sockets, so wait() repeats the call.
 constexpr std::size_t served_at_once = 20;
-// wait() stops collecting input at this many buffers. Larger batches would leave the next hop's process idle.
+// wait() stops collecting input at this many buffers, or the process that gets the output would sit idle.
 constexpr std::size_t round_buffers = 64;
 // IORING_FEAT_NO_IOWAIT and IORING_ENTER_NO_IOWAIT of Linux 6.15, which liburing 2.3 does not know.
 constexpr unsigned feature_no_iowait = 1U << 17;

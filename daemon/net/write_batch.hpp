@@ -47,7 +47,7 @@ class WriteBatch {
   void flush_link(Flushable& link) { schedule(links_, link); }
   void flush(Flushable& session) { schedule(sessions_, session); }
 
-  // Runs `handler` on the batch's thread, and writes its output without a poll in between. For any thread.
+  // Runs `handler` on the batch's thread, then flushes without polling first. Any thread may call this.
   void post(auto handler) {
     boost::asio::post(io_, [this, handler = std::move(handler)]() mutable {
       running_ = true;
@@ -74,7 +74,7 @@ class WriteBatch {
     end_soon();
   }
 
-  // Posts run(), except in a poller round, which ends with run(): a post would poll before writing.
+  // Posts run(), unless the Poller is dispatching: it then calls run() itself, without another poll first.
   void end_soon() {
     if (poller_.in_round() || running_ || std::exchange(posted_, true)) return;
     post([this] { posted_ = false; });
@@ -94,7 +94,7 @@ class WriteBatch {
       list->clear();
     }
     running_ = false;
-    if (!links_.empty()) end_soon();  // scheduled by the flush of a session
+    if (!links_.empty()) end_soon();  // a session's flush() has scheduled a link
     finished_.clear();
   }
 

@@ -13,7 +13,7 @@
 namespace ringside::obs {
 
 enum class Level : std::uint8_t { trace, debug, info, warn, error };
-[[nodiscard]] std::string_view to_string(Level) noexcept;  // "trace"
+[[nodiscard]] std::string_view to_string(Level) noexcept;  // the level's name, such as "trace"
 [[nodiscard]] std::optional<Level> parse_level(std::string_view) noexcept;
 
 struct KeyValue {

@@ -11,7 +11,7 @@ namespace ringside::ring {
 
 Points::Points(std::vector<Point> sorted) : points_(std::move(sorted)), count_(points_.size()) {
   if (count_ == 0) return;
-  // The padding has the maximum hash, so no search runs past it.
+  // Appends sentinel points (the padding). They have the maximum hash, so no search runs past them.
   points_.reserve(count_ + padding);
   points_.insert(points_.end(), padding, {std::numeric_limits<std::uint32_t>::max(), points_.front().server});
 

@@ -1,8 +1,8 @@
 // The points of a ring sorted by hash, with an index. The hash space is cut into equal slices of one or two
 // points each, and the index holds the start of each slice. Hashes are spread evenly, so a key's point is
 // seldom more than two steps from there, whatever the size of the ring. A binary search would need a step for
-// each doubling and mispredict half of its branches. A search that finds no point at or after the hash ends
-// on the padding, which repeats the first point's server. This implements the wrap-around.
+// each doubling and mispredict half of its branches. Sentinel points (the padding) follow the last point and
+// name the first point's server. A search beyond the last point stops at them, and thus wraps around.
 //
 // A point stores hash and server together, because a lookup reads both. This saves a cache line.
 #pragma once

@@ -47,8 +47,8 @@ class Snapshot {
 
   // Ringpop's ring checksum: Fingerprint32 of the sorted names joined by ';'.
   [[nodiscard]] std::uint32_t checksum() const noexcept { return checksum_; }
-  // A hash of names, weights and points, so equal digests on two nodes mean equal owners of all keys.
-  // Ringpop's checksum covers only the names.
+  // A hash of the servers' names and weights and of the number of points per server. Two nodes with equal
+  // digests agree on the owners of all keys. Ringpop's checksum covers only the names.
   [[nodiscard]] std::uint32_t digest() const noexcept { return digest_; }
   // Ringpop-go's `checksums.replica`: Fingerprint32 over "hash-address;" of all points. Computed on demand,
   // because its text has about 27 bytes per point.

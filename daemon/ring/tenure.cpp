@@ -9,7 +9,7 @@ namespace ringside::ring {
 
 Tenure::Tenure() : pieces_{{last_hash, 0}} {}
 
-// The old pieces and the new ranges are both sorted, so one pass merges them.
+// pieces_ and the ranges that `self` owns in the new ring are both sorted by hash, so one pass merges them.
 Tenure Tenure::after(const Snapshot& ring, std::string_view self, std::int64_t now, std::int64_t seen) const {
   Tenure next;
   next.pieces_.clear();

@@ -39,7 +39,7 @@ class Callback {
   std::vector<std::string> segments_;  // the segments of path_, decoded and in lower case
   bool itself_ = true;                 // whether a request for path_ itself matches
   bool children_ = false;              // whether requests for paths below path_ match
-  bool shared_ = false;  // pages share path_ (the target is "/" or has a query), so safe methods never match
+  bool shared_ = false;  // path_ also serves pages (target is "/" or has a query): no safe method matches
 };
 
 using Callbacks = std::vector<Callback>;

@@ -62,7 +62,7 @@ bool is_flag(std::string_view part, std::string_view flag) {
   return http::equals_ignore_case(http::trim(part), flag);
 }
 
-// Whether `NAME; ATTRIBUTES` contains the attribute `flag`.
+// Whether `cookie` (of the form `NAME; ATTRIBUTES`) contains the attribute `flag`.
 bool has_flag(std::string_view cookie, std::string_view flag) {
   take_until(cookie, ';');
   while (!cookie.empty())

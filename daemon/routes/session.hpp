@@ -37,7 +37,7 @@ struct Session {
   friend bool operator==(const Session&, const Session&) = default;
 };
 
-// Whether both have their ids in the same cookie, header or parameter.
+// Whether two `session` settings take their ids from the same cookie, header or query parameter.
 [[nodiscard]] bool share_ids(const Session&, const Session&);
 
 // Parses `cookie`, `cookie NAME`, `header NAME`, `query NAME`, `own_cookie NAME; ATTRIBUTES`; else nullopt.
@@ -78,7 +78,7 @@ enum class Marked : std::uint8_t {
   yes,       // every id that the response sets now has a mark
   too_long,  // an id is left as it is: with the mark, browsers would drop the cookie
 };
-// Appends `mark` to the ids that the response sets. If `kept` lists an id with a mark, that mark is used.
+// Appends `mark` to the ids that the response sets. An id that has a mark in `kept` gets that mark instead.
 Marked add_marks(http::ResponseHead&, const Session&, std::string_view mark, Store&,
                  std::span<const MarkedId> kept = {});
 

@@ -34,7 +34,7 @@ config::Environment app_environment(const PlanInput& input, const Plan& plan) {
   return all;
 }
 
-// Returns the address at which local processes reach a listener. If unset, the port follows from input.slot.
+// Returns the address at which local processes reach a listener. The default port depends on input.slot.
 Result<Address, std::string> plan_listener(const PlanInput& input, const Ports& ports, Plan& plan,
                                            const std::string& name, const std::string& text, int offset) {
   if (!is_set(input.loaded, "listen." + name)) {

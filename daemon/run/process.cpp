@@ -65,7 +65,7 @@ bool can_listen(int family, const auto& address) {
   const Descriptor socket(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
   const int fd = socket.get();
   if (fd < 0) return errno == EAFNOSUPPORT;
-  const int on = 1;  // as in the real listeners: an earlier process's connections must not block the port
+  const int on = 1;  // SO_REUSEADDR, as real listeners set it: old connections must not block the port
   ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   return (::bind(fd, at, sizeof address) == 0 && ::listen(fd, 1) == 0) || errno == EADDRNOTAVAIL;
 }

@@ -48,8 +48,8 @@ void poll_until(std::span<pollfd> sources, Instant deadline);
 // Whether a loopback port is free for a child process to listen on. If another process takes the port before
 // the child binds it, the child reports the error and exits.
 [[nodiscard]] bool port_is_free(std::uint16_t port);
-// Returns a free port, or 0 if there is none. It is outside the ephemeral range, so that no outgoing
-// connection takes it while the app restarts.
+// Returns a free port, or 0 if none was found. The port is below the ephemeral range (unless that range
+// begins at 12,000 or lower), so that no outgoing connection takes the port while the app restarts.
 [[nodiscard]] std::uint16_t free_port();
 
 [[nodiscard]] std::string host_name();  // this machine's host name, or "node" if there is none

@@ -29,7 +29,7 @@ struct Instance {
 // The slot is released when this object is destroyed.
 class Slot {
  public:
-  // The lowest free slot, in $XDG_RUNTIME_DIR/ringside/GROUP or, without that variable,
+  // Locks the lowest free slot in the folder $XDG_RUNTIME_DIR/ringside/GROUP or, without that variable,
   // /tmp/ringside-UID/GROUP. Missing folders are created; they must belong to this user and be closed to
   // others. The error is one sentence.
   [[nodiscard]] static Result<Slot, std::string> take(const config::Environment&, const std::string& group);

@@ -1,7 +1,7 @@
 // The cluster key: 32 random bytes that all members share. A key file holds up to limits::cluster_keys of
-// them, one a line as 64 hex digits. The first one is used to dial, all are accepted. So a key is replaced
-// without downtime: append the new one, move it to the front, remove the old one, each step on all members.
-// No I/O except new_key_text().
+// them, one a line as 64 hex digits. Outgoing connections use the first key; incoming ones may use any key.
+// So a key is replaced without downtime: append the new one, move it to the front, remove the old one, each
+// step on all members. Only new_key_text() does I/O.
 #pragma once
 
 #include <array>

@@ -153,7 +153,7 @@ class Run {
   void churn(Duration every) {
     end_leavers();
     for (; passed() >= next_churn_; next_churn_ += every) {
-      join_one();  // before the leave, so that there is a member to join through
+      join_one();  // the new node joins first, so that a member is still there to act as its seed
       const HostId leaver = some_running();
       world_.leave(leaver);
       leavers_.emplace_back(world_.elapsed(), leaver);
@@ -206,7 +206,7 @@ class Run {
     }
     const auto* change = std::get_if<swim::MemberChanged>(&notice);
     if (change == nullptr || change->before == change->after) return;
-    if (!change->before) return;  // a member that is new to the observer is no detection and no false alarm
+    if (!change->before) return;  // the observer has only now learned of the member, so nothing is counted
     const bool faulty = change->after == Status::faulty;
     if (!faulty && change->after != Status::suspect) return;
     if (const auto dead = dying_.find(change->address); dead != dying_.end())

@@ -1,7 +1,7 @@
 // A whole cluster in one process: a virtual clock, one queue of events, and hosts that run the production
-// swim::Node. The same seed gives the same run to the last bit. World is the shell of the simulated nodes: it
-// times calls out at their deadline, refuses connections to dead hosts, and breaks those that were open when
-// a host dies. A host without power does not refuse connections: calls to it time out.
+// swim::Node. The same seed gives the same run to the last bit. World drives the nodes (it is their shell):
+// it times calls out at their deadline, refuses connections to dead hosts, and breaks a host's open
+// connections when it dies. A host without power does not refuse connections: calls to it time out.
 //
 // Single-threaded; uses no real clock.
 #pragma once

@@ -204,8 +204,8 @@ class Postgres final : public SqlStore {
     return texts;
   }
 
-  // Classifies the failure of a statement that changes rows. A missing table or privilege can have the same
-  // SQLSTATE as a trigger or a policy that rejects one row. So a row is blamed if an empty write succeeds.
+  // Classifies a failed change of rows. A missing table or privilege can have the same SQLSTATE as a trigger
+  // or policy that rejects one row. So this tries an INSERT of zero rows: if it succeeds, a row is the cause.
   Failure failure_with_rows() {
     Failure failure = connection_.failure();
     const std::string message = connection_.message();

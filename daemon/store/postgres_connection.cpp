@@ -158,7 +158,7 @@ bool PgConnection::connect() {
   return true;
 }
 
-// Reads pending input to detect a close by the server. The caller then knows its statement was never sent.
+// Reads pending input to detect a close by the server, so that the caller can reconnect before it sends.
 bool PgConnection::is_open() {
   if (!connection_) return false;
   pollfd socket{libpq()->PQsocket(connection_.get()), POLLIN, 0};
@@ -170,7 +170,7 @@ bool PgConnection::is_open() {
   return true;
 }
 
-// The abandoned statement is not cancelled: that could expose a commit that a synchronous standby lacks.
+// A statement that timed out is not cancelled: that could expose a commit that a synchronous standby lacks.
 // A server process that waits for its client is not awaited, because it may never end by itself.
 bool PgConnection::await_abandoned() {
   for (int polls = 1; abandoned_ != 0; ++polls) {

@@ -303,8 +303,8 @@ class File final : public SqlStore {
             "; its holder (see lslocks) is stopped, or waits for a slow disk or for another program"};
   }
 
-  // Detects a deleted or replaced database or log, into which SQLite would silently commit. The check is
-  // periodic: one per batch would slow writes measurably, and a deletion loses the latest changes anyway.
+  // Detects a deleted or replaced database or log, into which SQLite would silently commit. Checking every
+  // batch would slow writes, so checks are rate-limited; a deletion loses the latest changes anyway.
   [[nodiscard]] Answer<void> check_files(WallTime now) {
     if (std::chrono::abs(now - files_checked_) < file_check_pause) return {};
     for (const auto& [path, inode] : files_)

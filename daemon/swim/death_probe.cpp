@@ -8,7 +8,7 @@ namespace {
 
 constexpr int pings_max = 4;
 constexpr int refusals_alone = 2;
-// Two helpers (one if only one is asked) must be refused too: a firewall may block one member, hardly three.
+// The target must also refuse two helpers (or the only one): a firewall may block one member, hardly three.
 constexpr int refused_helpers_wanted = 2;
 
 }  // namespace

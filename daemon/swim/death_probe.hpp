@@ -1,7 +1,7 @@
 // Confirmation of a death (daemon/decisions/0020). If a process ends, its host refuses new connections at
 // once, so the suspect timeout of SWIM is not needed. A broken or refused connection starts a probe of this
-// member outside of the rotation: a ping over a fresh connection, then ping-reqs. The member is dead if this
-// node and two helpers were refused. Silence proves nothing; silent members become suspect as usual.
+// member at once: a ping over a fresh connection, then ping-reqs. The member is dead if it refuses this node
+// and two helpers (receivers of ping-reqs). Silence proves nothing; silent members become suspect as usual.
 //
 // DeathProbe decides; node_death.cpp sends the calls and applies the verdict. Control thread only.
 #pragma once

@@ -58,9 +58,9 @@ class Dissemination {
   int limit_ = 0;
 };
 
-// Schedules sending a change at once to a few members, instead of with the next pings (decision 0051). Until
-// a death is known everywhere, requests go to the dead member. Urgent gossip is sent at most once a period,
-// so that the loss of half a cluster causes no flood. It also announces this node's entry into the ring.
+// Schedules extra pings that send a death, or this node's entry into the ring, to a few members at once
+// (decision 0051). A death is urgent because requests go to the dead member until all members know of it. The
+// extra pings are sent at most once a period, so that the loss of half a cluster causes no flood.
 class UrgentGossip {
  public:
   explicit UrgentGossip(Duration period) : period_(period) {}

@@ -32,7 +32,7 @@ class Joiner {
   // Starts the join, or replaces its seeds. This node's own address is skipped. During a join, an unchanged
   // list has no effect. With a changed list, all seeds count as untried, except those being asked right now.
   void set_seeds(Instant now, std::string_view self, std::span<const std::string> seeds);
-  // Adds as a seed a peer that has called this node during a back-off. Being alive, it is asked at once.
+  // Adds a peer that has called this node during a back-off to the seeds. The peer is up, so the wait ends.
   void offer(Instant now, std::string_view self, std::string_view address, std::size_t seeds_max);
   // Ends the join early, when this node has got a member list in another way.
   void stop() { phase_ = Phase::idle; }
@@ -110,7 +110,7 @@ class CatchUp {
     --left_;
   }
 
-  std::string last_peer;  // asked last, so skipped next: verifying a member takes two peers (newcomers.hpp)
+  std::string last_peer;  // the next fetch avoids this peer: verification needs two peers (newcomers.hpp)
 
  private:
   void plan(Instant now) {

@@ -18,7 +18,7 @@ struct Member {
   std::int64_t incarnation = 0;
   ringpop::Labels labels;
   bool unverified = false;       // known by gossip only, not reached yet (newcomers.hpp)
-  bool holds_place = false;      // dead, but in the ring until its successor with the same name is reached
+  bool holds_place = false;      // dead, but kept in the ring while a new member with its name is pinged
   std::uint32_t rtt_micros = 0;  // smoothed round-trip time of direct pings; 0: none was answered yet
   bool has_served = false;       // the member is or has been in the ring
 };

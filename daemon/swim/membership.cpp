@@ -64,7 +64,7 @@ Applied Membership::apply(std::span<const ringpop::Change> changes, std::int64_t
 }
 
 bool Membership::may_enter(const ringpop::Change& change, bool too_many, ChangesRefused& refused) const {
-  // Dead members are kept so that old gossip does not bring them back, but they must not keep live ones out.
+  // Dead members are listed so that old gossip cannot revive them. Their lower cap leaves room for live ones.
   const std::size_t room =
       members_max_ - (lives(change.status, change.labels) ? 0 : members_max_ / live_share);
   if (!dialable(change.address)) {
@@ -170,7 +170,7 @@ bool Membership::set_self(ringpop::Status status, std::int64_t incarnation, cons
 void Membership::move_self(const std::string& address, std::int64_t incarnation) {
   assert(incarnation > me_->incarnation && find(address) == nullptr);
   const Member present = *me_;
-  // A row with status `leave` becomes a tombstone: `faulty` cannot override `leave` at the same incarnation.
+  // The old row becomes a tombstone if it is `leave`, which `faulty` cannot override at the same incarnation.
   me_->status = reachable(present.status) ? ringpop::Status::faulty : ringpop::Status::tombstone;
   count(*me_, 1);
   me_ = &rows_.add(address).member;

@@ -51,7 +51,7 @@ class Unverified {
  public:
   explicit Unverified(std::size_t at_once) : at_once_(at_once) {}  // `at_once`: most pings in flight
 
-  // Schedules a ping to a new member. `vouched_soon` delays the ping: the next list may verify the member.
+  // Schedules a ping to a new member. `vouched_soon` delays it: another peer's list may verify the member.
   void add(Instant now, const std::string& address, bool vouched_soon = false);
   // Records that the list of `sender` marks the member as reached. Returns true for a second such sender.
   [[nodiscard]] bool vouched(std::string_view address, std::string_view sender);

@@ -111,7 +111,7 @@ void Node::follow_up(Now now, const Update& update, Learned how, Newcomers newco
       unverified_.add(now.steady, change.address, how == Learned::by_catch_up && !change.unverified);
   }
   if (update.returned) flaps_.returned(now.steady, name);
-  // Distrusts for a while the death reports sent by a formerly accused member, even if it is now `leave`.
+  // When a suspect or dead member returns, even as `leave`, its reports of deaths are distrusted for a while.
   const bool was_accused =
       update.before && update.before != ringpop::Status::alive && update.before != ringpop::Status::leave;
   const bool is_cleared = change.status == ringpop::Status::alive || change.status == ringpop::Status::leave;
@@ -120,7 +120,7 @@ void Node::follow_up(Now now, const Update& update, Learned how, Newcomers newco
   if (died && how == Learned::by_gossip && config_.death_fanout > 0 && prober_.started())
     urgent_.add(now.steady);
   spread(change, how);
-  // Neither the suspect nor its first accuser can confirm the suspicion.
+  // Counts the members that could confirm a suspicion: all except the suspect and its first accuser.
   const std::size_t others =
       members_.reachable_count() - std::min<std::size_t>(members_.reachable_count(), 2);
   const std::string_view accuser = how == Learned::by_gossip ? std::string_view(change.source) : "";

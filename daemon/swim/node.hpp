@@ -97,7 +97,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   [[nodiscard]] const std::string& self() const { return members_.self(); }
   [[nodiscard]] ringpop::Status status() const { return me().status; }  // this node's own status
   [[nodiscard]] bool left() const { return own_.left; }                 // leave() was called
-  // Returns the live member's address if this node left the ring because both have the same name; else empty.
+  // If this node left the ring because a live member has its name, returns that member's address; else empty.
   [[nodiscard]] std::string yielded_to() const;
   [[nodiscard]] std::int64_t incarnation() const { return me().incarnation; }
   [[nodiscard]] std::vector<MemberRow> members() const;  // sorted by address, including this node
@@ -292,7 +292,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // Joining
   Joiner joiner_{config_};
   CatchUp catch_up_{config_.catch_up, config_.period};
-  struct {  // from the join answers: the highest incarnation (a timestamp) of any row, and this node's past
+  struct {  // from join answers: the highest incarnation (a timestamp); this node's old scores and status
     std::int64_t highest_incarnation = 0;
     std::vector<int> damp_scores;
     bool was_faulty = false;

@@ -108,7 +108,7 @@ void Node::advance(Now now, const std::string& address, DeathProbe& probe, Death
   } else if (next == Next::unreachable) {
     health_.add(alone_with(address) ? 1 : ended.silent_helpers());
     declare(now, address, ringpop::Status::suspect, ended.incarnation(), out);
-    // Slowness cannot cause a refusal, so the suspicion counts as confirmed even without other members.
+    // A member that is merely slow does not refuse connections, so the suspicion counts as fully confirmed.
     if (ended.refused()) transitions_.confirm_all(address, ended.incarnation());
   } else if (next == Next::dead) {
     out.notices.emplace_back(DeathProved{address, ended.incarnation(), ended.refused_helpers()});

@@ -36,7 +36,7 @@ void Node::on_seed_list(Now now, const Call& call, const Answer& answer, Outbox&
     error = seed + ": " + answer.error().message();
   } else if (const auto* rejection = std::get_if<ringpop::Rejection>(&*answer)) {
     is_ourselves = rejection->type == "ringpop.self-join";
-    // turned_away implies that the cluster runs. Another member at a remembered address does not prove that.
+    // turned_away implies that the cluster runs. A rejection only for the wrong member name is no such proof.
     turned_away = rejection->type != other_member_rejection;
     error = seed + ": " + rejection->message;
   } else if (const auto* response = std::get_if<ringpop::JoinResponse>(&*answer)) {

@@ -102,7 +102,7 @@ void Node::on_probe_pong(Now now, const Call& call, const Answer& answer, Outbox
     health_.add(-1);
     return end_period(now, out);
   }
-  if (pauses_.paused_since(call.sent)) return end_period(now, out, false);  // the answer may have been missed
+  if (pauses_.paused_since(call.sent)) return end_period(now, out, false);  // this process paused: no verdict
   out.notices.emplace_back(ProbeFailed{target});
   const DeathProbe::PingResult result = result_of(call, answer);
   if (result == DeathProbe::PingResult::silent) own_.reach.own_ping_failed();
@@ -169,7 +169,7 @@ void Node::on_probe_help(Now now, const Call& call, const Answer& answer, Outbox
 }
 
 void Node::conclude(Now now, Prober::Outcome outcome, Outbox& out) {
-  // If the helpers are silent too, this node may be at fault.
+  // Each silent helper worsens this node's health score, because the fault may be this node's own.
   const bool reached = outcome == Prober::Outcome::reachable;
   if (!reached) health_.add(prober_.silent_helpers());
   const Prober::Target target = prober_.target();

@@ -202,13 +202,13 @@ void Node::meet_namesake(Now now, const std::string& address, Outbox& out) {
   if (!is_new && last->second >= incarnation) return;  // this incarnation has been handled already
   last->second = incarnation;
 
-  // is_past compares with this node's first incarnation: a refutation may have raised the current one.
+  // is_past: the row predates this process. It uses own_.born, as refutations raise the current incarnation.
   const bool is_past = std::tie(incarnation, address) < std::tie(own_.born, self());
   const bool other_is_later = std::tie(incarnation, address) > std::tie(me().incarnation, self());
   if (is_new && is_past) return declare(now, address, ringpop::Status::faulty, incarnation, out);
   out.notices.emplace_back(NameConflict{config_.name, self(), address});
   if (!other_is_later) return;  // the other member will leave the ring
-  if (is_new) {                 // the other thinks that this node is dead; refuting makes the other leave
+  if (is_new) {                 // the other member takes this node for dead; a refutation makes it leave
     set_self(now, me().status, incarnation, out);
   } else {
     own_.yielded = true;

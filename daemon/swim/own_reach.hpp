@@ -40,7 +40,7 @@ class OwnReach {
     abort_check();
     unreachable_ = false;
   }
-  // Call when a ping sent by this node times out. Discards the helpers' timeouts: the cause may be the same.
+  // Call when this node's own ping times out. Helpers' timeouts may share its cause, so their count is reset.
   void own_ping_failed() { silences_ = 0; }
   [[nodiscard]] Instant next_deadline() const { return next_; }
 

@@ -136,8 +136,8 @@ class Prober {
   // Records that the ping failed and that `helpers` ping-reqs were sent.
   void ask(Instant now, std::size_t helpers, Instant answers_due);
   [[nodiscard]] Instant answer_due() const { return phase_ == Phase::resting ? never : answer_due_; }
-  // Returns the verdict as soon as it is certain. If no helper could tell anything the probe is inconclusive:
-  // the network may lose the helpers' answers.
+  // Records a helper's report, and returns the verdict as soon as it is certain. If no helper has reported on
+  // the target, the probe is inconclusive, because the network may have lost the helpers' answers.
   std::optional<Outcome> on_helper(Instant now, const std::string& helper, HelperSays says);
   // Whether a helper has failed to reach the target, and the other helpers have had twice as long to answer.
   // Those helpers may be down too, so they are no longer awaited and the target counts as unreachable.

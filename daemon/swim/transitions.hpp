@@ -65,7 +65,7 @@ class Transitions {
   // Called after this process was paused for `late`. Extends each suspect's timer by `late`, and to at least
   // `grace` from now, since the suspect's refutation may still be unread.
   void paused(Instant now, Duration late, Duration grace);
-  // Takes a timer that is due, if any; the caller applies the transition.
+  // Removes and returns a timer that is due, if any; the caller applies the transition.
   std::optional<Due> pop_due(Instant now);
   [[nodiscard]] Instant next_deadline() const { return order_.empty() ? never : order_.begin()->first; }
   [[nodiscard]] std::size_t size() const { return timers_.size(); }

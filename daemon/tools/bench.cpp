@@ -185,7 +185,7 @@ Load read_load(const Context& cli) {
 
 void bench(const Context& cli) {
   const Load load = read_load(cli);
-  // If the node does not forward yet, only its refusals would be measured.
+  // A node that does not forward yet is not tested, because bench would measure only its refusals.
   if (fetch(load.at, {"/v1/outboundz"}).status != 204)
     throw Stop(failed, "the node does not forward requests yet; use `ringside wait --for outbound` first");
   const Tally tally = run_load(cli, load);

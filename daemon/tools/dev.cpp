@@ -362,7 +362,7 @@ class Dev {
       for (;;)
         if (const std::uint16_t port = run::free_port(); take_port(port)) return port;
     };
-    // This load cannot fail: dev() has validated the same flags, apart from those added above.
+    // config::load() cannot fail: dev() has validated the same flags, apart from those added above.
     const auto loaded = config::load(flags, cli_.environment, config::read_file);
     const auto plan = plan_instance({flags, *loaded, cli_.environment, "dev", "dev", "", number, seeds_file},
                                     {take_port, any_port});

@@ -1,4 +1,4 @@
-// The decisions of `ringside dev`: a cluster on one machine, and faults at the press of a key. A value, like
+// The logic of `ringside dev`: a cluster on one machine, with faults on a keystroke. It does no I/O, like
 // run::Supervisor: its inputs are keys, ended processes and the time, its outputs say which processes to
 // start and signal. dev.cpp has the terminal, the processes and the clock.
 //

@@ -1,5 +1,5 @@
 // simulate: a cluster with the daemon's own gossip and ring code in virtual time, with the user's settings.
-// No daemon is asked.
+// The command does not contact a running daemon.
 #include <charconv>
 #include <cmath>
 #include <cstdio>

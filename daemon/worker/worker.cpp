@@ -129,14 +129,14 @@ struct Worker::State {
   void set_view(api::ViewPtr view) {
     if (view->ring != context.view->ring && context.view->has_joined)
       context.past_rings.note(Clock::now(), context.view->ring);
-    // A former owner serves a key for members with an older ring, unless it lacks the app or the key's state.
+    // This node serves its former keys for members with an older ring, but not if it lacks the app or state.
     if (view->store_differs || (view->app.required && view->app.state != api::AppState::up))
       context.past_rings.forget();
     const bool new_routes = view->routes != context.view->routes;
     const bool app_moved = view->app_at != context.view->app_at;
     const bool self_moved = view->address != context.view->address;
     const bool ring_moved = view->ring != context.view->ring || view->phase != context.view->phase;
-    // A draining node is out of the ring already. It loses the keys that it holds with its app or its store.
+    // Keys also move with no ring change: a draining node loses its held keys if it loses its app or store.
     const bool lacks_app = view->app.state == api::AppState::down || view->app.state == api::AppState::none;
     const bool keys_moved = ring_moved || (lacks_app && view->app.state != context.view->app.state) ||
                             view->store_differs != context.view->store_differs;
@@ -159,7 +159,7 @@ struct Worker::State {
     load.forget_absent(*context.view);
     if (ring_moved || holders_known || may_stand_in) context.ring_waiters.wake();
     if (ring_moved) leases.ring_changed();
-    // A leaving node ends tunnels and streams after a delay, or uninformed members would route clients back.
+    // A leaving node ends tunnels and streams after a delay, so that members first stop routing clients here.
     if (keys_moved && context.view->drain.state == api::DrainState::announcing)
       after_announcement.after(limits::announced_time);
     else if (keys_moved)
@@ -196,7 +196,7 @@ struct Worker::State {
 
   void end_moved() { end_open_ended(&OpenEndedStage::end_if_moved); }
 
-  // Calls `end` on each tunnel and stream, last first: an entry that ends is replaced by the list's last one.
+  // Calls `end` on each tunnel and stream. The loop runs backwards, as a removal moves the list's last item.
   void end_open_ended(void (OpenEndedStage::*end)()) {
     if (context.config.forward.upgrade_on_move != config::UpgradeOnMove::close) return;
     const auto& all = context.open_ended;

@@ -7,7 +7,7 @@
 namespace ringside::http {
 namespace {
 
-// Returns the names in Connection, except "close", Host, `kept` and fields removed anyway. Usually empty.
+// Returns the names in Connection (usually none), except "close", Host, `kept` and known hop-by-hop fields.
 std::vector<std::string_view> nominated(const std::vector<Field>& fields, std::string_view kept) {
   std::vector<std::string_view> names;
   for (const Field& field : fields) {

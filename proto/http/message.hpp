@@ -84,7 +84,7 @@ struct ResponseHead {
 [[nodiscard]] bool equals_ignore_case(std::string_view a, std::string_view b) noexcept;  // ASCII only
 // First field of that name (any case), or nullopt.
 [[nodiscard]] std::optional<std::string_view> find(const std::vector<Field>&, std::string_view name) noexcept;
-// Returns the first value of the field `name`. Not for Name::other, x_forwarded or ringside, which are sets.
+// Returns the field's first value. Do not pass Name::other, x_forwarded or ringside: each covers many names.
 [[nodiscard]] std::optional<std::string_view> find(const std::vector<Field>&, Name name) noexcept;
 // Whether a comma list (e.g. a Connection value) holds the token, any case.
 [[nodiscard]] bool list_contains(std::string_view list, std::string_view token) noexcept;

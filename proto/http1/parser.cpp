@@ -85,7 +85,7 @@ struct Facts {
   }
 };
 
-// Sets `framing` from the framing fields, or to none without any. ResponseParser turns a refusal into a 502.
+// Sets `framing` from the fields; BodyKind::none if they are absent. ResponseParser turns a refusal into 502.
 std::optional<Refusal> judge_framing(const FramingFields& fields, bool http10, http::Framing& framing) {
   if (http10 && fields.has_transfer_encoding())
     return Refusal{400, "Transfer-Encoding in HTTP/1.0"};  // RFC 9112 6.1

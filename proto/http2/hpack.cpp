@@ -242,7 +242,7 @@ bool HpackDecoder::next(HpackField& field) {
   return false;
 }
 
-// Decodes an integer (RFC 7541 5.1) of up to 28 bits. Valid lengths (within a block) and indices are smaller.
+// Decodes an integer (RFC 7541 5.1) of up to 28 bits, which is enough for any valid length or index.
 bool HpackDecoder::number(unsigned prefix_bits, std::size_t& value) noexcept {
   const std::size_t most = (std::size_t{1} << prefix_bits) - 1;
   value = static_cast<std::uint8_t>(*at_++) & most;

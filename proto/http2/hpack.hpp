@@ -119,7 +119,7 @@ class HpackEncoder {
   }
 
   DynamicTable table_;
-  std::vector<std::uint32_t> places_;  // hash table from a field to the number of its entry
+  std::vector<std::uint32_t> places_;  // hash table from a field to inserted_ as of its insertion
   std::uint32_t inserted_ = 0;
   std::size_t least_limit_ = table_bytes;  // lowest limit since begin(), to be announced (RFC 7541 4.2)
   bool limit_changed_ = false;

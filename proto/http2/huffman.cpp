@@ -91,7 +91,7 @@ bool decode_huffman(std::string_view code, std::string& out) {
     bool found = false;
     for (unsigned length = 9; !found && length <= longest && length <= held; ++length) {
       const Row& row = table.rows[length];
-      const std::uint32_t offset = ahead(length) - row.first_code;  // below first_code: wraps, so is skipped
+      const std::uint32_t offset = ahead(length) - row.first_code;  // an underflow also exceeds row.count
       if (offset >= row.count) continue;
       const std::size_t symbol = table.order[row.first_symbol + offset];
       if (symbol == eos) return false;

@@ -17,7 +17,7 @@ class SendQueue {
  public:
   [[nodiscard]] std::size_t size() const noexcept { return bytes_.size() - taken_; }
   void push(std::string_view data) {
-    if (taken_ > bytes_.size() / 2) {  // drops the sent bytes once they outnumber the bytes to be moved
+    if (taken_ > bytes_.size() / 2) {  // erases the sent bytes once they outnumber the unsent ones
       bytes_.erase(0, taken_);
       taken_ = 0;
     }

@@ -100,7 +100,7 @@ struct JoinResponse {
   std::string coordinator;
   std::vector<Change> membership;
   std::uint32_t membership_checksum = 0;  // 0: the sender has not computed one
-  std::int64_t damp_score = 0;            // ringside only: the joiner's flap score as the sender counts it
+  std::int64_t damp_score = 0;            // ringside only: the sender's damping score for the joiner
   friend bool operator==(const JoinResponse&, const JoinResponse&) = default;
 };
 
@@ -120,7 +120,7 @@ struct PingReqResponse {
   friend bool operator==(const PingReqResponse&, const PingReqResponse&) = default;
 };
 
-// A handler's refusal: an application error (call response code 1), e.g. type "ringpop.not-ready" and a text.
+// A peer's refusal of a call, sent as an application error (response code 1). `type`: e.g. ringpop.not-ready.
 struct Rejection {
   std::string type;
   std::string message;

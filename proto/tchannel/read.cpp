@@ -109,7 +109,7 @@ Step next_frame(std::span<const std::uint8_t> buffered) {
   if (buffered.size() < 2) return NeedMore{header_bytes - buffered.size()};
   wire::Reader in(buffered);
   const std::size_t size = in.u16();
-  // Checked after two bytes, so that a connection with another protocol is refused at once.
+  // The size is checked as soon as its two bytes arrive, so that another protocol is refused at once.
   if (size < header_bytes) return WireError{WireErrc::bad_length, 0};
   if (buffered.size() < size) return NeedMore{size - buffered.size()};
   const auto type = static_cast<FrameType>(in.u8());
@@ -214,7 +214,7 @@ Parsed<bool> parse_more(std::span<const std::uint8_t> payload) {
 // When a call is dropped (wrong checksum, too large, cancelled), its later frames are still in flight. The
 // call's id goes into `ignored`, so that those frames are skipped.
 
-// Ignores a call's later frames. A call's last frame may never come, so a full set evicts its lowest id.
+// Adds `id` to `ignored`. A full set evicts its lowest id, since the frame that removes an id may never come.
 void Assembler::ignore(std::set<std::uint32_t>& ignored, std::uint32_t id) const {
   ignored.insert(id);
   if (ignored.size() > limits_.half_built) ignored.erase(ignored.begin());

@@ -16,7 +16,7 @@ namespace {
 using PlainJson = nlohmann::json;
 
 constexpr std::array<std::pair<std::string_view, RingpopCommand>, 20> command_names{{
-    {"/admin/gossip", RingpopCommand::gossip_start},  // only starts, to be idempotent; ringpop-go toggles
+    {"/admin/gossip", RingpopCommand::gossip_start},  // always starts (idempotent); ringpop-go toggles
     {"/admin/gossip/start", RingpopCommand::gossip_start},
     {"/admin/gossip/stop", RingpopCommand::gossip_stop},
     {"/admin/gossip/status", RingpopCommand::gossip_status},

@@ -52,7 +52,7 @@ bool AppHealth::on_probe(Now now, const AppSigns& signs, Probed probed) {
       next_probe_ = now.steady + interval;
     }
     const bool not_reached = probed.at == Address{};
-    if (!refused && not_reached && well_though_late) return false;  // the busy app's accept queue is full
+    if (!refused && not_reached && well_though_late) return false;  // no failure: accept queue is just full
     return on_failure(now, std::move(probed.why));
   }
 

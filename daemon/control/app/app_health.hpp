@@ -52,7 +52,7 @@ struct AppSigns {
   std::uint64_t heard = 0;     // increases whenever data arrives from the app
   std::uint64_t timeouts = 0;  // requests that timed out
   std::int64_t open = 0;       // requests in flight at the app
-  bool untaken = false;        // per the kernel, all `open` requests are still unaccepted or unread
+  bool untaken = false;        // the kernel shows all `open` requests as unaccepted or unread by the app
 };
 
 class AppHealth {

@@ -116,8 +116,8 @@ class AppProbe {
     ask_.emplace(io_, timers_, std::move(question_), std::bind_front(&AppProbe::on_answer, this));
   }
 
-  // Whether a close without a response passes the probe. Some working apps fail on GET / or never respond to
-  // that request, but a live app closes the connection at the latest after the probe's half-close.
+  // Whether the probe passes if the app closes the connection without a response. Some working apps fail on
+  // GET / or never respond to it, but a live app closes at the latest when the probe shuts down sending.
   [[nodiscard]] bool passes_when_closed() const {
     return settings_.health.path.empty() && settings_.protocol == AppProtocol::http1;
   }

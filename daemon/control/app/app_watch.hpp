@@ -65,7 +65,7 @@ class AppWatch {
   std::set<std::string> logged_causes_;         // the logged reasons why the app is not up yet
 };
 
-// The adapter's hook for querying the app, for example for its actor types. Control thread.
+// Lets an adapter (such as daemon/dapr) query the app, for example for its actor types. Control thread.
 class AppObserver {
  public:
   virtual ~AppObserver() = default;

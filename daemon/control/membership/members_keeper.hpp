@@ -60,7 +60,7 @@ class MembersKeeper {
   [[nodiscard]] std::string remembered_name(const std::string& address) const;  // "" if the file had none
   // Whether the file, at startup, held a named member with this name or with this address.
   [[nodiscard]] bool remembers(std::string_view name, const std::string& address) const;
-  // Saves the other members' ordered addresses soon. Ignores an empty list: the join may be incomplete.
+  // Saves the other members' ordered addresses soon. An empty list is ignored: this node may not have joined.
   void keep(std::vector<std::string> addresses, MemberNames = {});
 
  private:

@@ -1,6 +1,6 @@
 // Translates between the SWIM core's values and TChannel calls. A Send becomes a call to service `ringpop`,
 // and its result a Response. An incoming call becomes a Request, and its Reply the result. Malformed bodies
-// are rejected here with a reason, as are messages in another member's name. Control thread.
+// are rejected here with a reason, as are messages that impersonate another member. Control thread.
 #pragma once
 
 #include <cstdint>

@@ -21,7 +21,7 @@ void answer(const net::CallResponder& responder, ProxyAnswer&& answer) {
 }  // namespace
 
 // Counts a request whose sender has another ring, or whose key this node does not own, and returns a refusal
-// if that check is enforced. With receive(), follows ringpop-node's order: head, ring, keys, capacity.
+// if that check is enforced. This and receive() check in ringpop-node's order: head, ring, keys, capacity.
 std::optional<ProxyAnswer> RingpopProxy::refuse(const ringpop::ProxyRequest& head, const api::View& view) {
   if (head.checksum != view.ring->checksum()) {
     metrics_.proxy_checksums_differ.add();

@@ -1,6 +1,6 @@
-// The control thread's part of /proxy/req on connections to Ringpop peers. Incoming requests get
-// the same checks in the same order as in ringpop-node, and go to a worker. Outgoing requests yield to
-// gossip. Bodies are not inspected here. Control thread.
+// Handles /proxy/req, the TChannel call that forwards a request to or from a Ringpop peer. Incoming requests
+// get the same checks in the same order as in ringpop-node, and go to a worker. Outgoing requests have a
+// lower priority than gossip on the connection. Bodies are not inspected here. Control thread.
 #pragma once
 
 #include <boost/asio/io_context.hpp>

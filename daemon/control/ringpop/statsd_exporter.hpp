@@ -1,4 +1,4 @@
-// Sends this node's Ringpop statistics to StatsD as they occur: the core's measurements of a step, peers'
+// Sends this node's Ringpop statistics to StatsD as they occur: those of each swim::Node step, peers'
 // requests and each new ring. Checksums are repeated every 5 s. Counters of other components are read once a
 // second. Control thread.
 #pragma once

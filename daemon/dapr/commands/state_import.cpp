@@ -172,7 +172,7 @@ void read_redis_key(Redis& redis, const std::string& key, dapr::Import& import) 
   if (left.is_error || millis < gone || millis > longest)
     return import.add_problem(key, "Redis gives no usable time to live for it: " + left.text.value_or(""));
   if (millis == gone)
-    return import.add_row(key, {}, WallTime(Millis(1)));  // the key has expired since SCAN listed it
+    return import.add_row(key, {}, WallTime(Millis(1)));  // gone since SCAN; is only counted as expired
   if (!value.text) return import.add_problem(key, "it has no field 'data', in which Dapr keeps a value");
   import.add_row(key, std::move(*value.text),
                  millis == for_ever ? WallTime{} : net::wall_now() + Millis(millis));

@@ -8,7 +8,7 @@
 namespace ringside::dapr {
 namespace {
 
-// A member's history row expires unless refreshed, so members renamed by a rollout leave no rows behind.
+// The store's row dapr//MEMBER expires unless refreshed, so members renamed by a rollout leave no row behind.
 constexpr Millis lifetime = std::chrono::days(30), refresh_time = std::chrono::days(1);
 constexpr Millis dropped_pause = std::chrono::seconds(10);
 

@@ -18,7 +18,7 @@ namespace {
 constexpr std::string_view api_version = "1.16.0+ringside." RINGSIDE_VERSION;  // reported as Dapr's version
 constexpr std::size_t error_bytes = 8 * 1024;  // most bytes of an app's response quoted in an error
 
-// Most bytes of a gRPC error text. Clients refuse a head above 8 KiB, and encoding may triple the text.
+// Size limit of a gRPC error text. Percent-encoding may triple it, and clients refuse headers above 8 KiB.
 constexpr std::size_t rpc_error_bytes = 2 * 1024;
 
 http::ResponseHead rpc_head() {
@@ -116,7 +116,7 @@ void DaprRequest::serve(const http::RequestHead& head, bool end) {
     case What::metadata: return answer_page();
     case What::elsewhere: return fail(missing_part(target_.instead));
     case What::unknown:
-      // Invocation by the dapr-app-id header is unsupported. A 404 would look like the app's response.
+      // Invocation by the dapr-app-id header is unsupported. It gets 501: a 404 would seem to be the app's.
       if (http::find(head.fields, "dapr-app-id"))
         return fail(missing_part("instead of the header dapr-app-id, use /v1.0/invoke/APP/method/PATH"));
       return fail({.status = 404, .code = "ERR_NOT_FOUND", .message = "there is nothing at this path"});

@@ -73,7 +73,7 @@ void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
   const OwnRequest request{
       .method = due.timer || due.activates ? "PUT" : "DELETE", .timer = due.number, .pinned = true};
   call_actor(delivery, request, path, [this, &delivery, &due, path](const OwnResult& result) {
-    // No warning for an activation (RingsideActivate never exists) or an undelivered request (it is retried).
+    // Not logged: an activation, whose method no actor has, and an undelivered request, which is retried.
     if (!due.activates && !result.was_not_run) warn_of(path, result);
     using End = Actors::End;
     const End end = result.was_not_run      ? End::undelivered

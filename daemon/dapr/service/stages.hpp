@@ -132,7 +132,7 @@ class InstanceStage final : public Stage {
   void on_send(UpstreamHead& head) override { head.wants_kept_connection = true; }
 
   Next on_action(const forward::Action& action) override {
-    // After a timeout the handler may still run, so its instance must not save any more.
+    // After a timeout the app's handler may still run, so the actor's instance must no longer save state.
     const auto* const end = std::get_if<forward::GiveUp>(&action);
     if (has_entered_ && end != nullptr && end->why == forward::Failure::no_answer)
       service_.use(request_.key, [this](Actors& actors) { actors.lose(request_.key, Clock::now()); });
@@ -147,7 +147,7 @@ class InstanceStage final : public Stage {
     return Next::go;
   }
 
-  // Ends a call that got no response. A call that certainly missed the app is reported to Actors as 503.
+  // Ends a call that got no response. If the app certainly has not run the call, Actors is given status 503.
   void on_end() override {
     leave(forwarding_.routing().executed_maybe() ? std::nullopt : std::optional(503));
   }

@@ -66,7 +66,7 @@ class Watch {
   Watch& operator=(const Watch&) = delete;
 
   // --- from the connection
-  void drained();  // reply_backlog() has fallen
+  void drained();  // the connection has room for more of the response
   void cancel();   // the client is gone
 
   // --- from the worker

@@ -141,7 +141,7 @@ void ClientRequest::check_body() {
   timer_.after(body_check_time);
 }
 
-// The error says whether the app may already have acted on the head and a part of the body.
+// The error response tells the client whether the app may already have acted on the incomplete request.
 void ClientRequest::fail(api::Problem problem) {
   problem.has_reached_app = exchange()->active() && (exchange()->attempt().sent() ||
                                                      exchange()->forwarding().routing().executed_maybe());

@@ -125,7 +125,7 @@ bool ClientSession::read_proxy_header() {
   stream_.consume(header.length);
   const bool secured = client_.secured;
   const auto number = client_.number;
-  // Only the balancer's own connections keep its identity. A client without an address is untrusted.
+  // A proxied client does not inherit the balancer's trust. A client without an address is untrusted.
   if (header.from != From::balancer)
     client_ = client_of_ingress(context_.config, header.from == From::client ? header.source : "unknown");
   client_.secured = secured;

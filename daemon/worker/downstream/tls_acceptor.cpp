@@ -79,7 +79,7 @@ void TlsAcceptor::finish(Handshake& handshake) {
 }
 
 void TlsAcceptor::refuse(Handshake& handshake, boost::system::error_code error) {
-  if (error == security::TlsErrc::oneself) return leave(handshake);  // the seeds may include this node
+  if (error == security::TlsErrc::oneself) return leave(handshake);  // normal if this node is a seed
   context_.metrics.tls_refused.add();
   if (refused_.due(Clock::now())) {
     const auto* tls = handshake.stream().tls();

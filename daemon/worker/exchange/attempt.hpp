@@ -51,7 +51,7 @@ class Upstream {
   Attempt* attempt_ = nullptr;
 };
 
-// The request's end of the link. Every function may be called at any time; without an Upstream it is a no-op.
+// A request's link to its Upstream. Any function may be called at any time; it is a no-op if there is none.
 class Attempt {
  public:
   explicit Attempt(HttpExchange& exchange) : exchange_(exchange) {}

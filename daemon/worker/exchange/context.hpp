@@ -178,7 +178,7 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
 
   void take_routes() { routes.push_back(*routes::Table::compile(*view->routes)); }
 
-  // Call after a view change. In-flight requests keep the address with which they began.
+  // Updates self_address after a view change. In-flight requests keep the address with which they began.
   void take_self_address() {
     if (view->address == self_address) return;
     self_address = *own_addresses.insert(view->address).first;

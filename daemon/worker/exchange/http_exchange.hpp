@@ -88,7 +88,7 @@ class HttpExchange final : public net::Deletable {
   void finish();                       // ends the request without a response
   // Routes the rest of the response through `stage` first. Null ends the diversion.
   void divert(Stage* stage) { diverted_to_ = stage; }
-  void resume(const Stage&, Response&);  // passes on the head that this stage has held back
+  void resume(const Stage&, Response&);  // passes on the response head that the stage has held back
 
   [[nodiscard]] Context& context() const { return context_; }
   [[nodiscard]] IncomingRequest& request() { return request_; }

@@ -228,7 +228,7 @@ forward::Place IncomingRequest::place(const Context& context) const {
 
 // --- members that the request names
 
-// The member's address is looked up only once. Only requests of a session follow a new one (SessionStage).
+// The address is looked up once. Only a session's request follows the member to a new address (SessionStage).
 void IncomingRequest::find_node(const api::View& view, const std::string& name) {
   const api::MemberView* member = api::find_member(view, name);
   here_only = name == view.name || (member != nullptr && member->self);

@@ -51,7 +51,7 @@ struct IncomingRequest {
   [[nodiscard]] bool runs_in_circle(std::string_view own_name) const;
   // Renews `forwarding` with the limits and the destination of this request.
   void prepare(forward::Request& forwarding, const Context&, Instant started, bool awaits_continue) const;
-  // Whether the key stays at its holder. For a session, whose id is the key, only once its host is gone.
+  // Whether the key stays at its holder. A session's key (its id) does so only if the session's host is gone.
   [[nodiscard]] bool stays() const { return metadata.stays && follows_ring(); }
   [[nodiscard]] bool has_key() const { return !key.empty() && !metadata.keyless; }  // false if generated
   [[nodiscard]] bool keeps_state(const Context& context) const {
@@ -106,7 +106,7 @@ struct IncomingRequest {
   void hide_marks(const routes::Table&);
   // Directs the request to the first host named by these ids that still serves its sessions. False: none.
   [[nodiscard]] bool find_session_host(const api::View&, std::span<const routes::MarkedId>);
-  // Returns the app's callback that the request would reach without permission; nullptr: none.
+  // Returns the callback (an app path reserved for ringside) that the request calls but may not, or nullptr.
   [[nodiscard]] const routes::Callback* forbidden_callback(const api::View&) const;
   [[nodiscard]] bool is_held() const;
   [[nodiscard]] int retries(const Context&) const;

@@ -90,7 +90,7 @@ void RestartQueue::for_each_waiting(Tell tell) {
 
 void RestartQueue::on_view(bool ring_moved) {
   const api::AppView& app = context_.view->app;
-  if (ring_moved)  // first, so that no request is released to the app after its key has moved
+  if (ring_moved)  // this must precede release(), so that the app gets no request whose key has moved
     for_each_waiting([](AppWaiter& waiter) { waiter.on_ring_change(); });
   switch (app.state) {
     case AppState::up:

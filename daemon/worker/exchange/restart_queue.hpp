@@ -68,7 +68,7 @@ class RestartQueue {
   std::uint64_t last_ticket_ = 0;
   bool holding_ = false;
   bool releasing_ = false;
-  std::uint64_t answers_seen_ = 0;  // AppView::answers when holding began; a release needs a new count
+  std::uint64_t answers_seen_ = 0;  // AppView::answers when holding began; releasing starts once it changes
   std::size_t out_ = 0, out_max_ = 0;
   net::Timer next_;  // defers releases to the next loop iteration, when a connection may be free
 };

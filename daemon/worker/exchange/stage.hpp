@@ -80,7 +80,7 @@ class Pipeline : public Stage {
  public:
   using Stage::Stage;
   virtual void choose() = 0;                               // call before the first hook of each request
-  virtual Next resume(const Stage& after, Response&) = 0;  // on_response() of the stages above `after`
+  virtual Next resume(const Stage& after, Response&) = 0;  // continues on_response() past the stage `after`
 };
 
 }  // namespace ringside::worker

@@ -31,9 +31,9 @@ class UpstreamHead {
   [[nodiscard]] const http::RequestHead& get() const { return head_; }
   [[nodiscard]] const std::string& key() const { return key_; }  // encoded as a field value
 
-  // --- for stages, after compose() for the app
+  // --- for stages to use once compose() has built a head for this node's app
 
-  // The value must be valid until the attempt ends.
+  // Adds a field without copying it, so `value` must stay valid until the attempt ends.
   void add(std::string_view name, std::string_view value, http::Name known = http::Name::ringside) {
     head_.fields.push_back({name, value, known});
   }

@@ -97,8 +97,8 @@ bool take_hex(std::string_view text, std::uint32_t& number) {
   return parsed.ec == std::errc() && parsed.ptr == text.data() + text.size();
 }
 
-// Reads the check that the entry node requests of the receiver. An unknown word comes from a newer ringside.
-// The default then applies: the key's ownership is checked.
+// Reads Ringside-Check: what the entry node wants this node to check. A newer ringside may send other words.
+// For an unknown word the default applies: the key's ownership is checked.
 void take_check(std::string_view value, Metadata& metadata) {
   const auto word = take_until(value, ' ');
   if (word == "none") metadata.check = config::ForwardCheck::none;

@@ -84,7 +84,7 @@ void take_metadata(http::RequestHead&, bool from_peer, Metadata&, bool keep_forw
 // Removes all fields of this name.
 void remove_fields(http::RequestHead&, http::Name);
 
-// The value of Ringside-Passport on a link: `<hops> <HTTP version at the entry> <from> <client, or ->
+// Writes Ringside-Passport for a peer: `<hops> <HTTP version at the entry> <from> <client, or ->
 // <request id>`. These share one field, because each field costs both ends as much as the rest of a hop's
 // header processing. `hops` includes the current hop.
 void write_metadata(const Metadata&, int hops, std::string_view version, std::string& out);
@@ -138,7 +138,7 @@ class OwnedReply {
   http::ResponseHead head_;
 };
 
-// Like take_metadata(), for a response: reads the notes, and removes hop-by-hop and all Ringside-* fields.
+// Like take_metadata(), for a response: fills ReplyNotes, and removes hop-by-hop and all Ringside-* fields.
 ReplyNotes take_reply(http::ResponseHead&);
 [[nodiscard]] http::Trailers without_own_fields(http::Trailers);  // without Ringside-*
 

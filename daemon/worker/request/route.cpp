@@ -179,7 +179,7 @@ WebGuard::WebGuard(const config::Config& config, const Address& listener, const 
   }
   port_ = std::to_string(listener.port);
   any_address_ = listener.is_wildcard();  // any IP address may lead here, directly or through NAT
-  add_name("127.0.0.1");                  // the most frequent name first
+  add_name("127.0.0.1");                  // added first, because it is the most frequent Host
   add_name("localhost");
   add_name(config.node.name);
   add_name(machine_name());

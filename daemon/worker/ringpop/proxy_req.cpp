@@ -217,7 +217,7 @@ void RingpopServerRequest::start() {
                          http::find(head.fields, http::Name::transfer_encoding);
   if (with_body) head.framing = {http::BodyKind::length, request_.body.size()};
   timer_.at(request_.deadline);
-  // A call with several keys is still one request to the app, so that request gets no key.
+  // A call with several keys becomes one request without a key, because a request can have only one.
   const auto& keys = request_.head.keys;
   exchange_->start_from_ringpop(head, keys.size() == 1 ? keys.front() : std::string(), request_.peer,
                                 request_.deadline, request_.body.empty());

@@ -32,7 +32,7 @@ class AffinityStage final : public Stage {
     const bool app_is_up = context_.view->app.state == api::AppState::up;
     const PlaceWish wish{.is_exclusive = request_.stays() || request_.keeps_state(context_),
                          .by_holder = stay_use(),
-                         .may_stand_in = !metadata.to_holder,  // standing in on an empty ring is not holding
+                         .may_stand_in = !metadata.to_holder,  // an empty ring does not make this node holder
                          .is_of_handler = metadata.of_state || (!metadata.callers.empty() && app_is_up)};
     const keys::Place place =
         place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);

@@ -12,7 +12,7 @@ namespace ringside::worker {
 
 class CommitStage final : public Stage {
  public:
-  // Builds the response to store for repeats. If a replay is impossible, sets Replayable to the reason.
+  // Builds the response to store for an Idempotency-Key. If it cannot be replayed, Replayable tells why.
   using Record = std::function<keys::StoredResponsePtr(WholeResponse&, Replayable&)>;
 
   CommitStage(HttpExchange& exchange, GateStage& gate, StateStage& state, Record record)
@@ -72,7 +72,7 @@ class CommitStage final : public Stage {
   Next on_response_broken() override {
     pending_->is_broken = true;
     if (!gathers()) return Next::stop;
-    take_pending();  // nothing is committed for a truncated response
+    take_pending();  // discards the truncated response without committing its change
     exchange_.failed(forward::Outcome::maybe_executed, "the app's answer broke off");
     return Next::stop;
   }
@@ -138,7 +138,7 @@ class CommitStage final : public Stage {
     return time_gathering();
   }
 
-  // Sets the time after which the gathered response counts as a stream. The response to an alarm has no such
+  // Sets the time at which buffering stops and the response counts as a stream. An alarm's response has no
   // limit, because only its final gRPC status says whether the alarm has succeeded and ends.
   Next time_gathering() {
     if (request_.alarm) return Next::stop;

@@ -35,7 +35,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
   Turn turn;
   [[nodiscard]] const keys::Lease& lease() const { return lease_; }
 
-  // Ends the turn. After Committed::waits, `on_settled` gets the result unless the request ends first.
+  // Ends the turn. If this returns `waits`, `on_settled` gets the result later, unless the request has ended.
   [[nodiscard]] keys::Committed commit(const std::optional<keys::Change>& change,
                                        std::function<void(const keys::Settled&)> on_settled) {
     waits_.stop_watching();
@@ -48,7 +48,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
     lease_.release();
   }
 
-  // The content type alone is no proof, because any client can send it: the app must also speak HTTP/2.
+  // Whether the request is gRPC. Any client can send gRPC's content type, so the app must also speak HTTP/2.
   [[nodiscard]] bool is_grpc_call() const {
     return context_.view->app_settings.protocol == config::AppProtocol::h2c &&
            is_grpc(request_.http().fields);
@@ -67,7 +67,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
   Next on_app() override {
     if (!lease_.is_active() && acquire() == Next::stop) return Next::stop;
     if (!request_.alarm || *request_.alarm == turn.seen->alarm) return Next::go;
-    // The cached row lacks this alarm but may be stale. If the alarm is tried again, the row is reread.
+    // The key's cached state lacks this alarm but may be stale. doubt() makes a retry reread the store.
     context_.key_service->with_key(request_.key,
                                    [this](keys::Table& table) { table.find(request_.key)->doubt(); });
     return answer({api::Code::state_differs, "the key's alarm has been cancelled, or set to another time"});
@@ -87,7 +87,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
       timer_.after(std::max(request_.response_time(context_), context_.config.forward.timeout));
   }
 
-  // Resumes the request via the timer: the Downstream must not be asked for more while it delivers a piece.
+  // The timer ends the wait for the body, because the Downstream must not be asked for more during this call.
   Next on_body(std::string_view) override {
     if (!forwarding_.is<forward::AwaitingBody>() || !body_is_ready(Clock::now())) return Next::go;
     if (exchange_.request_body().room() == 0)
@@ -167,7 +167,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
     return Next::stop;
   }
 
-  // A running call whose chain shares one ticket adds nothing to deadlock detection, so it is not watched.
+  // Deadlock checks continue in the turn, unless the whole chain shares one ticket: they add nothing then.
   void begin_turn(keys::Seen&& seen) {
     if (context_.store != nullptr) turn.seen = std::move(seen);
     if (turn.chain_ticket != 0) return waits_.stop_watching();
@@ -219,7 +219,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
     return act(forwarding_.body_ready(exchange_.facts()));
   }
 
-  // Ends the wait for the body before the turn. In the turn, fails a slow upload if others wait for the key.
+  // Before the turn, stops waiting for the body. In the turn, fails a slow upload if others wait for the key.
   void on_timer() {
     if (forwarding_.is<forward::AwaitingBody>()) return static_cast<void>(stop_awaiting_body());
     if (exchange_.body_finished() || !is_running()) return;

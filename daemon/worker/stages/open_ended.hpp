@@ -31,7 +31,7 @@ class OpenEndedStage final : public Stage {
     if (forwarding_.is<forward::Tunnel>())
       return has_owner ? tunnel_.close(TunnelStage::Why::moved) : close_tunnel();
     if (forwarding_.has_response()) return exchange_.act(forwarding_.cut());
-    if (!forwarding_.is<forward::Attempting>()) return;  // a waiting request goes to the new owner
+    if (!forwarding_.is<forward::Attempting>()) return;  // rerouted by forwarding_ after its wait
     exchange_.attempt().cancel();
     if (!has_owner)  // key_moved, because `draining` would promise that no app has got the request
       return exchange_.answer({.code = api::Code::key_moved,

@@ -47,8 +47,8 @@ class Stages {
         request.metadata.session || !request.sessions.empty() ? &sessions_ : nullptr,
         &report_,
         &waits_,
-        // The rest are for the serving member, and every member adds them: the request is not routed yet.
-        // Only the adapter's first stage also acts elsewhere. It refuses a call that has no host.
+        // The rest act at the serving member. Every member adds them, because the request is not routed yet.
+        // Only the adapter's first stage also acts elsewhere. It refuses a call if no member hosts the actor.
         is_adapters ? adapter_stages().before_turn.get() : nullptr,
         request.metadata.of_state ? &state_api() : nullptr,
         is_for_app ? &app_ : nullptr,

@@ -82,7 +82,7 @@ class StateStage final : public Stage {
       problem.detail += note_on_size(false);
   }
 
-  // State fields in trailers after the commit are lost. The gRPC call must fail, so that its client knows.
+  // Trailers that arrive after the commit cannot set state. The gRPC call is failed, so its client knows.
   void on_trailers(http::Trailers& trailers) override {
     if (!has_state() || std::ranges::none_of(trailers, is_state_field, &http::Field::known)) return;
     remove_state_fields(exchange_, trailers, "it is a trailer, and the key's turn had ended before");

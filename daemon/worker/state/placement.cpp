@@ -32,8 +32,8 @@ keys::Member serving(const api::View& view, const keys::Holder& holder) {
   return {member->name, member->address};
 }
 
-// Whether this node serves keys although the ring is empty. The last member has no successor, and the
-// handlers that its drain waits for may still use state and call keys.
+// Whether this node serves keys although the ring is empty. The last member to drain has no successor, and
+// the drain waits for handlers in the app, which may still use state and call other keys.
 bool stands_in(const api::View& view, const PlaceWish& wish) {
   if (!wish.may_stand_in) return false;
   const bool drains = view.drain.state != api::DrainState::none && !api::has_drained(view.drain);
@@ -73,11 +73,11 @@ forward::Cluster cluster_of(const Context& context, const keys::Place& place, in
                            .is_holder = place.rule == keys::Place::Rule::holder,
                            .awaits_handover = place.awaits_handover,
                            .stands_in = place.rule == keys::Place::Rule::stand_in};
-  // A joining entry does not know the members yet, so it expects an owner whatever the state of its own app.
+  // A joining node does not know the members yet, so its clients wait for an owner whatever its app's state.
   const bool entry_joins = !cluster.joined && hops == 0;
   if (entry_joins || ((!cluster.joined || view.ring->servers().empty()) && expects_owner(view)))
     cluster.owner_until = context.owner_until;
-  if (!view.has_joined)  // ends the wait before the process exits at join_deadline, so requests get an answer
+  if (!view.has_joined)  // the process exits at join_deadline, so waiting requests must be answered earlier
     cluster.owner_until = std::min(cluster.owner_until, view.join_deadline - limits::wait_margin);
   return cluster;
 }

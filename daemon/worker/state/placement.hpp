@@ -13,7 +13,7 @@ namespace ringside::worker {
 struct PlaceWish {
   bool is_exclusive = false;                 // the key has state or `stay`, so its handover is awaited
   std::optional<keys::StayUse> by_holder{};  // how the request uses a stay; nullopt: holders are ignored
-  bool may_stand_in = false;                 // with an empty ring, this node may serve while it drains
+  bool may_stand_in = false;                 // a draining node may serve the key if the ring is empty
   bool is_of_handler = false;  // the request may come from a handler of the local app, which a drain awaits
 };
 

@@ -23,8 +23,8 @@ void RowEdit::run(bool reread) {
   }
 }
 
-// The store validates a change, but not the decision to change nothing, and this member may have lost the key
-// without knowing it. So that decision is made again on a value freshly read from the store.
+// The store checks the version only on a write. An edit that changes nothing may have seen a stale value, if
+// this member has lost the key unawares. So such an edit runs again on a value freshly read from the store.
 void RowEdit::on_granted(keys::Seen&& seen) {
   const auto change = edit_(seen);
   changes_ = change.has_value();
@@ -50,7 +50,7 @@ void RowEdit::on_settled(const keys::Settled& settled) {
   end(not_committed(context_, key_, settled));
 }
 
-// Clears the members before the callback runs, because the callback may start another edit.
+// Clears edit_ and on_end_ before the callback runs, because the callback may start another edit.
 void RowEdit::end(const End& end) {
   edit_ = nullptr;
   std::exchange(on_end_, nullptr)(end);

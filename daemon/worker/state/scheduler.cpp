@@ -77,7 +77,7 @@ void Delivery::send_reply_end(const http::Trailers& trailers) {
   report();
 }
 
-// Calls `then_` later: it may send another request, and the exchange is still ending its response.
+// Defers `then_`, which may send another request, because the exchange is still ending its response.
 void Delivery::report() {
   boost::asio::post(scheduler_.context_.io,
                     [this] { std::exchange(then_, nullptr)(OwnResult(std::move(result_))); });
@@ -225,7 +225,7 @@ void Scheduler::alarm_ended(Delivery& delivery, const OwnResult& result) {
   delivery.finish(failed ? AlarmEnd::failed : AlarmEnd::over);
 }
 
-// Checks by a HEAD of /v1/state whether the holder still has the key. If not, the alarm is due here again.
+// Asks the holder by HEAD /v1/state whether it still holds the key. If not, this node sends the alarm itself.
 void Scheduler::ask_holder(Delivery& delivery) {
   delivery.send({.method = "HEAD", .target = "/v1/state/", .of_state = true},
                 [this, &delivery](const OwnResult&) {

@@ -67,7 +67,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
     return refuse({.code = Code::not_found,
                    .detail = "no state is kept (state.store is not set)",
                    .remedy = "Set state.store, or start the app with `ringside run --state`."});
-  // A path outside /v1/ is meant for an adapter. Served as /v1/state, it would replace or remove the value.
+  // A path outside /v1/ is meant for an adapter. It is refused, since it could overwrite or remove the value.
   if (!head.target.starts_with("/v1/"))
     return refuse({.code = Code::not_found,
                    .detail = context_.view->name + " has no adapter for this request; nothing was changed",
@@ -89,7 +89,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
     return refuse(
         {.code = Code::bad_request, .detail = "the Content-Type " + type_ + " is reserved for ringside"});
   for (const std::string_view name : {"if-match", "if-none-match"})
-    if (http::find(head.fields, name) == "")  // e.g. an unset variable; it must not mean "no condition"
+    if (http::find(head.fields, name) == "")  // may be a script's unset variable, so is not "no condition"
       return refuse({.code = Code::bad_request, .detail = std::string(name) + " is empty; use an ETag or *"});
   if_match_ = field("if-match");
   if_none_match_ = field("if-none-match");
@@ -185,7 +185,7 @@ void StateCall::cancel() {
 
 // --- pages of keys and of alarms
 
-// Pages come from the store, so any member can serve them.
+// Responds with one page of keys or of alarms. The page comes from the store, so any member can serve it.
 void StateCall::list(std::string_view target) {
   const auto query = query_of(target);
   if (!query) return refuse({.code = Code::bad_request, .detail = query.error()});

@@ -163,7 +163,7 @@ void Relay::leave_app() {
 
 void Relay::on_view() {
   using ringpop::Status;
-  std::vector<TchannelSession*> dialled;  // a copy: when a session ends, its calls may open new ones
+  std::vector<TchannelSession*> dialled;  // a copy: the calls of a session that ends may open new sessions
   for (const auto& entry : sessions_)
     if (entry.first->side() == Side::owner) dialled.push_back(entry.first);
   for (TchannelSession* session : dialled) {

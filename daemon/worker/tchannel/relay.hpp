@@ -23,7 +23,7 @@ namespace ringside::worker {
 
 // The worker's end of a TChannel connection of the control thread. A Ringpop peer sends its app's calls over
 // its gossip connection, and their frames are posted here. A RelayCall treats it like any other connection.
-// The peer chose this node as the owner, so each call counts as forwarded once.
+// The peer chose this node as the key's owner, so each call counts as forwarded once.
 class Tunnel final : public FrameSink, public net::Flushable, public net::Deletable {
  public:
   explicit Tunnel(Context&);

@@ -324,7 +324,7 @@ void RelayCall::release() {
   sent_ = false;
   if (callee == nullptr) return;
   callee->detach(callee_id_);
-  callee->resume();  // the callee may be holding back a frame for this call
+  callee->resume();  // the connection may have paused reading at a frame of this call
 }
 
 // Sends a cancel to the callee if the request or the response is incomplete.

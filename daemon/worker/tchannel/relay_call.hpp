@@ -1,4 +1,4 @@
-// One TChannel call on its way through this node: the shell around forward::Request for frames. Frames of the
+// One TChannel call on its way through this node. It carries out forward::Request's decisions. Frames of the
 // caller go to the owner's app, and frames of the response come back. Only the id and the ttl change: each
 // connection has its own ids, and the ttl becomes the remaining time.
 //

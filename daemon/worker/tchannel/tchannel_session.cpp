@@ -143,7 +143,7 @@ bool TchannelSession::on_frame(const FrameView& frame) {
 
 bool TchannelSession::on_response(const FrameView& frame) {
   const auto found = outgoing_.find(frame.id);
-  if (found == outgoing_.end()) return true;  // too late: the call has ended
+  if (found == outgoing_.end()) return true;  // the call has already ended, so the frame is dropped
   RelayCall& call = *found->second;
   if (!call.takes_response()) return false;
   const bool first = frame.type == FrameType::call_res;

@@ -83,7 +83,7 @@ void AppPool::discard(AppConnection& connection) {
   count();
 }
 
-// Satisfies an open AppRoom::claim() by closing the longest-idle connection, the least likely to be reused.
+// Closes the longest-idle connection, the least likely to be reused, if AppRoom::claim() has asked for one.
 void AppPool::spare_one() {
   if (!idle_.empty() && room_->take_claim()) idle_.front()->close();
 }
@@ -180,7 +180,7 @@ void AppConnection::send_body(std::string_view data) {
   if (request_ == Request::gathered) {
     gathered_.append(data);
     if (exchange()->body_finished() || exchange()->body_room() > 0) return;
-    send_gathered();  // stop gathering: the exchange takes no more body until the app has the head
+    send_gathered();  // cannot wait for the body's end: the exchange is full until the app has the head
   } else {
     append_body(data);
   }
@@ -216,7 +216,7 @@ void AppConnection::send_end(const http::Trailers& trailers) {
     if (reply_over_) end_tunnel();
     return;
   }
-  // Trailers need a chunked body, so the head is sent before request_ended_ would give it a Content-Length.
+  // Trailers need a chunked body. Once request_ended_ is set, send_gathered() would use Content-Length.
   if (request_ == Request::gathered && !trailers.empty()) send_gathered();
   request_ended_ = true;
   if (request_ == Request::gathered) {
@@ -236,7 +236,7 @@ std::size_t AppConnection::body_backlog() const {
 void AppConnection::more_reply() {
   if (exchange() == nullptr || (phase_ != Phase::body && phase_ != Phase::tunnel)) return;
   read_reply();
-  // No reads while the client's buffer is full: reading a TCP reset would abort the reply still buffered.
+  // Reading waits while the client's buffer is full: a TCP reset from the app would abort the buffered reply.
   if (phase_ != Phase::closed && (exchange() == nullptr || exchange()->reply_room() > 0)) stream_->read();
 }
 
@@ -442,7 +442,7 @@ void AppConnection::finished() {
   part();
 }
 
-// Starts the idle timeout. To save resets, the timer fires every idle_time / 2 and then checks `rested_`.
+// Starts the idle timeout. The timer checks `rested_` every idle_time / 2, so requests need not restart it.
 void AppConnection::rest(Duration idle_time) {
   phase_ = Phase::idle;
   idle_time_ = idle_time;
@@ -472,7 +472,7 @@ void AppConnection::out_of_time() {
         send_gathered();
         return wants_flush();
       }
-      if (kept_) return;  // a reused connection: this is its leftover idle timer
+      if (kept_) return;  // not a timeout: the idle timer was still running when the connection was reused
       pool_.claim_room(since_.claimed.has_value());
       since_.claimed = Clock::now();
       return timer_.after(pool_.room_timeout());

@@ -94,7 +94,7 @@ void Breakers::forget_absent() {
   }
 }
 
-// This node also gets 0, and so no breaker: it may dial itself after taking over another member's address.
+// Returns 0 (no breaker) for this node too, which may dial itself after taking over another member's address.
 std::int64_t Breakers::incarnation_of(std::string_view address) const {
   const api::MemberView* member = api::member_at(*context_.view, address);
   return member != nullptr && !member->self && reachable(member->status) ? member->incarnation : 0;

@@ -135,7 +135,7 @@ security::TlsSessionPtr Http2Link::new_tls() const {
 
 // --- checking whether the other end is alive
 
-// A link that is not yet open fails as soon as its member counts as dead: no request was sent, none is lost.
+// A link that is not yet open fails as soon as its member is dead. That is safe: no request has been sent.
 void Http2Link::set_liveness(Liveness liveness) {
   if (liveness == Liveness::dead && !greeted_) return not_opened(Errc::timed_out);
   watch_.set_liveness(liveness);
@@ -236,7 +236,7 @@ void Http2Link::write() {
   }
 }
 
-// Marks the requests whose heads were written as accepted: the app may execute them from here on.
+// Tells each exchange whose request head was written that the app may execute the request from now on.
 void Http2Link::accept_sent() {
   for (const auto id : std::exchange(unsent_, {}))
     if (LinkStream* stream = find(id)) stream->exchange()->accepted();
@@ -487,7 +487,7 @@ void PeerLinks::discard(Http2Link& link) {
 
 void PeerLinks::on_view() {
   using ringpop::Status;
-  std::vector<Http2Link*> links;  // a copy: when a link ends, its requests may open new ones
+  std::vector<Http2Link*> links;  // a copy: the requests of a link that ends may open new links
   links.reserve(links_.size());
   for (const auto& entry : links_) links.push_back(entry.first);
   for (Http2Link* link : links) {

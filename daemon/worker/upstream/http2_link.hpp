@@ -147,7 +147,7 @@ class Http2Link final : public net::StreamEvents,
   http2::Session session_;
   net::Connector connector_;
   std::optional<net::Stream> stream_;
-  std::string greeting_;       // to a peer: preface and SETTINGS, sent before all requests
+  std::string greeting_;       // the preface and SETTINGS, which a peer gets before any request
   bool greeted_ = false;       // the other end has sent something
   net::Timer greeting_timer_;  // limits the wait for the other end's first bytes
   PeerWatch watch_;            // checks that a peer is alive, once greeted_ is set
