@@ -92,11 +92,12 @@ Committed Lease::commit(const Change* change) {
   return committed;
 }
 
+// Events are posted, so that the connection of an aborted turn is closed before the next turn begins.
 void Lease::release() {
   if (!is_active()) return;
   const AccessId id = std::exchange(access_, {});
   all_.waiting_.erase(id.value);
-  all_.in_shard(shard_, [&](Table& table) { table.end(key_, id, net::now()); });
+  all_.service_.in_shard(shard_, [&](Table& table) { table.end(key_, id, net::now()); });
 }
 
 bool Lease::was_shown() const {

@@ -12,7 +12,7 @@ namespace ringside::keys {
 
 class Lease;
 
-// The leases of one worker. Wakeups of other threads are deferred to the end of the event loop's iteration.
+// The leases of one worker. acquire() and commit() defer their wakeups to the end of the loop's iteration.
 class Leases final : net::Flushable {
  public:
   Leases(net::WriteBatch&, KeyService&, std::size_t worker);

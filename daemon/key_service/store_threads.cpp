@@ -83,7 +83,7 @@ void StoreThreads::stop() {
   }
   has_queries_.notify_all();
   has_stopped_.notify_all();
-  service_.to_read.add(all_shards);
+  service_.to_read.add(all_shards);  // wakes the thread, which then sees `stopping_`
   service_.to_write.add(all_shards);
   for (auto& thread : std::exchange(threads_, {})) thread.join();
 }

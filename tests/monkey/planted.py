@@ -53,9 +53,9 @@ FAULTS = {
         ("key_service/store_threads.cpp", "shares.give(*rows, &Table::read);",
          "shares.give(PLANTED ? std::vector(rows->rbegin(), rows->rend()) : *rows, &Table::read);")],
     "a request that ends changes the table without the lock": [
-        ("key_service/lease.cpp", "  all_.in_shard(shard_, [&](Table& table) { table.end(",
+        ("key_service/lease.cpp", "  all_.service_.in_shard(shard_, [&](Table& table) { table.end(",
          "  if (PLANTED) all_.service_.in_shard(shard_, [](Table& table) { return &table; })->end(key_, id, net::now());\n"
-         "  all_.in_shard(shard_, [&](Table& table) { table.end(")],
+         "  all_.service_.in_shard(shard_, [&](Table& table) { table.end(")],
 }
 
 

@@ -33,7 +33,7 @@ class Stage {
   Stage(const Stage&) = delete;
   Stage& operator=(const Stage&) = delete;
 
-  // --- hooks that are called in the order of the stages
+  // --- hooks that are called in the order of the stages. A new hook needs a line in stages/pipeline.cpp.
   // Called at every member that the request passes, before it is routed.
   virtual Next on_start() { return Next::go; }
   virtual void on_facts(forward::Facts&) {}  // adds what routing needs to know
@@ -75,7 +75,7 @@ class Stage {
   forward::Request& forwarding_;
 };
 
-// Owns the stages of one HttpExchange. Each hook calls that hook of the stages that the request passes.
+// Owns the stages of one HttpExchange. It overrides the first two groups of hooks to call the stages.
 class Pipeline : public Stage {
  public:
   using Stage::Stage;

@@ -134,19 +134,50 @@ TEST_CASE("a lease gives its turn to the next one when it is destroyed") {
   CHECK(Request(worker, "k").begun == Begun::runs);
 }
 
-TEST_CASE("a turn passes to a lease of the same worker in the same iteration, and to others after it") {
+TEST_CASE("a commit passes the turn on at the end of its iteration, to the same worker without a post") {
   Node node;
   Worker &here = node.workers[0], &there = node.workers[1];
   Request first(here, "k"), second(here, "k"), third(there, "k");
-  here.batch.post([&] { first.lease.release(); });
+  here.batch.post([&] { CHECK(first.lease.commit(nullptr) == Committed::stored); });
   CHECK(here.poll() == 1);
   CHECK(second.grants == 1);
 
-  here.batch.post([&] { second.lease.release(); });
+  here.batch.post([&] { CHECK(second.lease.commit(nullptr) == Committed::stored); });
   CHECK(here.poll() == 1);
   CHECK(third.grants == 0);
   CHECK(there.poll() == 1);
   CHECK(third.grants == 1);
+}
+
+TEST_CASE("the connection of an aborted turn is closed before the next turn begins") {
+  struct Connection final : net::Deletable {
+    explicit Connection(const Request& waiting) : next(waiting) {}
+    ~Connection() override { CHECK(next.grants == 0); }
+    const Request& next;
+  };
+  Node node;
+  Worker& worker = node.workers[0];
+  Request first(worker, "k"), second(worker, "k");
+  worker.batch.delete_later(std::make_unique<Connection>(second), nullptr);
+  first.lease.release();
+  worker.poll();
+  CHECK(second.grants == 1);
+}
+
+TEST_CASE("the store's writer learns of a change whose turn passes to another lease") {
+  Node node(true);
+  Worker& worker = node.workers[0];
+  Request first(worker, "k"), second(worker, "k");
+  node.service.with_key("k", [](Table& table) {
+    std::vector<std::string_view> keys;
+    table.read(std::vector<Row>(table.take_reads(keys, Clock::now())), net::now());
+  });
+  worker.poll();
+  const Change change{.value = std::make_shared<const Value>(Value{"new"})};
+  REQUIRE(first.lease.commit(&change) == Committed::waits);
+  worker.poll();
+  CHECK(second.grants == 1);
+  CHECK(node.service.to_write.take(Clock::now()) != 0);
 }
 
 TEST_CASE("the store's reader learns of all keys of an iteration at its end") {
