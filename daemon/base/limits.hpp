@@ -228,8 +228,6 @@ inline constexpr std::size_t long_polls = 1024;    // most waiting long polls, p
 inline constexpr auto long_poll_time = 30s;        // timeout of a long poll without ?wait=
 inline constexpr auto long_poll_time_max = 10min;  // a longer ?wait= is reduced to this
 inline constexpr std::size_t webhooks = 8;
-// Most events queued for one webhook. A webhook that is further behind gets the whole state (a reset).
-inline constexpr std::size_t webhook_queue = 1024;
 inline constexpr auto webhook_time = 5s;      // time for a webhook to respond
 inline constexpr auto webhook_pause = 100ms;  // first retry delay; doubles up to webhook_pause_max
 inline constexpr auto webhook_pause_max = 30s;
@@ -366,6 +364,6 @@ inline constexpr auto bench_redial_pause = 100ms;  // delay before a failed conn
 static_assert(head_bytes >= request_line_bytes && head_bytes >= field_line_bytes);
 static_assert(proxy_body_bytes < tchannel_message_bytes && proxy_body_bytes <= tchannel_app_bytes);
 static_assert(replay_bytes <= stream_window_bytes);
-static_assert(long_poll_time <= long_poll_time_max && webhook_queue <= events_kept);
+static_assert(long_poll_time <= long_poll_time_max);
 
 }  // namespace ringside::limits

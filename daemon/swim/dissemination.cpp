@@ -14,7 +14,8 @@ int ceil_log10(std::size_t number) {  // avoids floats, whose results differ bet
 }  // namespace
 
 bool Dissemination::set_limit(int factor, std::size_t pingable) {
-  return limit_ != std::exchange(limit_, factor * ceil_log10(pingable + 1));
+  const int before = std::exchange(limit_, factor * ceil_log10(pingable + 1));
+  return limit_ != before;
 }
 
 void Dissemination::record(ringpop::Change change) {

@@ -59,7 +59,7 @@ TEST_CASE("a webhook that falls behind the event log gets the state again") {
   auto view = test::sample_view();
   api::WebhookQueue queue({});
   CHECK(ids(queue, view) == "reset:00c0ffee-3");
-  for (std::size_t i = 0; i < limits::webhook_queue; ++i)
+  for (std::size_t i = 0; i < limits::events_kept; ++i)
     view.events = view.events->with({{EventType::app_up, "{}"}});
   CHECK(queue.next(view, test::sample_now())->type == "app-up");  // all of them are kept
   view.events = view.events->with({{EventType::app_up, "{}"}});

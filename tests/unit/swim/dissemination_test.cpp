@@ -30,6 +30,8 @@ TEST_CASE("the limit is 15 for up to 9 others, 30 up to 99, 45 up to 999, and 0 
     d.set_limit(15, c.pingable);
     INFO(c.pingable);
     CHECK(d.limit() == c.limit);
+    CHECK_FALSE(d.set_limit(15, c.pingable));
+    CHECK(d.set_limit(15, 10 * c.pingable + 10));
   }
 }
 
