@@ -182,6 +182,7 @@ TEST_CASE("JSON members and elements are returned as slices of the original text
   CHECK(elements_of("[ ]")->empty());
   CHECK(elements_of("[1, [2] ,3]") == std::vector<std::string_view>{"1", "[2]", "3"});
   CHECK_FALSE(elements_of("[1,]"));
+  CHECK_FALSE(elements_of(std::string_view("[1]\0[2]", 7)));
   CHECK_FALSE(members_of("[]"));
 }
 
