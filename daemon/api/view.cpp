@@ -123,4 +123,9 @@ bool still_serves(const View& view, const MemberView& member) noexcept {
   return reachable(member.status) || leaves;
 }
 
+bool can_hold_keys(const View& view) noexcept {
+  if (view.store_differs || view.app.state == AppState::none) return false;
+  return !view.app.required || view.app.state == AppState::up || view.app.state == AppState::restarting;
+}
+
 }  // namespace ringside::api

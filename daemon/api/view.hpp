@@ -201,6 +201,7 @@ using ViewPtr = std::shared_ptr<const View>;
 [[nodiscard]] const MemberView* only_member_on(const View&, const std::string& host);
 // Whether the member still serves its sessions and held keys. A leaving member does so until it has drained.
 [[nodiscard]] bool still_serves(const View&, const MemberView&) noexcept;
+[[nodiscard]] bool can_hold_keys(const View&) noexcept;  // this node has the app and the store for them
 
 // A member in the ring that runs Ringpop, or null.
 [[nodiscard]] const MemberView* ringpop_member(const View&) noexcept;

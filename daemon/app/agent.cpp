@@ -211,6 +211,11 @@ class Agent final : public control::Workers, public worker::Control, public Conf
 #if RINGSIDE_DAPR
     if (dapr_) dapr_->on_view(*view);
 #endif
+    // Other members have taken over the keys that stayed here. A stay that resumed would be a second holder.
+    if (!std::exchange(can_hold_keys_, api::can_hold_keys(*view)) && can_hold_keys_)
+      shared_->key_service.scan(keys::Table::List::resident, [](keys::Table&, keys::Key& key) {
+        if (key.stay) key.stay->give_up();
+      });
     if (workers_.empty()) return start_workers(view);
     for (auto& worker : workers_) worker->set_view(view);
   }
@@ -413,6 +418,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   std::vector<std::unique_ptr<net::Uring>> urings_;  // handed to the workers when they start
   std::vector<std::unique_ptr<worker::Worker>> workers_;
   std::size_t next_worker_ = 0, busy_workers_ = 0;
+  bool can_hold_keys_ = false;  // api::can_hold_keys() of the last view
   bool told_to_leave_ = false, interrupted_ = false, gave_up_ = false;
 };
 

@@ -47,7 +47,7 @@ class Stay final : public Timer {
   // Records `member` as the holder: a response came from it, although the ring names another owner.
   void learn(std::string_view member, Instant now);
   void forget();   // call when the presumed holder, which may be this node, no longer serves the key
-  void give_up();  // call when another member's claim wins the key. Open requests must still call leave()
+  void give_up();  // call when this node has lost the key to another. Open requests must still call leave()
 
   // claim() records that a member reports holding the key. If several do in one round, this node wins unless
   // the other member outranks it. Among other members, the first claim wins.

@@ -137,9 +137,7 @@ struct Worker::State {
     const bool self_moved = view->address != context.view->address;
     const bool ring_moved = view->ring != context.view->ring || view->phase != context.view->phase;
     // Keys also move with no ring change: a draining node loses its held keys if it loses its app or store.
-    const bool lacks_app = view->app.state == api::AppState::down || view->app.state == api::AppState::none;
-    const bool keys_moved = ring_moved || (lacks_app && view->app.state != context.view->app.state) ||
-                            view->store_differs != context.view->store_differs;
+    const bool keys_moved = ring_moved || (api::can_hold_keys(*context.view) && !api::can_hold_keys(*view));
     const bool holders_known = view->holder_rings != context.view->holder_rings;
     const bool may_stand_in = view->drain.leaving && view->ring->servers().empty();
     const bool lost_owners = view->ring->servers().empty() && !context.view->ring->servers().empty();
@@ -147,10 +145,10 @@ struct Worker::State {
     take_view(std::move(view));
     upstream_heads.release_views();
     if (new_routes) context.take_routes();
-    if (app_moved) leave_app();
+    if (app_moved) relay.leave_app();  // requests in flight finish at the app's old address
     // Connections to an app on another host use this node's former address, so its HTTP connections are
     // replaced. Its TChannel connections stay, because the app may send its own calls over them.
-    if (self_moved) connections.leave_app();
+    if (app_moved || self_moved) connections.leave_app();
     connections.on_view();
     relay.on_view();
     std::vector<Http2Server*> accepted;  // a copy, because on_view() may remove a connection from `peers`
@@ -168,12 +166,6 @@ struct Worker::State {
     if (ring_moved && context.view->app.state == api::AppState::down) cut(Cut::hanging);
     if (adapter) adapter->on_view();
     watches.on_view();
-  }
-
-  // Called when the app's address has changed. In-flight requests finish at the old address.
-  void leave_app() {
-    connections.leave_app();
-    relay.leave_app();
   }
 
   void drain(std::function<void()> done) {

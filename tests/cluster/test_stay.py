@@ -3,6 +3,7 @@ import collections
 import contextlib
 import http.client
 import http.server
+import json
 import re
 import signal
 import sqlite3
@@ -316,6 +317,16 @@ class StayWithState(ClusterTest):
         self.assertEqual(self.a.get("/v1/app", method="DELETE").status, 204)
         self.assertEqual([stream.read() for stream in streams], [b""] * len(streams))
         self.assertLessEqual({self.ask(self.a, f"/{room}", "POST") for room in rooms}, {"b 2", "c 2"})
+
+    def test_a_holder_whose_app_returns_does_not_resume_its_stays(self):
+        """It cannot know whether another member has served the keys meanwhile."""
+        app = json.dumps({"address": self.a.get("/v1/app").json()["address"]})
+        room = next(room for room in ROOMS if self.b.owner(room) == "b")
+        self.assertEqual(self.a.get("/v1/app", method="DELETE").status, 204)
+        wait_until(lambda: "a" not in map(self.a.owner, ROOMS), WAIT_SECONDS, "a has left the ring", [self.a.daemon])
+        self.assertEqual(self.a.get("/v1/app", method="PUT", body=app).status, 201)
+        wait_until(lambda: "a" in map(self.a.owner, ROOMS), WAIT_SECONDS, "a is in the ring again", [self.a.daemon])
+        self.assertEqual([self.ask(host, f"/{room}") for host in (self.a, self.b, self.c)], ["b 1"] * 3)
 
     def test_the_streams_of_a_draining_holder_whose_app_is_removed_end_before_the_drain(self):
         self.a.kill()

@@ -5,7 +5,6 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/worker/request/grpc.hpp"
-#include "proto/http/syntax.hpp"
 
 namespace ringside::worker {
 

@@ -24,9 +24,7 @@ bool expects_owner(const api::View& view) {
 
 // Returns the key's holder if that member still serves it; otherwise an empty Member.
 keys::Member serving(const api::View& view, const keys::Holder& holder) {
-  const bool has_app = view.app.state == AppState::up || view.app.state == AppState::restarting ||
-                       (view.app.state == AppState::down && !view.app.required);
-  if (holder.here ? !has_app : holder.member.empty()) return {};
+  if (holder.here ? !api::can_hold_keys(view) : holder.member.empty()) return {};
   const api::MemberView* const member = api::find_member(view, holder.here ? view.name : holder.member);
   if (member == nullptr || !api::still_serves(view, *member)) return {};
   return {member->name, member->address};

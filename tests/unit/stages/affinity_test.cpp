@@ -18,14 +18,14 @@ TEST_CASE("a key that stays is served at its holder after the ring has moved it"
   CHECK(rig.sent() == "app/stay app/stay b/free");
 }
 
-TEST_CASE("a key stays at a holder whose app is down only if the app's health is not required") {
+TEST_CASE("a key stays at a holder whose app is down or starting only if its health is not required") {
   const bool required = GENERATE(false, true);
   Rig rig(with_stays);
   rig.send({.path = "/stay"});
   rig.at(0).respond();
   rig.set_ring("b");
   rig.change_view([&](api::View& view) { view.app.required = required; });
-  rig.set_app(api::AppState::down);
+  rig.set_app(GENERATE(api::AppState::down, api::AppState::starting));
   rig.send({.path = "/stay"});
   CHECK(rig.sent() == (required ? "app/stay b/stay" : "app/stay app/stay"));
 }
