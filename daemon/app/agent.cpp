@@ -211,8 +211,9 @@ class Agent final : public control::Workers, public worker::Control, public Conf
 #if RINGSIDE_DAPR
     if (dapr_) dapr_->on_view(*view);
 #endif
-    // Other members have taken over the keys that stayed here. A stay that resumed would be a second holder.
-    if (!std::exchange(can_hold_keys_, api::can_hold_keys(*view)) && can_hold_keys_)
+    // Other members may take the keys while this node cannot hold them, so its stays end. They end again when
+    // it can, because a worker with an older view may have begun a stay meanwhile.
+    if (std::exchange(can_hold_keys_, api::can_hold_keys(*view)) != api::can_hold_keys(*view))
       shared_->key_service.scan(keys::Table::List::resident, [](keys::Table&, keys::Key& key) {
         if (key.stay) key.stay->give_up();
       });

@@ -38,7 +38,7 @@ std::optional<std::set<std::string>> former_owners(const api::View& view, const 
 }
 
 // Sorts competing claims to keys, oldest incarnation first. Two members claim a key after one of them was
-// declared dead or its app was down. That member has returned with a new incarnation, and its app has missed
+// declared dead while it still ran. That member has returned with a new incarnation, and its app has missed
 // the key's changes. This is a heuristic: after a partition both have new incarnations.
 void rank_claims(std::vector<keys::HeldBy>& claims, const api::View& view) {
   const auto incarnation = [&view](std::string_view name) {

@@ -92,7 +92,7 @@ Committed Lease::commit(const Change* change) {
   return committed;
 }
 
-// Events are posted, so that the connection of an aborted turn is closed before the next turn begins.
+// Events are posted, so that this worker closes an aborted turn's connection before it begins the next turn.
 void Lease::release() {
   if (!is_active()) return;
   const AccessId id = std::exchange(access_, {});

@@ -40,7 +40,7 @@ class Stay final : public Timer {
   void touch(Instant now);  // restarts the idle time when a request for the key passes this node
 
   // Call when a request enters this node's app; leave() must follow a true result. Returns false for a visit
-  // of a key not held here. No stay ends during a visit, or the ring owner could miss the visit's change.
+  // of a key not held here. No stay expires during a visit, or the owner could miss the visit's change.
   bool enter(StayUse, Instant now);
   void leave(StayUse, Instant now);
 

@@ -137,7 +137,7 @@ struct Worker::State {
     const bool self_moved = view->address != context.view->address;
     const bool ring_moved = view->ring != context.view->ring || view->phase != context.view->phase;
     // Keys also move with no ring change: a draining node loses its held keys if it loses its app or store.
-    const bool keys_moved = ring_moved || (api::can_hold_keys(*context.view) && !api::can_hold_keys(*view));
+    const bool keys_moved = ring_moved || api::can_hold_keys(*context.view) != api::can_hold_keys(*view);
     const bool holders_known = view->holder_rings != context.view->holder_rings;
     const bool may_stand_in = view->drain.leaving && view->ring->servers().empty();
     const bool lost_owners = view->ring->servers().empty() && !context.view->ring->servers().empty();

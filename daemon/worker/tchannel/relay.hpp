@@ -13,7 +13,6 @@
 #include <utility>
 #include <vector>
 
-#include "daemon/base/address.hpp"
 #include "daemon/net/tchannel_tunnel.hpp"
 #include "daemon/security/tls.hpp"
 #include "daemon/worker/tchannel/relay_call.hpp"
