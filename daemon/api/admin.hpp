@@ -45,15 +45,15 @@ struct AppEntry {
   std::vector<std::pair<std::string, std::string>> settings{};  // option name ("app.address") and value text
 };
 
-// The configuration of the running daemon, with the secrets that its files hold. Belongs to the control
-// thread.
+// The running daemon's configuration, including the secrets read from the files that it names. Only the
+// control thread may use this interface.
 class Configuration {
  public:
   // Reads file, environment and flags again. `by` names the triggering signal or request, for the log.
   virtual void reload(std::string by, Reply) = 0;
   // Sets the log level until the next reload or restart.
   [[nodiscard]] virtual Response set_log_level(obs::Level) = 0;
-  // Applies a registering app's settings on top of the configured ones. Each error is one line.
+  // Returns the configured app settings, overridden by those in the AppEntry. Each error is one line.
   [[nodiscard]] virtual Result<config::AppSettings, std::vector<std::string>> read_app(
       const AppEntry&) const = 0;
   // The result of change_keys(): the ids of this member's cluster keys, once the change is on disk. Outgoing
@@ -89,7 +89,7 @@ class Admin {
   [[nodiscard]] virtual Response change_self(const SelfPatch&) = 0;
   [[nodiscard]] virtual Response register_app(const AppEntry&) = 0;
   [[nodiscard]] virtual Response unregister_app() = 0;
-  // Injects a test fault towards `peer`: an address, or * for every peer without its own. nullopt clears it.
+  // Injects a test fault towards the address `peer`; "*" sets the default for all peers. nullopt clears it.
   [[nodiscard]] virtual Response set_fault(const std::string& peer, const std::optional<Fault>&) = 0;
 
  protected:

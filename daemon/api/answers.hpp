@@ -24,7 +24,7 @@ namespace ringside::api {
 [[nodiscard]] Response healed_answer(std::span<const std::string> reached);
 
 struct JoinedPeer {
-  std::string peer;   // the peer's address; the seed as written if it did not resolve
+  std::string peer;   // the peer's address, or the text from the request if that did not resolve
   std::string error;  // why the join failed; empty: the peer is a reachable member
 };
 // The response to POST /v1/join: a row for each peer, or 503 if no peer was reached.
@@ -47,7 +47,7 @@ struct ToldOwner {
   std::string name, address;          // identify the member that was asked, not the owner
   std::optional<std::string> answer;  // its response body, which may be an error; nullopt: no response
 };
-// Reports whether the responding members agree, with a row for each. Owner names come from the view.
+// The response to GET /v1/owners/{key}: the owner that each member named, and whether they all agree.
 [[nodiscard]] Response owners_answer(const View&, std::string_view key, std::span<const ToldOwner>);
 
 // --- this node, its app and its configuration (self.cpp)
@@ -58,8 +58,8 @@ struct Words {
   int weight = 1;
   friend bool operator==(const Words&, const Words&) = default;
 };
-// Applies the patch. Fails with 409 if the result is incompatible with this node or the current members, and
-// with 422 if there are too many labels.
+// Returns the labels and weight with the patch applied. Fails with 409 if `ring.identity: address` or a
+// Ringpop member rules out the new values. Fails with 422 if there are too many labels.
 [[nodiscard]] Result<Words, Response> patched(const View&, const Words&, const SelfPatch&);
 [[nodiscard]] Response self_answer(const Context&);  // the same response as GET /v1/self
 
@@ -70,7 +70,7 @@ struct Words {
 
 struct SettingChange {
   std::string option, from, to;
-  std::string origin;  // where the new value is set
+  std::string origin;  // the file, variable or flag that sets the new value
 };
 [[nodiscard]] Response reloaded_answer(std::span<const SettingChange> applied,
                                        std::span<const SettingChange> needs_restart);

@@ -147,7 +147,7 @@ constexpr Route routes[] = {
     {.path = "/v1/owners", .get = owners_page},
     {.path = "/v1/ring", .get = ring_page, .polled = true},
     {.path = "/v1/ring/ranges", .get = ranges_page, .polled = true},
-    {.path = "/v1/ring/plan", .post = plan_page, .to_write = Role::read},  // a plan is read-only
+    {.path = "/v1/ring/plan", .post = plan_page, .to_write = Role::read},  // this POST changes nothing
     {.path = "/v1/members/", .get = member_page, .erase = evict_member, .polled = true},
     {.path = "/v1/members", .get = members_page, .polled = true},
     {.path = "/v1/self",
@@ -204,9 +204,9 @@ const Route* find_route(std::string_view path) {
   return nullptr;
 }
 
-// Defers a read until the view changes; nullopt: respond now. As in Consul, ?index= is the last index that
-// the client saw. Only this node's current index makes the read wait. A greater index does not, because it
-// comes from another node, or from an earlier process whose clock was ahead.
+// Returns a Later::poll response if the read must wait, an error response, or nullopt to serve the read now.
+// The read waits only if ?index=, the last index that the client saw, equals View::index. A greater index
+// comes from another node or from an earlier process, so that client gets the current state at once.
 std::optional<Response> long_poll(const Context& context, const Query& query) {
   const auto known = query.get("index");
   if (!known) return std::nullopt;
@@ -283,7 +283,7 @@ Response no_content() {
 
 Response handle(const Context& context, const Request& request) {
   if (request.path == "*" && request.method == "OPTIONS")
-    return no_content();  // a ping for HTTP (RFC 9110 9.3.7)
+    return no_content();  // clients use "OPTIONS *" as a ping (RFC 9110 9.3.7)
   if (request.path == "/") return serve(context, request, Route{"/", front_page});
   if (const Route* route = find_route(request.path)) return serve(context, request, *route);
   return problem(Code::not_found, "the API of ringside has no page " + std::string(request.path) +

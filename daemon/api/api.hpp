@@ -59,7 +59,7 @@ struct Response {
   Millis wait{};                                  // with Later::poll: the longest time to wait
   std::optional<Subscription> subscription = {};  // with Later::stream: produces the body
   obs::Level log_level{};                         // with Later::logs: the lowest level to send
-  // If `command` or `scatter` is set, all other fields are ignored.
+  // If `command` or `scatter` is set, running it produces the response, and the fields above are ignored.
   Command command{};                         // to be run on the control thread, which responds
   std::shared_ptr<const Scatter> scatter{};  // a request to be sent to many apps
 };
@@ -87,7 +87,7 @@ Response handle(const Context&, const Request&);
 // with that role gets 404 rather than 403.
 Role role_needed(std::string_view method, std::string_view path) noexcept;
 
-// Whether this page is on listen.telemetry as well: health and metrics, without a token.
+// Whether listen.telemetry also serves this path. That listener offers health and metrics without a token.
 bool is_telemetry(std::string_view path) noexcept;
 
 // Whether the request's body is a secret. Such a request is accepted only from this machine, so that the
@@ -96,9 +96,9 @@ bool takes_secrets(std::string_view method, std::string_view path) noexcept;
 
 // This node's drain progress: the response to GET /v1/drain and to the commands that change it.
 Response drain_answer(const Context&, int status);
-// The JSON notice sent to the app before its node drains (drain.app_path). `keys` are encoded as in
-// Ringside-Key. `complete`: the app has served no other keys. The app keeps its keys until it responds, but
-// no longer than `until`.
+// Builds the JSON that is sent to drain.app_path before this node drains. `keys` are the keys that the app
+// has served, encoded as in Ringside-Key; `complete` is false if the list lacks some. The keys move to other
+// members when the app responds, or at `until` at the latest.
 std::string drain_notice(const View&, const std::vector<std::string>& keys, bool complete, WallTime until);
 Response no_content();  // 204
 

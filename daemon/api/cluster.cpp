@@ -38,7 +38,7 @@ Json row_of(const View& view, const ToldOwner& asked) {
   return row;
 }
 
-// The address of the member that the path names, or * for all. The error is the response to send.
+// Returns the address of the member named in the path, or "*" (all peers). The error is the response to send.
 Result<std::string, Response> peer_in(const Call& call) {
   if (call.rest == "*" || call.rest == "%2A" || call.rest == "%2a") return std::string("*");
   const auto member = member_in_path(call.context.view, call.rest);

@@ -11,7 +11,7 @@ namespace {
 
 constexpr Millis timeout_max{24 * 3600 * 1000};  // the same maximum as for the option drain.timeout
 
-// Validates the optional timeout and returns a command that passes it to `start`. Errors begin with `where`.
+// Returns a command that calls `start` with the timeout in `text`. `where` names the parameter in errors.
 Response with_timeout(Response (Admin::*start)(std::optional<Millis>), std::optional<std::string_view> text,
                       const std::string& where) {
   std::optional<Millis> timeout;

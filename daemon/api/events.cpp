@@ -94,8 +94,8 @@ void member_events(const View& before, const View& after, const Add& add) {
   for (; old != before.members.end(); ++old) forgotten(*old);
 }
 
-// The causes of a ring change: servers that were added, removed or reweighted. Both lists are sorted by
-// address. A server with a new name is treated as a different server.
+// Lists the servers that were added, removed or reweighted between two views. The loop relies on both rings'
+// servers being sorted by address. A renamed server is listed as removed and added.
 Json causes_json(const View& before, const View& after) {
   Json list = Json::array();
   const auto cause = [&](const ring::Server& server, std::string_view what) {

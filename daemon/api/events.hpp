@@ -28,7 +28,7 @@ struct News {
 // The events between two views, in this order: members by address, partition, app, ring, draining.
 [[nodiscard]] std::vector<News> what_happened(const View& before, const View& after, WallTime now);
 
-// True if the API shows the same ring, members, phase, warnings, app and drain for both. Ignores Measured.
+// True if the API shows the same ring, members, phase, warnings, app and drain. Ignores View::measured.
 [[nodiscard]] bool looks_the_same(const View&, const View&);
 
 struct Event {
@@ -45,7 +45,7 @@ class EventLog {
 
   [[nodiscard]] std::uint64_t last() const noexcept { return last_; }              // newest number; 0: none
   [[nodiscard]] std::span<const EventPtr> kept() const noexcept { return kept_; }  // oldest first
-  // The events after a number. nullopt: some of them were dropped, or the number is not assigned yet.
+  // Returns the events after `number`; nullopt if some were already dropped, or if `number` exceeds last().
   [[nodiscard]] std::optional<std::span<const EventPtr>> after(std::uint64_t number) const noexcept;
 
  private:

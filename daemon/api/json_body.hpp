@@ -31,7 +31,7 @@ template <class AnyJson>
 [[nodiscard]] std::string dump(const AnyJson& json) {
   return escape_line_ends(json.dump(-1, ' ', false, AnyJson::error_handler_t::replace));
 }
-[[nodiscard]] inline std::string dump(const Json& json) {  // the template cannot take a braced list
+[[nodiscard]] inline std::string dump(const Json& json) {  // for dump({...}), where AnyJson is not deduced
   return dump<Json>(json);
 }
 
@@ -107,7 +107,7 @@ inline constexpr std::size_t json_depth_max = 16;
   return text_at(body, name);
 }
 
-// Returns a 413 response if the body is too large, else nullopt. `holds` describes the expected content.
+// Returns a 413 response if the body is too large. `holds` tells the client what the body should contain.
 [[nodiscard]] inline std::optional<Response> oversized(const Call& call, std::string_view holds) {
   if (call.request.body.size() <= limits::api_body_bytes) return std::nullopt;
   return problem(Code::body_too_large, "the body holds " + std::string(holds));

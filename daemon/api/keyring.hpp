@@ -20,7 +20,7 @@ struct MemberKeys {
   std::vector<std::string> ids{};  // ids of the member's keys; the first is for outgoing connections
   std::string reason{};            // why `ids` is empty, in one sentence; empty on success
   bool ringside = true;            // false: the member is a Ringpop node, which has no keys
-  bool left = false;               // the member has left but may rejoin; its row is dropped if asking fails
+  bool left = false;               // the member has left the ring, so a failure to ask it is not reported
 };
 
 // Reasons to reject a change, one line each, naming the member at fault if any; empty: it is allowed. The
@@ -28,7 +28,7 @@ struct MemberKeys {
 // when no member dials with it and every member has the keys that the others dial with.
 [[nodiscard]] std::vector<std::string> objections(const KeyringVerb&, std::span<const MemberKeys>);
 
-// 200 if every member has answered, else 207. Rows are sorted by name.
+// Lists each member's key ids, sorted by member name. The status is 207 if any member failed, else 200.
 [[nodiscard]] Response keyring_answer(std::span<const MemberKeys>);
 // The 409 response to a rejected change. No member has changed its keys.
 [[nodiscard]] Response keyring_refusal(std::string detail, std::vector<std::string> errors = {});

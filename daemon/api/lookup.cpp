@@ -28,7 +28,7 @@ std::optional<Response> not_serving(const View& view, std::string_view key) {
   if (view.phase == Phase::joining)
     return problem(Code::not_joined,
                    view.phase_reason.empty() ? "no join round has ended yet" : view.phase_reason, key);
-  if (!view.has_joined) return problem(Code::draining, view.phase_reason, key);  // drain began before join
+  if (!view.has_joined) return problem(Code::draining, view.phase_reason, key);  // drains, but never joined
   if (view.ring->servers().empty())
     return problem(Code::no_owner,
                    "no member is in the ring, of " + std::to_string(view.members.size()) + " known", key);
@@ -140,7 +140,7 @@ struct Batch {
   bool percent = false;
 };
 
-// Decodes and validates one key of the list.
+// Decodes and validates the entry at `index` of the request's "keys" array.
 Result<std::string, Response> batch_key(const Json& item, std::size_t index, bool percent) {
   const std::string where = "keys[" + std::to_string(index) + "]";
   if (!item.is_string()) return problem(Code::bad_request, where + " is not a string");

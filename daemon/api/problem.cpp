@@ -179,7 +179,7 @@ std::string to_json(const Problem& problem) {
   body["executed"] = problem.executed_maybe() ? "maybe" : "no";
   if (!problem.request_id.empty()) body["request_id"] = problem.request_id;
   body["remedy"] = problem.remedy.empty() ? r.remedy : problem.remedy;
-  // Any field may quote a client's invalid UTF-8. dump() turns it into U+FFFD; put_key() percent-encodes it.
+  // A field may quote invalid UTF-8 from the client. dump() replaces such bytes instead of throwing.
   return dump(body) + "\n";
 }
 

@@ -78,7 +78,7 @@ struct Problem {
   std::string owner{};   // name of the owner, when known
   int attempts = 0;
   std::string request_id{};
-  std::vector<std::string> errors{};   // further errors besides the detail, each with its location
+  std::vector<std::string> errors{};   // individual errors, such as each invalid setting of a reload
   std::optional<int> status{};         // overrides CodeRow::status (parser errors: 400, 413, 414, ...)
   std::optional<int> retry_after_s{};  // overrides CodeRow::retry_after_s
   std::string_view remedy{};           // overrides CodeRow::remedy unless empty; must be a string literal

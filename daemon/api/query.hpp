@@ -13,7 +13,7 @@ namespace ringside::api {
 
 class Query {
  public:
-  // The error is one sentence about the first escape that does not decode.
+  // Parses the text after '?'. Fails with a one-sentence message if a % is not followed by two hex digits.
   [[nodiscard]] static Result<Query, std::string> parse(std::string_view raw);
 
   [[nodiscard]] std::optional<std::string_view> get(std::string_view name) const;  // the first value

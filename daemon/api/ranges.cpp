@@ -18,7 +18,7 @@ struct PlanRequest {
   std::vector<MemberId> removed;
 };
 
-// Parses and validates one entry of "add".
+// Parses one entry of a plan request's "add" array. `where`, such as "add[0]", begins each error message.
 Result<ring::Server, std::string> read_newcomer(const View& view, const Json& entry,
                                                 const std::string& where) {
   if (!entry.is_object()) return where + R"( is not like {"name": "d", "weight": 2})";

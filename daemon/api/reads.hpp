@@ -55,8 +55,8 @@ Response remove_key(const Call&);    // DELETE /v1/keyring/{id}
 Response scatter_page(const Call&);  // POST {"path": "/online"}
 Response patch_self(const Call&);    // PATCH {"labels": {"zone": "eu"}, "weight": 2}
 
-// The result of a handler whose work is done on the control thread. `operation` gets the Admin and the
-// arguments. It either returns the response, or takes the Reply as its last parameter.
+// Returns a Response that makes the control thread call `operation` with the Admin and `arguments`.
+// `operation` either returns the client's response, or takes a Reply as its last parameter and calls that.
 template <class Operation, class... Arguments>
 Response by_control(Operation operation, Arguments... arguments) {
   return {.command = [=](Admin& admin, const Reply& reply) {
@@ -71,7 +71,7 @@ Response by_control(Operation operation, Arguments... arguments) {
 [[nodiscard]] Result<const MemberView*, Response> member_in_path(const View&, std::string_view raw);
 
 Response problem(Code, std::string detail, std::string_view key = {});
-// The response when the worker has reached its limit for this kind of request.
+// The 503 response for a worker that has too many long polls, event streams or log streams; Later says which.
 Response no_room(Later, std::string detail);
 
 [[nodiscard]] std::string hex32(std::uint32_t);  // "0x0000002a"

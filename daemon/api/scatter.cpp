@@ -30,7 +30,7 @@ ErrorText read_method(const Json& value, Scatter& scatter) {
   return good ? "" : R"(method is an HTTP method, such as "POST")";
 }
 
-// Whether ringside sets this header, so the caller must not. Ringside-Timeout is set from `timeout`.
+// Whether ringside sets this header itself, in which case the client may not list it in "headers".
 bool is_set_by_ringside(std::string_view name) {
   const http::Name known = http::name_of(name);
   return known == http::Name::host || known == http::Name::ringside_timeout ||
@@ -91,7 +91,7 @@ ErrorText read_keys(const Json& value, bool percent, Scatter& scatter) {
   return "";
 }
 
-// Targets every member whose app is up, even a damped member. With `label`, only those that have that label.
+// Adds each member whose app is up to scatter.targets, even if it is damped. `label`, if set, filters them.
 ErrorText read_members(const Json* label, const View& view, Scatter& scatter) {
   const std::string wanted = label != nullptr && label->is_string() ? label->get<std::string>() : "";
   if (label != nullptr && wanted.find('=') == wanted.npos) return R"(label is NAME=VALUE, such as "zone=eu")";

@@ -33,17 +33,17 @@ struct Asked {
 };
 
 // Whether to show a body as text, not base64. If `content_type` is empty, the body is text if `first_bytes`
-// are valid UTF-8. They may end in the middle of a character.
+// are valid UTF-8. An incomplete character at the end of `first_bytes` is ignored.
 [[nodiscard]] bool is_text(std::string_view content_type, std::string_view first_bytes);
 
-// Writes the line for one response. The body arrives in pieces of any length.
+// Writes one app's response as a line of JSON. Call add() for each piece of the body, then end().
 class AnswerLine {
  public:
   enum class Form : unsigned char {
     text,    // bytes that are not UTF-8 are replaced
     base64,  // with padding
   };
-  // All functions append to `out`.
+  // The constructor, add() and end() each append their part of the line to `out`.
   AnswerLine(const Asked&, int status, std::string_view content_type, Form, std::string& out);
   void add(std::string_view piece, std::string& out);
   void end(bool cut, std::string& out);  // `cut`: the body is truncated
@@ -55,7 +55,7 @@ class AnswerLine {
   std::string held_;  // trailing bytes that await the next piece: a partial character or base64 group
 };
 
-// The line for an app that did not respond. `code`, `problem`: ringside's error code and JSON body, if any.
+// The JSON line for an app that did not respond. `code` and `problem` are ringside's error code and body.
 [[nodiscard]] std::string failure_line(const Asked&, std::string_view code, std::string_view problem);
 
 [[nodiscard]] std::string coverage(std::size_t answered, std::size_t asked);  // returns text like "47/50"

@@ -100,8 +100,8 @@ Json change_list(std::span<const SettingChange> changes) {
 
 // --- labels and weight
 
-// A merge patch (RFC 7396): omitted fields are unchanged, null removes. The control thread applies it to the
-// current values, so that two concurrent patches both take effect.
+// The body is a merge patch (RFC 7396): omitted fields are unchanged, and null removes a value. The control
+// thread applies the patch to the current values, so that two concurrent patches both take effect.
 Response patch_self(const Call& call) {
   if (auto refusal = oversized(call, "a few labels")) return *refusal;
   const Json body = parse_json(call.request.body);

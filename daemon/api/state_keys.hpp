@@ -10,7 +10,7 @@
 
 namespace ringside::api {
 
-// Each function renders `limit` or fewer entries as JSON. With `limit` entries, it links to the next page.
+// Both functions render one page as JSON. A full page, with `limit` entries, links to the next page.
 [[nodiscard]] std::string state_keys(const std::vector<store::Listed>&, std::string_view prefix, int limit);
 
 [[nodiscard]] std::string state_alarms(const std::vector<keys::Alarm>&, int limit);

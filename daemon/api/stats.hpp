@@ -17,7 +17,7 @@ namespace ringside::api {
 struct HotKey {
   std::string key;          // the key's first bytes, at most limits::hot_key_bytes
   std::uint64_t bytes = 0;  // length of the whole key
-  std::uint64_t count = 0;  // upper bound of the sampled requests with this key
+  std::uint64_t count = 0;  // estimated number of sampled requests with this key; never too low
   std::uint64_t error = 0;  // the most by which `count` may be too high
 };
 struct Stats {
@@ -29,8 +29,8 @@ struct Stats {
 // Adds one worker's statistics to the sum.
 void add(Stats& sum, const Stats& one);
 
-// GET /v1/cluster: the members, each with its own report. The member that receives the request calls the
-// others over the service `ringside` (proto/README.md). Pure.
+// To answer GET /v1/cluster, a node asks the other members for their report(). It calls this endpoint of the
+// TChannel service `ringside` (proto/README.md).
 inline constexpr std::string_view report_endpoint = "/report";
 
 // This member's report, as JSON: GET /v1/self, the traffic since its start, and its hottest keys.

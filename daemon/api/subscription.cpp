@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::string_view reason_start = "start";         // the client sent no event id
 constexpr std::string_view reason_unknown = "unknown_id";  // this process never issued the client's event id
-constexpr std::string_view reason_too_old = "too_old";     // the client's next event has left the log
+constexpr std::string_view reason_too_old = "too_old";     // events that the client lacks were dropped
 
 std::string event_text(const std::string& id, std::string_view type, const std::string& data) {
   return "id: " + id + "\nevent: " + std::string(type) + "\ndata: " + data + "\n\n";

@@ -26,7 +26,7 @@ class Subscription {
     std::string text;    // complete events; empty: nothing to send now
     bool reset = false;  // `text` begins with the full state, because the subscriber missed events
   };
-  // Returns the next output. Adds no more events once the output has `room` bytes.
+  // Returns the text to send to the subscriber next. Stops adding events once the text has `room` bytes.
   [[nodiscard]] Piece next(const View&, WallTime now, std::size_t room);
   // The keepalive for an idle stream. It carries the id of the last event handled, even if the filter hid
   // that event, so that a subscriber that reconnects is not treated as having missed events.
@@ -35,7 +35,7 @@ class Subscription {
  private:
   EventFilter filter_;
   std::optional<std::uint64_t> seen_;  // number of the last event handled; nullopt: send the full state
-  std::string_view reason_;            // why the full state is sent
+  std::string_view reason_;            // the "reason" field of the next full state ("reset" event)
 };
 
 // Selects the next post for one webhook (events.webhooks): first the full state, then each matching event in
@@ -51,7 +51,7 @@ class WebhookQueue {
     std::string body;       // the JSON to post: {"id","type","node","data"}
     bool missed = false;    // this is a "reset" post, because unsent events were dropped from the log
   };
-  // Returns nullopt if the webhook is up to date. Returns the same event until done() is called.
+  // Returns the post to send, or nullopt if there is none. An event is repeated until done() is called.
   [[nodiscard]] std::optional<Post> next(const View&, WallTime now);
   // Marks the post from next() as delivered or abandoned.
   void done() { seen_ = in_flight_; }
@@ -59,7 +59,7 @@ class WebhookQueue {
  private:
   EventFilter filter_;
   std::optional<std::uint64_t> seen_;       // number of the last event handled; nullopt: send the full state
-  std::optional<std::uint64_t> in_flight_;  // the event number of the post in flight
+  std::optional<std::uint64_t> in_flight_;  // event number of the post that next() returned last
 };
 
 // Webhook signatures. The header's value is "t=1700000000,v1=..."; the signed text is "{seconds}.{body}".

@@ -112,7 +112,7 @@ int damp_score(const View& view, std::string_view address) noexcept {
   return measured == view.measured.end() ? 0 : measured->second.damp_score;
 }
 
-// An app that is not probed yet counts as serving: if only ringside restarted, the app has kept its sessions.
+// This node's app counts as serving before its first probe: it keeps its sessions when ringside restarts.
 bool still_serves(const View& view, const MemberView& member) noexcept {
   const AppView& app = view.app;
   const bool is_missing =

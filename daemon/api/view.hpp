@@ -1,6 +1,6 @@
-// What a node shows of itself: an immutable value, made on the control thread whenever something changed and
-// handed to every worker by post. All reads of the API are rendered from it on the worker that got the
-// request, so a flood of reads never delays a ping.
+// A view is an immutable snapshot of a node's ring, members and phase. The control thread builds a new view
+// after each change and posts it to every worker. Workers answer API reads from their view, so that a flood
+// of reads never delays the control thread's gossip.
 #pragma once
 
 #include <cstdint>
@@ -59,13 +59,13 @@ struct AppView {
   WallTime since{};
   std::string reason;    // why the last probe failed; empty when up
   bool required = true;  // the node leaves the ring while the app is down
-  // Rises when `state` changes, and when a probe passes after the app refused a request. A worker that
-  // queues requests for the app retries them once this number has changed and the app is up.
+  // A counter that tells workers when to retry the requests that they have queued for the app. It rises when
+  // `state` changes, and when a health probe passes after the app refused a request.
   std::uint64_t answers = 0;
 };
 [[nodiscard]] std::string_view to_string(AppState) noexcept;
 
-// The state of a member's app. Off the ring it is `unknown`, unless the member is damped or has no app up.
+// The state of a member's app, as far as gossip tells. It is `unknown` if, for example, the member is faulty.
 enum class MemberApp : std::uint8_t { unknown, up, down, none };
 [[nodiscard]] std::string_view to_string(MemberApp) noexcept;
 
@@ -74,17 +74,17 @@ struct MemberView {
   std::string address;
   ringpop::Status status = ringpop::Status::alive;
   std::int64_t incarnation = 0;
-  ringpop::Labels::List labels;  // the operator's; internal ones (prefix "__") are left out
+  ringpop::Labels::List labels;  // the labels set by the operator, without internal ones (prefix "__")
   bool self = false;
   PeerKind kind = PeerKind::unknown;
   MemberApp app = MemberApp::unknown;
-  bool silent = false;        // out of the ring because it has no app, and not responding to pings
+  bool silent = false;        // the member has no app up, and it has also stopped answering pings
   bool damped = false;        // temporarily out of the ring because it flapped
   bool unreachable = false;   // out of the ring: it reports that nobody can connect to its address
   int weight = 1;             // multiplies its number of ring points
   std::string app_life{};     // changes with each restart of the member's app; empty: unknown
   std::string version{};      // ringside version from the handshake; empty: no contact yet, or not a ringside
-  std::string actor_types{};  // its app's actor types, in a format that only the adapter reads
+  std::string actor_types{};  // the actor types that its app hosts; only the actor adapter parses this
   friend bool operator==(const MemberView&, const MemberView&) = default;
 };
 // Measurements of a member. They change constantly, so a new measurement does not advance View::index.
@@ -92,14 +92,14 @@ struct Measured {
   std::optional<Duration> rtt{};  // smoothed round-trip time of this node's direct pings
   int damp_score = 0;             // rises when this node sees the member return to the ring (flapping)
 };
-// The status for users: `alive` instead of `leave` if a responding member is only damped or has no app up.
+// The status shown to users. A live member that is damped or has no app up gossips `leave` but shows `alive`.
 [[nodiscard]] ringpop::Status shown_status(const MemberView&) noexcept;
 
 // A mark is the part of a session id that says which member has the session (routes/session.hpp).
 struct SessionMark {
   std::string mark;
   std::string name;
-  bool current = false;  // new session ids get this mark; false: it is from another accepted cluster key
+  bool current = false;  // true: used for new session ids; false: derived from a non-primary cluster key
   friend bool operator==(const SessionMark&, const SessionMark&) = default;
 };
 
@@ -141,16 +141,16 @@ struct View : Process {
   std::string ring_version;  // "{boot_id}-{version of the ring}": the header Ringside-Version
   // Since when this node has owned each of its ranges; never null.
   ring::TenurePtr tenure = std::make_shared<const ring::Tenure>();
-  // State cached before this time (on the clock of `tenure`) is stale: other nodes may have served this
-  // node's keys. It advances when a server joins the ring or this node refutes its death. 0: this node cannot
-  // reach a majority of the members, so its keys may have been reassigned.
+  // Key state cached before this time (on the clock of `tenure`) is stale, because another node may have
+  // changed it. The time advances when a server joins the ring or this node refutes a report of its death.
+  // It is 0 while this node cannot reach most members, which may have taken over its keys.
   std::int64_t alone_since = 0;
   std::vector<MemberView> members;                        // sorted by address, self included
   std::map<std::string, Measured, std::less<>> measured;  // measurements of each member, by address
   std::vector<SessionMark> session_marks;                 // sorted by mark; empty if no route has sessions
-  // The rings whose owners may still hold keys (keys/stay.hpp). The first is the latest ring for which all
-  // members reported their held keys, or null if there is none yet. Later rings follow. The list is empty
-  // unless a route has `stay` or state.store is set.
+  // A key may still be held by its owner in any of these rings (keys/stay.hpp), oldest first. The list starts
+  // with the last ring for which all members reported their held keys (null if there is none yet). It is
+  // empty unless a route has `stay` or state.store is set.
   std::vector<ring::SnapshotPtr> holder_rings;
   int local_health = 0;  // how slow this node itself seems (swim/local_health.hpp); 0 is healthy
   std::uint32_t membership_checksum = 0;
@@ -158,14 +158,14 @@ struct View : Process {
   std::uint64_t index = 1;
   std::shared_ptr<const EventLog> events;  // recent events; the newest are those that led to this view
   Phase phase = Phase::joining;
-  bool has_joined = false;  // the node was ready at some time, or it drains and others own all keys
+  bool has_joined = false;  // the node has been ready. Also set in a drain if other members own all keys.
   AppView app;
   std::string app_id;                // the id from PUT /v1/app; empty: app_settings.id applies
   config::AppSettings app_settings;  // an empty address means that there is no app
   // The app's addresses: IP literals and unix sockets, starting with the last one that responded. Empty:
   // there is no app, or its name is not resolved yet.
   std::vector<Address> app_at;
-  std::shared_ptr<const AdapterView> adapter;  // null: unknown, or the adapter is off
+  std::shared_ptr<const AdapterView> adapter;  // what the actor adapter knows of the app; may be null
   FaultsPtr faults;                            // injected faults; null: none
   DrainView drain;
   struct ShownConfig {
@@ -176,7 +176,7 @@ struct View : Process {
   std::shared_ptr<const ShownConfig> settings;  // null until settings are published
   std::shared_ptr<const routes::Rules> routes;  // the routes of listen.ingress; null until published
   std::string phase_reason;  // why not ready, one sentence with the remedy; empty when ready
-  // Set if this node left the ring because a live member has the same name: a sentence with the remedy.
+  // The message for the operator if this node left the ring because a live member has its name; else empty.
   std::string name_conflict;
   bool store_differs = false;  // this node is out of the ring, because the other members have another store
   std::vector<Warning> warnings;
@@ -201,7 +201,7 @@ using ViewPtr = std::shared_ptr<const View>;
 [[nodiscard]] const MemberView* only_member_on(const View&, const std::string& host);
 // Whether the member still serves its sessions and held keys. A leaving member does so until it has drained.
 [[nodiscard]] bool still_serves(const View&, const MemberView&) noexcept;
-[[nodiscard]] bool can_hold_keys(const View&) noexcept;  // this node has the app and the store for them
+[[nodiscard]] bool can_hold_keys(const View&) noexcept;  // false if this node's app or store is unusable
 
 // A member in the ring that runs Ringpop, or null.
 [[nodiscard]] const MemberView* ringpop_member(const View&) noexcept;

@@ -211,8 +211,8 @@ class Agent final : public control::Workers, public worker::Control, public Conf
 #if RINGSIDE_DAPR
     if (dapr_) dapr_->on_view(*view);
 #endif
-    // Other members may take the keys while this node cannot hold them, so its stays end. They end again when
-    // it can, because a worker with an older view may have begun a stay meanwhile.
+    // Give up all held keys when can_hold_keys() turns false, because other members may take them over. Do so
+    // again when it turns true, because a worker with an outdated view may have begun a stay meanwhile.
     if (std::exchange(can_hold_keys_, api::can_hold_keys(*view)) != api::can_hold_keys(*view))
       shared_->key_service.scan(keys::Table::List::resident, [](keys::Table&, keys::Key& key) {
         if (key.stay) key.stay->give_up();
@@ -352,7 +352,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
           urings_.empty() ? nullptr : std::move(urings_[i]));
   }
 
-  // The sum is passed from worker to worker, and each adds its part: no thread waits and nothing is locked.
+  // Adds to `sum` the statistics of the workers from `index` on, one after another, so no lock is needed.
   void add_stats_of(std::size_t index, std::shared_ptr<api::Stats> sum,
                     std::function<void(std::shared_ptr<const api::Stats>)> answer) {
     if (index == workers_.size()) return answer(std::move(sum));
@@ -432,8 +432,8 @@ int run_agent(std::span<const char* const> args) {
     std::fputs(config::render_problems(loaded.error()).c_str(), stderr);
     return 2;
   }
-  ::signal(SIGPIPE, SIG_IGN);  // writing to a closed connection returns an error instead
-  ::mallopt(M_ARENA_MAX, 2);   // more malloc arenas only cost memory: the threads are few and alike
+  ::signal(SIGPIPE, SIG_IGN);  // a write to a closed connection must fail, not kill the process
+  ::mallopt(M_ARENA_MAX, 2);   // saves memory; the few threads do not need a malloc arena each
   raise_descriptor_limit();
   const auto& log = loaded->config.observability.log;
   obs::start_log(log_level(log.level), log.format == config::LogFormat::json);

@@ -11,8 +11,8 @@ namespace ringside::app {
 
 class DataFolder {
  public:
-  // The error is one sentence with the folder, the cause and the remedy. The lock is released when this
-  // object is destroyed or the process exits.
+  // Creates and locks the folder. The lock is held until this object is destroyed or the process exits.
+  // The error is one sentence that names the folder and the cause.
   [[nodiscard]] Result<void, std::string> open(const std::string& path);
 
  private:

@@ -18,7 +18,7 @@ namespace {
 
 using obs::Level;
 
-// Sets the log level. `log_change` runs at the more verbose of the old and new levels, so its lines appear.
+// Sets the log level. Calls `log_change` while the more verbose of both levels is on, so its lines appear.
 void change_level(Level level, const auto& log_change) {
   obs::set_log_level(std::min(level, obs::log_level()));
   log_change();
@@ -35,8 +35,8 @@ std::vector<std::string> lines(std::span<const config::Problem> problems) {
   return all;
 }
 
-// Returns an error if `wanted` changes ring.points or node.weight to a value that the Ringpop node `peer`
-// does not support; else empty. A reload thus rejects it before a restart applies it. Unchanged values pass.
+// Returns an error if a reload changes ring.points or node.weight to a value that the Ringpop node `peer`
+// does not support; else "". The operator thus learns of the conflict before a restart applies the value.
 std::string check_ringpop_members(const config::Config& present, const config::Config& wanted,
                                   const std::string& peer) {
   const bool points =

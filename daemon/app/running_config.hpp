@@ -56,7 +56,7 @@ class RunningConfig final : public api::Configuration {
   [[nodiscard]] const Secrets& secrets() const noexcept { return secrets_; }
 
  private:
-  struct Snapshot {  // the state at the start of a reload
+  struct Snapshot {  // the inputs of read(), copied because it runs on another thread
     config::Loaded in_force;
     std::string ringpop_member;
   };

@@ -38,7 +38,7 @@ Result<std::optional<security::StoredKeyring>, std::string> read_stored(const co
   return Stored(std::move(*stored));
 }
 
-// Reads security.cluster_key_file. Until its keys change, a keyring saved in node.data_dir overrides them.
+// Reads the cluster keys. A keyring saved in node.data_dir wins, unless the key file has changed since.
 Result<TlsPtr, std::string> read_keys(const config::Config& config, Secrets& into) {
   const auto& file = config.security.cluster_key_file;
   const auto text = security::read_secret_file(file);
@@ -59,7 +59,7 @@ Result<TlsPtr, std::string> read_keys(const config::Config& config, Secrets& int
   return security::Tls::with_keys(into.keyring->keys());
 }
 
-// Reads a certificate and its key. `option`, such as "listen.tls", begins the option names in errors.
+// Reads a certificate and its private key. `option`, such as "listen.tls", is the prefix of error messages.
 Result<security::CertificateFiles, std::string> read_certificate(const std::string& option,
                                                                  const std::string& cert_file,
                                                                  const std::string& key_file) {
@@ -75,7 +75,7 @@ Result<security::CertificateFiles, std::string> read_certificate(const std::stri
                                     .key_file = key_file};
 }
 
-// Keeps the earliest certificate expiry in `into`. Warns notice_days ahead, to allow renewal in time.
+// Records the earliest expiry in into.certificates_end. Warns if the certificate expires within notice_days.
 void check_expiry(const security::CertificateFiles& files, Secrets& into) {
   const auto end = security::end_of_certificate(files.cert);
   if (!end) return;

@@ -21,7 +21,7 @@ struct Secrets {
   security::PeerSecurity peers;
   std::optional<security::Keyring> keyring;  // nullopt: members use plaintext or certificates
   std::vector<std::string> file_ids;         // ids of the keys in security.cluster_key_file
-  std::string outdated;                      // path of a keyring that the key file replaced; empty: none
+  std::string outdated;                      // stale keyring file that forget_outdated() deletes, or empty
   security::TlsPtr clients;                  // TLS context for clients; null: no listener offers TLS
   std::int64_t certificates_end = 0;         // earliest certificate expiry, in seconds since 1970; 0: none
   security::TokensPtr tokens;                // null: API clients need no token

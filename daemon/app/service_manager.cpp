@@ -21,7 +21,7 @@ std::string variable(const char* name) {
 }  // namespace
 
 ServiceManager::ServiceManager(boost::asio::io_context& io) : socket_(variable("NOTIFY_SOCKET")), timer_(io) {
-  // Child processes inherit these variables, so the watchdog is ignored if WATCHDOG_PID is another process.
+  // The watchdog variables may be inherited from a parent. WATCHDOG_PID names the process they are meant for.
   const std::string pid = variable("WATCHDOG_PID");
   const auto period = parse_integer(variable("WATCHDOG_USEC"));
   if (period && *period > 0 && (pid.empty() || pid == std::to_string(::getpid())))

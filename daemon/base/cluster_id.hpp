@@ -16,7 +16,7 @@ struct ClusterId {
   friend bool operator==(const ClusterId&, const ClusterId&) = default;
 };
 
-// Whether both ids may name the same cluster. An unknown part matches everything: Ringpop nodes and older
+// Whether both ids may name the same cluster. An empty field matches any value: Ringpop nodes and older
 // ringsides send no id, and a member without an app may have no app.id.
 [[nodiscard]] inline bool may_be_one(const ClusterId& a, const ClusterId& b) {
   const auto fits = [](std::string_view x, std::string_view y) { return x.empty() || y.empty() || x == y; };

@@ -16,7 +16,7 @@ enum class Errc {
   too_large,        // over a limit of daemon/base/limits.hpp
   other_cluster,    // the peer at the address is not a member of this cluster
   oneself,          // this node itself listens at the address
-  turned_away,      // the peer there refuses the connection: another key, or plain instead of TLS
+  turned_away,      // the peer rejects this node, such as for a wrong cluster key or for not using TLS
 };
 
 boost::system::error_code make_error_code(Errc) noexcept;

@@ -27,7 +27,7 @@ struct Fault {
 
 struct Faults {
   std::map<std::string, Fault, std::less<>> by_address;  // faults towards individual members
-  std::optional<Fault> others;                           // the fault towards all other members
+  std::optional<Fault> others;                           // applies to members not in by_address
 
   [[nodiscard]] bool empty() const noexcept { return by_address.empty() && !others; }
   // The fault towards the member at that address, or null.

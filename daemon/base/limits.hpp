@@ -20,14 +20,14 @@ inline constexpr std::size_t trailer_fields = 20;
 inline constexpr std::size_t trailer_bytes = 4 * 1024;
 inline constexpr std::size_t h2_trailer_bytes = 16 * 1024;  // larger than in HTTP/1, for gRPC status details
 inline constexpr int interim_replies = 100;
-inline constexpr auto continue_time = 1s;  // wait for the app's 100 Continue; then ringside sends its own
+inline constexpr auto continue_time = 1s;  // ringside sends 100 Continue if the app has not by then
 inline constexpr auto head_time = 10s;
 inline constexpr auto idle_time = 60s;
 inline constexpr auto body_grace = 20s;                    // body_bytes_a_second applies after this time
 inline constexpr std::uint64_t body_bytes_a_second = 240;  // a slower request body gets a 408
 inline constexpr auto timeout_max = 24h;                   // a larger Ringside-Timeout is reduced to this
 inline constexpr auto peer_connect_time = 500ms;
-inline constexpr auto next_address_time = 250ms;  // delay until a peer's next address is dialled too
+inline constexpr auto next_address_time = 250ms;  // wait for a connect before also trying the next address
 inline constexpr auto linger_time = 1s;           // time for a client to read the last bytes before the close
 inline constexpr auto half_closed_time = 1s;      // time for the app to answer a client that has sent a FIN
 inline constexpr std::size_t linger_bytes = 1024 * 1024;  // most input discarded during linger_time
@@ -42,7 +42,7 @@ inline constexpr std::size_t host_name_bytes = 253;      // longest name in ingr
 // Keys
 inline constexpr std::size_t key_bytes = 4096;
 
-// Most retries of a request that may have run, whatever the settings or the entry node ask for.
+// Most retries of a request that an app may already have run. Neither options nor members can ask for more.
 inline constexpr int retries = 5;
 
 // Routes of listen.ingress
@@ -54,7 +54,7 @@ inline constexpr std::size_t route_key_parts = 16;     // most texts and variabl
 // Forwarding
 inline constexpr std::size_t waiting = 8192;  // most requests waiting for an owner or the app, per worker
 inline constexpr std::size_t waiting_bytes = 64 * 1024 * 1024;  // memory of waiting requests, per worker
-inline constexpr auto wait_margin = 100ms;  // a wait ends this long before the deadline, to report its cause
+inline constexpr auto wait_margin = 100ms;  // waits end this long before a deadline, so errors arrive in time
 // How long requests wait for an owner after this node has started or the ring has become empty.
 inline constexpr auto owner_expected = 30s;
 // Requests in flight to a member that has left are ended once that member has been silent this long.
@@ -65,14 +65,14 @@ inline constexpr auto detour_time = 2s;
 inline constexpr auto greeting_time = 2s;     // longest wait for a member's first bytes on a new link
 inline constexpr auto owned_lately = 10s;     // a key's former owner may serve it this long after a move
 inline constexpr std::size_t past_rings = 8;  // earlier rings that are kept to apply owned_lately
-// A ring::Tenure splits owned ranges by when each part was gained. Beyond this many extra parts, they merge.
+// A ring::Tenure records when each piece of a hash range was gained. About this many splits force a merge.
 inline constexpr std::size_t tenures = 16 * 1024;
 inline constexpr std::size_t stream_window_bytes = 256 * 1024;  // buffer of one stream, each way
-// The flow-control window between ringsides, once a stream has carried stream_window_grows_after bytes.
+// Between ringsides, a stream's flow-control window grows to this after stream_window_grows_after bytes.
 inline constexpr std::size_t stream_window_most_bytes = 1024 * 1024;
 inline constexpr std::uint64_t stream_window_grows_after = 16 * 1024 * 1024;  // more than socket buffers hold
 inline constexpr std::size_t replay_bytes = 64 * 1024;  // most bytes of a request body kept for a retry
-inline constexpr auto stream_grace = 1s;                // a response is a stream this long after its head
+inline constexpr auto stream_grace = 1s;                // a response still open after this is a stream
 inline constexpr std::size_t via_same = 8;  // a request whose Via names this node this often is in a loop
 inline constexpr std::size_t api_body_bytes = 1024 * 1024;  // largest API body; it is buffered whole
 inline constexpr std::size_t read_ahead_bytes = 32 * 1024;  // an input buffer holds head_bytes plus this
@@ -80,25 +80,25 @@ inline constexpr std::size_t read_ahead_bytes = 32 * 1024;  // an input buffer h
 inline constexpr std::size_t long_piece_bytes = 8 * 1024;
 inline constexpr std::uint32_t link_frame_bytes = 256 * 1024;  // largest DATA frame between ringsides
 inline constexpr std::size_t link_buffer_bytes = 256 * 1024;   // buffer of a peer link, each way
-// Most finished streams that a connection keeps for reuse. A peer link keeps more: it serves many clients.
+// Most stream objects kept for reuse by a connection to a member (link) and by a connection from a client.
 inline constexpr std::size_t link_streams_kept = 256;
 inline constexpr std::size_t client_streams_kept = 64;
 inline constexpr std::size_t client_connections = 16384;
-// A worker's io_uring receives into these buffers. Their total bounds the read-ahead of a paused connection.
+// Each worker's io_uring has this many receive buffers. A paused connection can fill at most all of them.
 inline constexpr std::size_t uring_buffers = 256;  // a power of two
 inline constexpr std::size_t uring_buffer_bytes = 1024;
 // A socket that delivers more than this at once is read directly instead of through io_uring.
 inline constexpr std::size_t uring_message_bytes = 8 * 1024;
-inline constexpr int uring_short_reads = 16;  // small direct reads in a row until io_uring is used again
+inline constexpr int uring_short_reads = 16;  // a socket returns to io_uring after this many small reads
 inline constexpr std::size_t app_connections_idle = 256;  // most idle connections to the app, per worker
 inline constexpr auto app_idle_time = 1s;       // a connection to the app is closed after this idle time
 inline constexpr auto app_parting_time = 10ms;  // time for the app to close a connection when asked to
 // Longest wait for the end of a request body of unknown length, so that the app can get a Content-Length.
 inline constexpr auto app_body_time = 100ms;
-// An idle connection may block a single-threaded app. So an idle connection is closed if the first response
-// on a new connection takes this much longer than usual.
+// A single-threaded app may ignore a new connection while an idle one is open. So ringside closes an idle
+// connection if the first response on a new connection is overdue by this time.
 inline constexpr auto app_room_time = 10ms;
-inline constexpr auto app_room_time_max = 1s;  // upper bound of the wait before an idle connection is closed
+inline constexpr auto app_room_time_max = 1s;  // the wait of app_room_time doubles up to this limit
 // Reuse of connections to the app is suspended for this long after idle connections have delayed requests.
 inline constexpr auto app_reuse_pause = 60s;
 inline constexpr unsigned app_measured = 16;  // one in this many responses on reused connections is timed
@@ -111,7 +111,7 @@ inline constexpr std::size_t api_unread_bytes = 1024 * 1024;
 
 // /proxy/req, ringpop-node's HTTP over TChannel: one message each way, so bodies are buffered whole
 inline constexpr std::size_t proxy_body_bytes = 4 * 1024 * 1024;  // ringpop-node accepts 1 MB by default
-// Most bytes buffered for outgoing requests (per worker), and separately for incoming requests.
+// Most bytes that a worker buffers for outgoing /proxy/req calls. The same limit applies to incoming calls.
 inline constexpr std::size_t proxy_held_bytes = 64 * 1024 * 1024;
 inline constexpr std::size_t proxy_in_flight = 5000;  // most incoming requests, as in ringpop-node
 
@@ -122,7 +122,7 @@ inline constexpr std::size_t tchannel_in_flight = 1024;  // most unanswered call
 // Most bytes of frames that are buffered between the control thread and a worker, each way.
 inline constexpr std::size_t tchannel_foreign_bytes = 1024 * 1024;
 inline constexpr std::size_t tchannel_write_bytes = 16 * 1024 * 1024;  // send queue of one connection
-inline constexpr std::size_t tchannel_app_bytes = 8 * 1024 * 1024;     // most app frame bytes in that queue
+inline constexpr std::size_t tchannel_app_bytes = 8 * 1024 * 1024;     // Lane::app's part of a send queue
 inline constexpr std::size_t relay_calls = 4096;  // most open calls on a relayed connection, each way
 inline constexpr std::size_t relay_queue_bytes = 256 * 1024;  // senders pause at this send queue size
 inline constexpr auto relay_stall_time = 10s;  // a peer that reads nothing this long is disconnected
@@ -135,21 +135,21 @@ inline constexpr auto tchannel_farewell_time = 1s;  // time to send the last fra
 
 // The app's health
 inline constexpr auto app_probe_fast = 200ms;  // probe interval while the app does not answer
-inline constexpr auto app_quiet_time = 4s;     // an app that is up is probed after this long a silence
+inline constexpr auto app_quiet_time = 4s;     // an app that is up is probed once it is silent this long
 // While the app is not up, a probe that is unanswered for this long is replaced by a new probe.
 inline constexpr auto app_ask_again_time = 5s;
-inline constexpr auto app_answer_time = 10min;  // probe timeout if the app is up: a long request may block it
+inline constexpr auto app_answer_time = 10min;  // probe timeout; long, as a request may be blocking the app
 inline constexpr auto app_half_close_time = 700ms;  // an unanswered probe sends a FIN after this time
 // Some probes open a second, idle connection, to detect an app that serves several connections at once. That
 // connection stays idle for this long.
 inline constexpr auto app_silence_time = 300ms;
-inline constexpr int app_looks_beside = 3;             // most probes that open such an idle connection
+inline constexpr int app_looks_beside = 3;             // most probes that open a second, idle connection
 inline constexpr std::size_t app_refusal_bytes = 200;  // most bytes logged of a failed probe's response
 inline constexpr std::size_t app_causes_told = 8;      // most distinct causes logged while the app is not up
 
 // Membership
 inline constexpr std::size_t members = 4096;
-inline constexpr std::size_t inquests = 64;          // most members checked at once after broken connections
+inline constexpr std::size_t inquests = 64;          // most swim::DeathProbes in progress at once
 inline constexpr std::size_t gossip_sources = 1024;  // most senders that swim::NewcomerQuota tracks
 inline constexpr std::size_t newcomer_pings = 16;    // most concurrent pings to members known only by gossip
 inline constexpr std::size_t full_syncs = 5;
@@ -162,7 +162,7 @@ inline constexpr std::size_t label_key_bytes = 32;
 inline constexpr std::size_t label_value_bytes = 128;
 inline constexpr int weight = 64;  // highest weight of a member; it multiplies the member's ring points
 inline constexpr int ringpop_points = 100;  // ring points per member; fixed in every Ringpop
-// Most bytes of keys, per worker, that a notice to drain.app_path lists.
+// The list of keys sent to drain.app_path has at most this many bytes times the number of workers.
 inline constexpr std::size_t served_keys_bytes = 128 * 1024;
 inline constexpr int leave_periods = 10;       // most gossip periods spent on announcing a leave
 inline constexpr auto drain_close_time = 2s;   // time for aborted requests to end after drain.timeout
@@ -171,7 +171,7 @@ inline constexpr auto own_address_trial = 3s;  // wait before an unreachable nod
 inline constexpr auto first_member_time = 5s;  // time to wait for a seed before starting a new cluster
 inline constexpr auto seed_look_up_time = 5s;
 inline constexpr std::size_t seed_look_ups = 32;  // most concurrent look-ups, each on a helper thread
-inline constexpr auto late_address_time = 1s;     // wait for more addresses once each seed has a result
+inline constexpr auto late_address_time = 1s;     // extra wait for DNS once every seed has an address
 
 // Host names of the app and of webhooks (net/host_watch.hpp)
 inline constexpr auto host_look_up_time = 5s;
@@ -185,7 +185,7 @@ inline constexpr std::size_t members_file_bytes = 512 * 1024;
 inline constexpr auto members_file_pause = 1s;          // delay from a change until the file is written
 inline constexpr auto members_file_retry = 30s;         // delay before a failed write is repeated
 inline constexpr std::size_t remembered_seeds = 16;     // most saved members tried besides join.seeds
-inline constexpr std::size_t node_peers_named = 1024;   // most ringpop-node peers logged, each once
+inline constexpr std::size_t node_peers_named = 1024;   // most ringpop_node_peer errors in the log
 inline constexpr std::size_t peer_kinds = 2 * members;  // most peers whose PeerKind is remembered
 inline constexpr std::size_t strangers_dialled = 8;     // most peers dialled at once to learn their PeerKind
 inline constexpr std::size_t version_bytes = 63;        // a peer's longer version text is truncated
@@ -201,7 +201,7 @@ inline constexpr auto tls_handshake_time = 5s;      // timeout of a handshake wi
 inline constexpr std::size_t tls_handshakes = 256;  // most incoming handshakes of peers at once, per worker
 // Most TLS records under one traffic key: a third of the limit in RFC 8446 5.5.
 inline constexpr std::uint64_t tls_records_per_key = 1U << 23;
-inline constexpr std::size_t api_tokens_per_role = 2;  // two are valid at once, to allow rotation
+inline constexpr std::size_t api_tokens_per_role = 2;  // the old and the new token during a rotation
 inline constexpr std::size_t api_token_bytes_min = 16;
 inline constexpr std::size_t api_token_bytes = 256;
 
@@ -215,7 +215,7 @@ inline constexpr auto trace_call_time = 1s;
 inline constexpr std::size_t statsd_prefix_bytes = 200;
 inline constexpr std::uint64_t statsd_file_bytes = std::uint64_t{1} << 30;  // writing stops at this size
 inline constexpr auto statsd_look_up_time = 5s;    // timeout for resolving the server's name
-inline constexpr std::size_t statsd_early = 1024;  // most statistics kept until that name is resolved
+inline constexpr std::size_t statsd_early = 1024;  // most statistics buffered during the DNS look-up
 
 // Events (api/events.hpp), long polls and webhooks
 inline constexpr std::size_t events_kept = 1024;
@@ -251,19 +251,19 @@ inline constexpr std::size_t config_bytes = 1024 * 1024;
 
 // Sessions. Without a request for this long a session counts as ended, and a drain does not wait for it.
 inline constexpr auto session_idle = 60s;
-inline constexpr auto stay_idle = 60s;        // a key with `stay` follows the ring again after this idle time
+inline constexpr auto stay_idle = 60s;        // a key with `stay` returns to its owner when idle this long
 inline constexpr auto holders_ask_time = 3s;  // time for other members to report the keys that they hold
 // After a ring change, a new owner waits this long for former owners to finish with a key's state.
 inline constexpr auto keys_in_use_time = 250ms;
-// After keys_in_use_time, keys still in use at a former owner are reread from the store for up to this long.
+// If a former owner uses a key beyond keys_in_use_time, the new owner rereads its state for up to this long.
 inline constexpr auto keys_doubted_time = 60s;
 inline constexpr auto keys_doubted_pause = 100ms;  // poll interval during keys_doubted_time
 inline constexpr auto keys_in_use_pause = 5ms;     // poll interval during keys_in_use_time
-inline constexpr auto holders_ask_pause = 50ms;    // retry delay if a member asked for keys has another ring
+inline constexpr auto holders_ask_pause = 50ms;    // delay until a member is asked again for its held keys
 // Slots in the table of active sessions. It takes 1 MiB, and exists only with session routes.
 inline constexpr std::size_t session_slots = std::size_t{1} << 17;
 
-// API. Most keys, and most owners per key, in POST /v1/lookup. Together they bound the response at 8 MiB.
+// POST /v1/lookup: most keys, and most owners per key. Together they limit the response to 8 MiB.
 inline constexpr std::size_t lookup_keys = 10'000;
 inline constexpr std::size_t lookup_many_owners = 8;
 inline constexpr std::size_t plan_changes = 256;  // most members added and removed in one ring plan
@@ -278,7 +278,7 @@ inline constexpr auto scatter_read_time = 60s;       // additional time for the 
 inline constexpr std::size_t scatter_keys = 10'000;  // most keys in one call
 inline constexpr std::size_t scatter_fields = 50;    // most header fields to send to the apps
 inline constexpr std::size_t scatter_head_bytes = 12 * 1024;  // most bytes of those fields and the path
-inline constexpr std::size_t scatter_at_once = 64;  // most app calls per scatter that run or await delivery
+inline constexpr std::size_t scatter_at_once = 64;  // most app calls of a scatter with undelivered results
 inline constexpr std::size_t scatter_piece_bytes = 32 * 1024;  // most bytes of a body in one write
 // Most bytes of responses that are held back until min_coverage is reached.
 inline constexpr std::size_t scatter_kept_bytes = std::size_t{16} << 20;
@@ -286,21 +286,21 @@ inline constexpr std::size_t scatter_kept_bytes = std::size_t{16} << 20;
 // Deadlock detection: apps that serve different keys may call each other and wait in a cycle
 inline constexpr auto deadlock_check = 5ms;  // delay of the first check, and check interval in a deadlock
 inline constexpr auto deadlock_check_usual = 20ms;  // the check interval doubles up to this
-inline constexpr auto deadlock_check_longest = 1s;  // interval cap once half of deadlock_changes is used
+inline constexpr auto deadlock_check_longest = 1s;  // longest interval after deadlock_changes / 2 updates
 // Most Ringside-Waits updates that a call sends to the caller's node. Must be below interim_replies.
 inline constexpr int deadlock_changes = 80;
 inline constexpr std::size_t deadlock_key_bytes = 64;      // most bytes of a key named in a deadlock
 inline constexpr std::size_t deadlock_paths_bytes = 2048;  // Ringside-Waits stops growing at this size
 
 // Turns: the requests of one key run one after another
-// A request that has waited this long for its key counts only against the key's limit, not the shared limits.
+// After waiting this long for its turn, a request counts only against forward.queue_per_key.
 inline constexpr auto queued_grace = 100ms;
-// An upload may exceed its turn's time limit until a request waits for the key, which is checked this often.
+// An upload may outlast its turn while no other request waits for the key. This is the interval of the check.
 inline constexpr auto upload_check_pause = 250ms;
 // How long to wait for the end of a gRPC request after its first message, to recognize a unary call.
 inline constexpr auto grpc_end_time = 10ms;
-// A response that is committed as a whole (Idempotency-Key, gRPC) has this time from its head to its end. A
-// slower response is treated as a stream.
+// Some responses (Idempotency-Key, gRPC) are buffered whole before their commit. Such a response is treated
+// as a stream instead if it has not ended this long after its head.
 inline constexpr auto answer_gather_time = 2s;
 // Replaces answer_gather_time while the client of a gRPC call is still sending.
 inline constexpr auto duplex_gather_time = 100ms;
@@ -316,7 +316,7 @@ inline constexpr std::size_t state_key_bytes = 2600;
 inline constexpr auto store_pause = 100ms;      // delay before a store that has failed is tried again
 inline constexpr auto store_timeout = 1s;       // a store that is silent this long counts as unavailable
 inline constexpr auto state_pause = 750ms;      // if the process stalls longer, its keys may have moved
-inline constexpr auto state_doubt = 1s;         // cached state is distrusted this long after such a stall
+inline constexpr auto state_doubt = 1s;         // time to distrust cached state after a stall (state_pause)
 inline constexpr std::size_t state_lists = 64;  // most listings of keys or alarms waiting for the store
 inline constexpr int state_list = 1000;         // most keys on one page of GET /v1/state
 // Upper bounds of the options state.answer_max and state.value_max, in bytes.
@@ -325,7 +325,7 @@ inline constexpr std::int64_t state_value_max = 64 << 20;
 inline constexpr std::size_t alarms_at_once = 64;  // most alarm calls in flight to the app
 // An alarm call that is unanswered this long is slow: it no longer counts against alarms_at_once.
 inline constexpr auto alarm_slow_time = 5s;
-// Most slow alarm calls. Together with alarms_at_once they take half of forward.in_flight.
+// Most alarm calls older than alarm_slow_time. Adding alarms_at_once gives half of forward.in_flight.
 inline constexpr std::size_t alarms_slow = 448;
 inline constexpr auto alarm_poll = 1s;   // interval at which the store is polled for alarms
 inline constexpr auto alarm_ahead = 2s;  // a poll fetches alarms due within this time
@@ -352,10 +352,10 @@ inline constexpr std::size_t faults = 64;             // most faults set at once
 inline constexpr auto fault_delay_max = 60s;          // longest delay that a fault can inject
 inline constexpr std::size_t dev_line_bytes = 256;    // longest command typed into `ringside dev`
 inline constexpr auto dev_quit_time = 3s;             // time for all nodes to exit before they are killed
-inline constexpr std::size_t echo_connections = 512;  // stays below the usual 1,024 descriptors
+inline constexpr std::size_t echo_connections = 512;  // below the usual limit of 1,024 open files
 
 // ringside bench
-inline constexpr int bench_connections = 512;  // stays below the usual 1,024 descriptors
+inline constexpr int bench_connections = 512;  // below the usual limit of 1,024 open files
 inline constexpr std::int64_t bench_keys = 1'000'000'000;
 inline constexpr auto bench_time_max = 24h;
 inline constexpr auto bench_timeout = 5s;          // time to wait for the last responses

@@ -54,7 +54,7 @@ class Rng {
     for (std::size_t i = items.size(); i > 1; --i) std::swap(items[i - 1], items[below(i)]);
   }
 
-  // Returns an independent generator: using it does not change the draws of this one.
+  // Returns a new generator seeded from this one. Drawing from the new generator does not advance this one.
   constexpr Rng fork() noexcept { return Rng(next()); }
 
  private:

@@ -47,7 +47,7 @@ using TimeText = std::array<char, 24>;
 
 // Counts the insertions, deletions, replacements and swaps of neighbours that turn one word into the other.
 [[nodiscard]] std::size_t edit_distance(std::string_view, std::string_view);
-// The candidate most similar to `word`, within max(1, a third of its length) edits. Empty: none is so close.
+// Returns the candidate most similar to `word`, or "" if each needs more than max(1, word.size() / 3) edits.
 [[nodiscard]] std::string closest(std::string_view word, std::span<const std::string> candidates);
 
 // Removes `prefix` from the front of `text`. False: the text begins with something else.
@@ -57,7 +57,7 @@ inline bool take_prefix(std::string_view& text, std::string_view prefix) noexcep
   return found;
 }
 
-// Removes the first part and its separator, if any, from the front of `text`. Returns the part.
+// Returns `text` up to the first `separator`, or all of it. Removes that part and the separator from `text`.
 inline std::string_view take_until(std::string_view& text, char separator) noexcept {
   const auto part = text.substr(0, text.find(separator));
   text.remove_prefix(part.size() < text.size() ? part.size() + 1 : part.size());

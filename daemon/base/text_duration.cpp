@@ -8,7 +8,7 @@
 namespace ringside {
 namespace {
 
-// Wide enough for 18 digits times the nanoseconds of a year.
+// 128 bits, so that an 18-digit number of years can be converted to nanoseconds without overflow.
 __extension__ using Nanos = __int128;
 
 constexpr Nanos nanos_ms = 1'000'000, nanos_s = 1000 * nanos_ms, nanos_m = 60 * nanos_s,
@@ -123,7 +123,7 @@ std::optional<Nanos> read_days_and_clock(std::string_view text, bool negative) {
   return nanos_of(*days, nanos_d) + (negative ? -*clock : *clock);
 }
 
-// Parses a duration with an optional sign. Beyond duration_max the result is not exact.
+// Parses a duration with an optional sign. A huge value is clamped, but still exceeds duration_max.
 Result<Millis, std::string> read_duration(std::string_view text) {
   std::string_view rest = text;
   const bool negative = !take_prefix(rest, "+") && take_prefix(rest, "-");

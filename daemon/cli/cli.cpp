@@ -356,7 +356,7 @@ print the version
             .common = Common::output},
 };
 
-// Commands of earlier versions, and their present spelling.
+// Commands of earlier versions, each with the replacement that the error message suggests.
 constexpr std::array<std::pair<std::string_view, std::string_view>, 6> former_commands{{
     {"dist", "ring --distribution"},
     {"heal", "partitions --heal"},

@@ -90,7 +90,7 @@ struct Context : Terminal, Arguments {
 using Run = void(const Context&);  // throws Stop for any exit code but `ok`
 
 struct Command {
-  // Selects the common flags that the command's help shows. Every command accepts all of them.
+  // Which shared flags the help lists: only --help, also --output, or all. Every command accepts them all.
   enum class Common : std::uint8_t { help, output, node };
 
   Run* run = nullptr;  // null for `agent`, which parses its own flags (Handlers::agent)
@@ -127,7 +127,7 @@ struct Handlers {
 // prints all of them and throws Stop.
 [[nodiscard]] config::Loaded load_settings(const Terminal&, std::span<const std::string> arguments);
 
-// Returns the result of run::make_plan(), amended by the Dapr adapter if that is built in. Throws Stop.
+// Returns the result of run::make_plan(), amended by the adapter if that is built in. Throws Stop.
 [[nodiscard]] run::Plan plan_instance(const run::PlanInput&, const run::Ports&);
 
 // Runs a command line and returns the exit code. `args` excludes the program's name.

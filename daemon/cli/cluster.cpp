@@ -42,7 +42,7 @@ std::string render_plan(const Json& json) {
          percent(json.at("moved").at("fraction").get<double>(), 2) + " of the keys would move\n";
 }
 
-// Parses --add: NAME or host:port, with an optional :WEIGHT. A number above limits::plan_weight is a port.
+// Parses --add NAME[:WEIGHT]. NAME may be host:port, so a number above limits::plan_weight is read as a port.
 Json joining_member(const std::string& text) {
   const auto colon = text.rfind(':');
   if (colon == text.npos) return {{"name", text}, {"weight", 1}};

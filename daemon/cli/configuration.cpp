@@ -86,7 +86,7 @@ Json limits_of(const routes::Decision& decision, const config::Config& config) {
 Json explain_request(const http::RequestHead& head, const config::Config& config, const routes::Table& table,
                      std::string& key) {
   routes::Decision decision;
-  // X-Forwarded-For or the loopback address stands in for the client address, which only the daemon sees.
+  // There is no real client here, so X-Forwarded-For or 127.0.0.1 is used as the client's address.
   const auto forwarded = http::find(head.fields, "x-forwarded-for");
   routes::decide(head, config.ingress.hosts, table, forwarded.value_or("127.0.0.1"), decision);
   Json out{{"method", head.method}, {"target", head.target}};

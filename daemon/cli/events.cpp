@@ -11,7 +11,7 @@ namespace ringside::cli {
 namespace {
 
 constexpr Millis reconnect_pause{1000};
-constexpr Millis silence_max = 3 * Millis(limits::event_comment_time);  // a live stream is never this quiet
+constexpr Millis silence_max = 3 * Millis(limits::event_comment_time);  // three missed keepalives: reconnect
 constexpr Millis log_silence_max = std::chrono::hours(24);
 
 // Returns the share of the hash space that a list of ranges covers.

@@ -96,7 +96,7 @@ HttpResponse Connection::ask(const HttpRequest& request, const Sink& sink) {
   return response;
 }
 
-// Connects as the daemon does: tries all of the host's addresses. A slow address does not delay the others.
+// Connects to the first of the host's addresses that accepts. A slow address does not block the others.
 sys::error_code Connection::dial() {
   const auto addresses = net::find_addresses(at_.address, deadline_ - Clock::now());
   Error error = Errc::timed_out;

@@ -29,7 +29,7 @@ using Fields = std::vector<std::pair<std::string, std::string>>;
 struct HttpRequest {
   // With any method but GET, the request has a body: `json`, or an empty body if `json` is null.
   HttpRequest(std::string path, std::string verb = "GET", const Json& json = {});
-  [[nodiscard]] http::RequestHead head(std::string_view authority) const;  // views into *this and `authority`
+  [[nodiscard]] http::RequestHead head(std::string_view authority) const;  // points into this request
 
   std::string target, method;
   Fields fields;
@@ -47,7 +47,7 @@ struct HttpResponse {
 
 // Receives the body piece by piece, as it arrives.
 struct Sink {
-  std::function<bool(const HttpResponse&)> head{};  // gets the head; false: body goes to HttpResponse::body
+  std::function<bool(const HttpResponse&)> head{};  // returns false to buffer the body in HttpResponse
   std::function<void(std::string_view)> body{};
   std::function<bool()> over{};  // polled after each piece and at `end`; true: stop reading the body
   Instant end = never;
@@ -100,8 +100,8 @@ HttpResponse fetch(const Endpoint&, const HttpRequest&, Millis timeout = ask_tim
 [[nodiscard]] Endpoint api_endpoint(const Context&, std::string_view text, const std::string& error_prefix);
 // Returns the API endpoint: --addr, else RINGSIDE_ADDR, else 127.0.0.1:7600. A bad address throws Stop.
 [[nodiscard]] Endpoint api_address(const Context&);
-// Loads the token from --token-file, else from RINGSIDE_API_TOKEN_FILE. A file without a token causes a Stop
-// if the flag named the file, and only a warning if the variable did.
+// Loads the token from --token-file, else from RINGSIDE_API_TOKEN_FILE. An unusable --token-file throws Stop.
+// An unusable RINGSIDE_API_TOKEN_FILE only prints a warning, and the result is "".
 [[nodiscard]] std::string load_token(const Context&);
 
 // Returns the body of a response with a 2xx status. Throws Stop for any other.

@@ -14,7 +14,7 @@ namespace ringside::cli {
 namespace {
 
 constexpr Millis poll_interval{100};
-// A healthy but busy node can take this long to respond, so a poll that times out sooner proves no fault.
+// If the last poll of wait() times out in less than this time, the previous poll's result is reported.
 constexpr Millis slow_poll{1000};
 constexpr Millis drain_poll_interval{200};
 constexpr Millis stable_time{3'000};  // 15 default gossip periods, so a change can reach all members
@@ -138,8 +138,8 @@ std::string drained_text(const Json& drain) {
          "; `ringside drain --cancel` returns the node to the ring";
 }
 
-// Sends `start`, and shows the progress until the node is drained or, with `leaves`, until it no longer
-// responds.
+// Sends the request `start` and shows the drain's progress until the node is drained. If `leaves` is true,
+// continues until the node stops responding.
 void follow_drain(const Context& cli, const HttpRequest& start, bool leaves) {
   const Endpoint api = api_address(cli);
   std::string body = body_of(fetch(api, start));

@@ -21,8 +21,8 @@ inline constexpr std::array<std::string_view, 3> output_formats{"table", "json",
 
 [[nodiscard]] bool wants_text(const Arguments&);
 
-// Prints `text()` for -o table, and the JSON `document` otherwise. `rows` names the document's list that
-// jsonl prints line by line; empty: the whole document is one line. Throws if the list is missing.
+// Prints `text()` for -o table, and the JSON `document` otherwise. With -o jsonl, each element of the array
+// named `rows` gets a line; a missing array throws. If `rows` is empty, the whole document is one line.
 void print(const Context&, const std::string& document, std::string_view rows,
            const std::function<std::string()>& text);
 

@@ -77,7 +77,7 @@ Json scatter_body(const Context& cli, Millis timeout) {
   return json;
 }
 
-// Names the source of a response line: "a", or "user:1 at a".
+// Returns the label for one app's response: "MEMBER", or "KEY at MEMBER" if the app was asked by key.
 std::string source_name(const Json& line) {
   const std::string member = line.value("member", "");
   const std::string key = line.value("key", "");

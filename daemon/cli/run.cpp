@@ -20,12 +20,12 @@ using run::Child;
 // How long to wait for the processes of a killed app to end and be reaped by their parents.
 constexpr auto group_end_time = std::chrono::seconds(1);
 
-// SIGTERM and SIGINT stop the daemon and then the app. The others, except SIGCHLD, are passed on.
+// SIGTERM and SIGINT stop the daemon and then the app. The other signals, except SIGCHLD, go to a child.
 constexpr std::array supervised_signals{SIGCHLD, SIGTERM, SIGINT,  SIGHUP,
                                         SIGQUIT, SIGUSR1, SIGUSR2, SIGWINCH};
 
-// Runs a daemon and an app for Supervisor, on one thread. Owns the processes, signals and clock. Can be PID 1
-// of a container. `slot`, if not null, keeps this machine's other instances in the daemon's seed file.
+// Starts and signals the daemon and the app as run::Supervisor decides. Can be PID 1 of a container. If
+// `slot` is not null, the daemon's seed file is rewritten when this machine's other instances change.
 class Runner {
  public:
   Runner(const run::Command& daemon, const run::Command& app, const run::Supervisor::Settings& settings,
@@ -180,8 +180,8 @@ void run_with_app(const Context& cli) {
                "--app-id takes 1 to 63 letters, digits, '.', '_' or '-', not beginning with a dot, not '" +
                    id + "'");
 
-  // Where no file can be written, as in some containers, instances on this machine do not find each other and
-  // get no default node.data_dir. Everything else works.
+  // Slot::take() fails if no file can be written, as in some containers. The node still runs, but does not
+  // find the other instances on this machine and gets no default node.data_dir.
   auto slot = run::Slot::take(cli.environment, group);
   std::string data_dir;
   if (!slot) {

@@ -1,5 +1,5 @@
-// keygen, token, cert: create secrets without a daemon. keys: lists and changes the cluster keys of all
-// members through one member.
+// The commands `keygen`, `token` and `cert` create secrets and need no daemon. The command `keys` asks one
+// member to list or change the cluster keys of all members.
 #include <sys/stat.h>
 
 #include "daemon/cli/http_client.hpp"

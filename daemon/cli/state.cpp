@@ -1,4 +1,4 @@
-// state: reads and changes the state of keys through a node, and copies whole stores without one.
+// `ringside state` reads and changes the state of keys through a node. `state copy` opens stores directly.
 #include "daemon/cli/state.hpp"
 
 #include <algorithm>
@@ -92,7 +92,7 @@ struct Copy {
     }
   }
 
-  // Calls `changes` with each row of `listed` and the key's row in `other`. The resulting writes go to `to`.
+  // Passes each row of `listed`, and that key's row in `other`, to `changes`, which builds writes for `to`.
   void for_each_page(store::Store& listed, store::Store& other, auto changes) {
     for (Rows rows = must(listed.list("", "", page, now)); !rows.empty();
          rows = must(listed.list("", rows.back().key, page, now))) {
@@ -106,7 +106,7 @@ struct Copy {
     }
   }
 
-  // Copies a row. An overwrite gets a version above that of both rows, so former owners' writes fail.
+  // Copies a row. Overwriting raises the version, so that a node that has cached the old row cannot write.
   void add(const store::Listed& source, const keys::Row& there, std::vector<keys::Write>& writes) {
     if (has_state(there, now) && !replaces)
       throw Stop(failed,

@@ -17,13 +17,13 @@ T must(store::Answer<T> answer) {
   if constexpr (!std::is_void_v<T>) return std::move(*answer);
 }
 
-// `where` has the syntax of state.store. Both functions throw Stop on error.
+// check_store_name() and open_store() throw Stop on error. `where` has the syntax of the option state.store.
 void check_store_name(const std::string& where);
 [[nodiscard]] std::unique_ptr<store::Store> open_store(const std::string& where);
 [[nodiscard]] bool has_state(const keys::Row&, WallTime now);  // the row has a value or an alarm
 // Throws Stop with the cause unless every row is stored.
 void write_all(store::Store& to, std::span<const keys::Write>, WallTime now);
 
-Run import_state;  // `ringside state import`; defined in cli.cpp, which knows whether Dapr is built in
+Run import_state;  // `ringside state import`; defined in cli.cpp, which knows if the adapter is built
 
 }  // namespace ringside::cli

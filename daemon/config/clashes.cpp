@@ -37,7 +37,7 @@ class ClashFinder {
   }
 
  private:
-  // Each address of the options in `paths`, with its option.
+  // Returns one Setting for each address in the list options that `paths` names.
   [[nodiscard]] std::vector<Setting> addresses_of(std::initializer_list<std::string_view> paths) const {
     std::vector<Setting> all;
     for (const std::string_view path : paths) {
@@ -150,7 +150,7 @@ class ClashFinder {
               "name the load balancers in ingress.trusted");
   }
 
-  // Reports routes for a callback, a path that only ringside may call. Such routes could serve no request.
+  // Reports routes that match an app path reserved for ringside (a callback), as clients are refused there.
   void callbacks() {
     for (const routes::Callback& callback : callbacks_of(config_)) {
       for (std::size_t i = 0; i < config_.routes.size(); ++i) {

@@ -20,7 +20,7 @@ const Flag* find_flag(std::span<const Flag> flags, const std::string& name) {
   return found == flags.end() ? nullptr : &*found;
 }
 
-// Describes the flags for Boost. Values are declared optional, or Boost would throw at the first missing one.
+// Describes the flags for Boost. All values are declared optional, so that a missing value does not throw.
 po::options_description description_of(std::span<const Flag> flags) {
   po::options_description description;
   for (const Flag& flag : flags) {

@@ -45,10 +45,10 @@ struct Webhook {
 };
 
 struct GossipSettings : swim::Settings {
-  GossipProfile profile = GossipProfile::ringside;  // preset for gossip settings that have no own option
+  GossipProfile profile = GossipProfile::ringside;  // `ringpop` turns off ringside's additions to SWIM
 };
 
-// The app beside this node. Everything but the limits can also be registered at run time (PUT /v1/app).
+// Settings of this node's app. PUT /v1/app can replace them at run time, except for the request limits.
 struct AppSettings {
   std::string id;       // the app's name, which requests give in the header Ringside-App; empty: none
   std::string address;  // host:port or unix:/path; empty: this node has no app and owns no key
@@ -56,7 +56,7 @@ struct AppSettings {
   Millis connect_timeout{500};
   int max_concurrency = 0;            // most concurrent requests at the app, from all workers; 0: no limit
   int queue = 128;                    // most requests per worker that wait because of max_concurrency
-  int key_concurrency = 0;            // most requests per key at once; 0: no limit, or 1 with state.store
+  int key_concurrency = 0;            // most concurrent requests per key; 0: no limit (1 if state.store)
   std::string alarm_path = "/alarm";  // path of the POST that delivers an alarm
   Millis grace{5000};                 // time for an app to restart before its keys move
   struct Health {
@@ -75,7 +75,7 @@ struct AppSettings {
 
 inline constexpr const char* dapr_address = "127.0.0.1:3500";  // the default address of Dapr's SDKs
 
-// The rest of the daemon knows Dapr only as "the adapter", by these names and by adapter_addresses().
+// Code outside daemon/dapr calls the Dapr support "the adapter". These constants hold its Dapr names.
 inline constexpr std::string_view adapter_name = "dapr";
 inline constexpr std::string_view adapter_option = "listen.dapr";
 inline constexpr std::string_view adapter_folder = "/dapr/";  // app paths only ringside may call
@@ -91,10 +91,10 @@ struct Config {
   struct {
     std::vector<std::string> api{"127.0.0.1:7600"};  // host:port, https://host:port or unix:/path
     std::string peer = "127.0.0.1:7601";             // host:port
-    std::vector<std::string> ingress;                // written like `api`; requests to apps only, no API
+    std::vector<std::string> ingress;                // same syntax as `api`; serves apps, but not the API
     std::vector<std::string> tchannel;               // host:port or unix:/path; empty: no TChannel calls
-    std::vector<std::string> telemetry;              // written like `api`; health pages and metrics only
-    std::vector<std::string> dapr;                   // written like `api`; Dapr's actor API, HTTP and gRPC
+    std::vector<std::string> telemetry;              // same syntax as `api`; serves health pages and metrics
+    std::vector<std::string> dapr;                   // same syntax as `api`; serves Dapr's HTTP and gRPC API
     struct {
       std::string cert;  // `cert` and `key` are the paths of the PEM files for all https:// addresses
       std::string key;
@@ -105,7 +105,7 @@ struct Config {
     std::vector<std::string> seeds;  // host:port, dns://name:port, srv://name, file:path
     Millis refresh{30'000};          // how often seeds are looked up again
     bool alone = false;              // serve although no seed has answered
-    int min_members = 1;             // serve only once the ring has had this many members
+    int min_members = 1;             // this node starts serving once it knows this many members
     Millis timeout{0};               // exit if this node has not joined this long after startup; 0: never
   } join;
   GossipSettings gossip;
@@ -131,18 +131,18 @@ struct Config {
     UpgradeOnMove upgrade_on_move = UpgradeOnMove::close;
     struct {
       int max = 2;
-      Percent budget{20};        // most retries, as a share of a worker's requests in ten seconds
+      Percent budget{20};        // limits retries to this share of a worker's requests in the last 10 s
       Millis backoff{25};        // delay before the first retry, jittered to 50-100%; 0: none
       Millis backoff_max{1000};  // upper limit of the delay, which doubles with each retry
-      std::int64_t buffer = limits::replay_bytes;  // body bytes kept for retry until a request is accepted
+      std::int64_t buffer = limits::replay_bytes;  // most bytes of a request body that are kept for a retry
     } retry;
     struct {
       int failures = 5;   // consecutive failed connections to a member that open its breaker; 0: never
       Millis open{1000};  // time between two probes while the breaker is open
     } breaker;
     int in_flight = 1024;                            // most active requests per worker
-    int in_flight_per_owner = 256;                   // requests without a response head, per owner and worker
-    int queue_per_key = 64;                          // unanswered requests at the owner, per key and worker
+    int in_flight_per_owner = 256;                   // most unanswered requests from one worker to one member
+    int queue_per_key = 64;                          // most unanswered requests for one key in one worker
     Millis queue_wait{50};                           // longest wait for a free app.max_concurrency slot
     int streams = 10'000;                            // most responses lasting over a second, per worker
     std::int64_t body_max = std::int64_t{64} << 30;  // maximum size of a request body, in bytes
@@ -153,9 +153,9 @@ struct Config {
     std::int64_t memory = 64 << 20;      // total bytes of values that may be cached in memory
     std::int64_t value_max = 1 << 20;    // maximum size of one value, in bytes
     Millis ttl{0};                       // lifetime of an unchanged value; 0: unlimited
-    Millis answer_ttl{24 * 3'600'000};   // lifetime of a response stored by Idempotency-Key; 0: store none
+    Millis answer_ttl{24 * 3'600'000};   // how long a response is kept for an Idempotency-Key; 0: not kept
     std::int64_t answer_max = 64 << 10;  // maximum size of one stored response, in bytes
-    bool only = false;                   // true: app requests have no side effects besides their key's state
+    bool only = false;                   // true: the app changes only key state, so requests may be resent
   } state;
   struct {
     std::vector<std::pair<std::string, std::string>> apps;  // other apps: app.id -> listen.dapr address

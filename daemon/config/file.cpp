@@ -20,7 +20,7 @@ std::string closest_path(const std::string& path) {
       known.push_back(full.substr(0, dot));
   }
   if (auto near = closest(path, known); !near.empty()) return near;
-  // Finds an option in the wrong section, such as suspect_timeout alone, or forward.suspect_timeout.
+  // The option may be in the wrong section (forward.suspect_timeout), so compare only the paths' last parts.
   const auto leaf = [](const std::string& full) { return full.substr(full.rfind('.') + 1); };
   const auto found = std::ranges::find(known, leaf(path), leaf);
   return found == known.end() ? "" : *found;

@@ -54,7 +54,7 @@ void take_flag(Flags& into, const Token& token) {
 }
 
 constexpr std::string_view prefix = "RINGSIDE_";
-// Variables that are not options: they belong to the CLI, the app or the tests.
+// These variables are used by the CLI, the app or the tests, so they are not reported as unknown options.
 constexpr std::array<std::string_view, 3> other_variables = {"RINGSIDE_ADDR", "RINGSIDE_CA_FILE",
                                                              "RINGSIDE_SEED"};
 
@@ -63,7 +63,7 @@ constexpr std::array<std::string_view, 3> other_variables = {"RINGSIDE_ADDR", "R
 //   RINGSIDE_SERVICE_HOST=10.0.0.1, RINGSIDE_SERVICE_PORT=7600, RINGSIDE_SERVICE_PORT_<port's name>=7600
 //   RINGSIDE_PORT=tcp://10.0.0.1:7600, RINGSIDE_PORT_7600_TCP=tcp://10.0.0.1:7600
 //   RINGSIDE_PORT_7600_TCP_PROTO=tcp, RINGSIDE_PORT_7600_TCP_PORT=7600, RINGSIDE_PORT_7600_TCP_ADDR=10.0.0.1
-// Matches substrings, because a Service's name may extend `ringside`, even with words such as PORT or TCP.
+// Only parts of `name` are compared, because a Service such as `ringside-api` has a longer variable prefix.
 bool is_service_link(std::string_view name, std::string_view value) {
   if (name.find("_SERVICE_HOST") != name.npos || name.find("_SERVICE_PORT") != name.npos) return true;
   if (name.ends_with("_PORT") && value.find("://") != value.npos) return true;
@@ -103,7 +103,7 @@ std::vector<Flag> setting_flags() {
 
 Flags read_flags(std::span<const std::string> arguments) {
   const auto known = setting_flags();
-  const CommandLine line = *parse_command_line(known, arguments);  // cannot fail: all flags take a value
+  const CommandLine line = *parse_command_line(known, arguments);  // fails only for flags that take no value
   Flags flags;
   bool after_unknown = false;  // a word after an unknown flag may be its value, so it is not reported
   for (const Token& token : line.tokens) {

@@ -1,4 +1,4 @@
-// Loads the configuration: defaults < file < environment < flags. All errors are reported at once, with
+// Loads the configuration. Flags override variables, which override the file. All errors are reported, with
 // position and remedy. Pure: arguments, environment and the file's content are passed in. Used at start, on
 // the main thread, and by `ringside validate` and `ringside config show`.
 #pragma once
@@ -42,7 +42,7 @@ struct Problem {
 using FileReader = std::function<Result<std::string>(const std::string& path)>;
 using Environment = std::vector<std::pair<std::string, std::string>>;
 
-// `arguments`: what follows the verb, e.g. {"-c", "ringside.yaml", "--name", "a"}. The file is read only when
+// `arguments` follow the subcommand, e.g. {"-c", "ringside.yaml", "--name", "a"}. A file is read only when
 // -c names one. Variables that do not start with RINGSIDE_ are ignored.
 [[nodiscard]] Result<Loaded, std::vector<Problem>> load(std::span<const std::string> arguments,
                                                         const Environment&, const FileReader&);
@@ -58,8 +58,8 @@ struct Change {
 };
 std::vector<Change> changes(const Loaded& in_force, const Loaded& wanted);
 
-// Returns `in_force` with the reloadable options (Option::live) of `wanted`. The mix may be invalid although
-// both inputs are valid: e.g. `wanted` has no API tokens, but an exposed listener stays open until a restart.
+// Returns `in_force` with the reloadable options (Option::live) taken from `wanted`. Fails if old and new
+// values conflict: e.g. `wanted` removes the API tokens, but a public listener stays open until a restart.
 [[nodiscard]] Result<Loaded, std::vector<Problem>> with_live(const Loaded& in_force, const Loaded& wanted);
 
 }  // namespace ringside::config

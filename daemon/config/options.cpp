@@ -6,7 +6,7 @@
 #include "daemon/config/syntax.hpp"
 
 // Initializes both Option::path and Option::field from a member of Config, such as gossip.period.
-// The type of the captureless lambda selects the alternative of Field.
+// The unary + turns the lambda into a function pointer, which the variant Field can hold.
 #define RINGSIDE_OPTION(member) #member, .field = +[](Config& c) -> auto& { return c.member; }
 
 namespace ringside::config {

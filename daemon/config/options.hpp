@@ -61,8 +61,8 @@ struct Option {
   Range range = {};         // allowed values of a number, duration or size
   Syntax syntax = {};
   Alias alias = {};
-  // A reload applies a live option at once; others need a restart. Workers read the startup configuration, so
-  // an option that they use is live only if the control thread sends them its value (app/running_config.cpp).
+  // True if a reload applies the option without a restart. Workers see only the startup configuration, so the
+  // control thread must send them the new value of any live option that they use (app/running_config.cpp).
   bool live = false;
   bool per_member = false;  // the value differs between members: an identity, address or path
   // Whether members are expected to have the same value. digest() (about.hpp) covers only such options.
@@ -83,10 +83,10 @@ bool has_type(const Option& option) {
   return std::holds_alternative<Access<T>>(option.field);
 }
 
-// A value from a source: one text, the separate entries of a list or map ("key=value"), routes, or webhooks.
+// An option's value as read from the file, a variable or a flag, before assign() checks and stores it.
 using Raw = std::variant<std::string, List, Map, routes::Rules, Webhooks>;
-// Sets the field, or returns the error in one sentence and changes nothing. Lists and maps may also be one
-// text with commas.
+// Sets the option's field in the Config. On error, returns a message and changes nothing. A list or a map may
+// also be given as one comma-separated string.
 std::optional<std::string> assign(const Option&, Config&, const Raw&);
 // Returns the option's value in the form that assign() accepts.
 Raw value_of(const Option&, const Config&);

@@ -98,7 +98,7 @@ Found<routes::Rules> read_routes(const YAML::Node& node) {
     marks.push_back(reader.read_entry(
         entry, std::bind_front(read_route_field, std::ref(reader), std::ref(rules.emplace_back()))));
   if (!reader.problems.empty()) return reader.problems;
-  // Compiling the table checks each route's `match` and `key` templates, and the routes as a whole.
+  // The table is compiled here only to find errors, such as an invalid `match` or `key` template.
   const auto table = routes::Table::compile(rules);
   if (table) return rules;
   for (const auto& fault : table.error()) {

@@ -66,7 +66,7 @@ Json json_of(const std::vector<Entry>& entries) {
   return all;
 }
 
-// Returns an option's value as JSON. Numbers and booleans keep their type; durations, sizes, shares are text.
+// Returns an option's value as JSON. Durations, sizes and percentages become strings, such as "5s".
 Json json_value(const Option& option, const Config& config) {
   const Raw value = value_of(option, config);
   if (const auto* text = std::get_if<std::string>(&value)) {
@@ -97,7 +97,7 @@ std::string entry_yaml(Json entry) {
   return flow_yaml(entry);
 }
 
-// The value as written in the file. `line_break` precedes each route and webhook.
+// Formats an option's value as YAML. `line_break` is inserted before each route or webhook of a list.
 std::string yaml_value(const Option& option, const Config& config, const std::string& line_break = "") {
   const Json value = json_value(option, config);
   if (value.is_string() && !has_type<std::string>(option))
@@ -121,7 +121,7 @@ Config masked(Config config) {
 // Tracks the open YAML sections, so that options with dotted paths are printed as a nested document.
 class Nesting {
  public:
-  // For "gossip.reap.faulty", returns the section headers not yet printed. The caller prints `faulty`.
+  // Returns the section headers that `path` still needs: e.g. "gossip:" and "reap:" for gossip.reap.faulty.
   std::string enter(std::string_view path) {
     const auto parts = split(path, '.');
     std::size_t same = 0;

@@ -34,7 +34,7 @@ Findings read_yaml(const std::string& name, const std::string& text);
 // Returns the problem to report if `name` is the path, flag or variable of an option that was removed. The
 // problem's source is `name`. nullopt: there was no such option.
 std::optional<Problem> removed_option(std::string_view name);
-// Whether there are options below the path, including removed ones.
+// Whether `path` is a section, such as "gossip". A section that has only removed options counts too.
 bool is_section(const std::string& path);
 
 // Finds conflicts between individually valid options. Skips the options in `failed`: their value was refused.

@@ -144,7 +144,7 @@ Error read(const Option&, const std::string& text, Webhooks& field) {
   return read_list(text, read_webhooks, field);
 }
 
-// Assigns routes or webhooks that were parsed already. Refuses a value whose shape does not match the field.
+// The fallback overload. It copies already parsed routes or webhooks, and refuses a value of the wrong type.
 template <class Value, class T>
 Error read(const Option& option, const Value& value, T& field) {
   if constexpr (std::is_same_v<Value, T>) {
@@ -233,7 +233,7 @@ std::optional<std::string> assign(const Option& option, Config& config, const Ra
 }
 
 Raw value_of(const Option& option, const Config& config) {
-  Config copy = config;  // Access needs a mutable Config; this runs only at startup and on reconfiguration
+  Config copy = config;  // the accessors need a non-const Config; calls are rare, so a copy is acceptable
   return std::visit([&](auto access) { return Print{}(access(copy)); }, option.field);
 }
 

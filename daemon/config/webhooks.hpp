@@ -19,7 +19,7 @@ struct WebhookUrl {
 };
 // Parses a webhook's URL. The error is one sentence with the remedy.
 [[nodiscard]] Result<WebhookUrl, std::string> parse_webhook_url(std::string_view);
-// Masks a URL's query for display, because queries are specific to the receiver and often contain a token.
+// Replaces the URL's query with "?***" for display, because a query often contains a secret token.
 [[nodiscard]] std::string without_query(std::string url);
 
 }  // namespace ringside::config

@@ -1,6 +1,6 @@
-// Validates the bytes of a text, then parses it as YAML. yaml-cpp treats some bytes as internal markers (4 as
-// the end of the text) and others as another encoding, and may then loop forever. An extra closing bracket
-// yields documents without end, so only two are read. yaml-cpp itself limits nesting and copies no aliases.
+// Parses YAML, and guards against two endless loops in yaml-cpp. Some bytes, such as 0x04, can make it loop,
+// so check_text() refuses them first. An extra closing bracket yields an endless series of documents, so only
+// two are read. Nesting and aliases need no guard: yaml-cpp limits the depth and does not copy aliases.
 #include "daemon/config/yaml.hpp"
 
 #include <yaml-cpp/eventhandler.h>

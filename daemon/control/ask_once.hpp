@@ -25,7 +25,7 @@ class AskOnce final : public net::StreamEvents {
     bool hung_up = false;  // the server closed the connection without sending a byte
     Address at{};          // the entry of Question::at that accepted the connection; empty: none
   };
-  // Receives all bytes read so far. Returns nullopt if it needs more. `over`: the input has ended.
+  // Parses the response from all `bytes` so far; returns nullopt to wait for more. `over`: no more will come.
   using Reader = std::function<std::optional<Answer>(std::string_view bytes, bool over)>;
   struct Question {
     std::vector<Address> at{};  // IP addresses and unix sockets, tried in this order

@@ -1,4 +1,4 @@
-// The I/O around the pure state machine swim::Node (the core). See control_plane.hpp, and step() there.
+// Does the I/O for the pure state machine swim::Node, called "the core". ControlPlane::step() feeds it input.
 #include "daemon/control/control_plane.hpp"
 
 #include <unistd.h>
@@ -46,7 +46,7 @@ Result<Address, std::string> ControlPlane::listen() {
   return listening->address();
 }
 
-// Creates the core and the components that feed it. Callbacks may capture `this`: none runs after stop().
+// Creates swim::Node and the components around it. Their callbacks may use `this`: none runs after stop().
 void ControlPlane::assemble() {
   node.emplace(self, config::swim_config(config), Rng(random_bits()), now());
   net::TchannelOptions options;
@@ -67,7 +67,7 @@ void ControlPlane::assemble() {
                                  .name_of = std::bind_front(&ControlPlane::name_of, this)});
   proxy.emplace(io, *peers, config, metrics, std::bind_front(&Workers::serve_proxied, &workers_));
   const auto is_for_us = [this](std::string_view addressee, const std::string& caller, bool is_join) {
-    // An outage can change addresses and names, so a join is also accepted if either party is a saved member.
+    // An outage can swap addresses, so a join is also accepted if the members file lists either party.
     return addressee == config.node.name || (is_join && members_keeper->remembers(addressee, caller));
   };
   const auto on_request = [this](ReplyId id, const ringpop::Request& request) {
@@ -150,7 +150,7 @@ void ControlPlane::join_seeds(const std::vector<std::string>& addresses) {
 void ControlPlane::carry_out(swim::Outbox& outbox) {
   if (statsd) statsd->on_step(outbox, node->checksum());
   for (auto& call : outbox.sends) {
-    // A join to a saved address carries the saved member's name, as another cluster may have the address now.
+    // Another cluster may have a saved address now. Sending the saved name lets it refuse the join.
     if (call.is_from_join && !seeds->names(call.to))
       call.addressee = members_keeper->remembered_name(call.to);
     transport->send(std::move(call));
@@ -190,10 +190,10 @@ void ControlPlane::on_app() {
   if (observer) observer->on_app();
   if (!drain.leaving())
     step([&](swim::Node& core, Now time, swim::Outbox& out) {
-      // Only sessions need AppWatch::life(). It is gossiped as a label, and labels need ring.identity: name.
+      // Gossips the id of the app's run, for sessions. The id is a label, so it needs ring.identity: name.
       if (has_sessions && config.ring.identity == config::Identity::name)
         core.set_app_life(time, app->life(), out);
-      core.set_app(time, place, out, !store.differs.empty());  // urgent: a wrong store could lose changes
+      core.set_app(time, place, out, !store.differs.empty());  // true: leave the ring without delay
     });
   publish_soon();
 }
@@ -214,7 +214,7 @@ std::string ControlPlane::find_other_store() const {
 }
 
 void ControlPlane::rearm() {
-  // Pauses SWIM while another process has this node's address: failing pings would declare all others dead.
+  // SWIM pauses while another process has this address. No pings are sent then, so all peers would seem dead.
   swim_timer_.at(address_taken_by.empty() ? node->next_deadline() : never);
 }
 
@@ -242,7 +242,7 @@ void ControlPlane::publish() {
   if (members_keeper->keeps()) remember_members();
 }
 
-// Saves the members for the next start, faulty ones too: a power cut can make all other members faulty.
+// Saves the members to contact after a restart. Faulty ones are included, as they may return after an outage.
 void ControlPlane::remember_members() {
   MemberNames names;
   for (const auto& member : view->members)

@@ -45,19 +45,19 @@ class Workers {
   // app has served no other keys. Called once, on the control thread.
   using ServedKeys = std::function<void(const std::vector<std::string>& keys, bool complete)>;
   virtual void gather_served_keys(ServedKeys) = 0;
-  // Collects the keys that this node holds (keys/stay.hpp) or uses, and whose owner or actor host in the view
-  // is `owner`. Waits until all workers have that view. Calls back once, on the control thread.
+  // Collects the keys that this node holds (keys/stay.hpp) or uses, but that the given view assigns to the
+  // member `owner`. Waits until all workers have that view. Calls back once, on the control thread.
   virtual void gather_held_keys(std::shared_ptr<const api::View>, std::string owner,
                                 std::function<void(keys::HeldAnswer)>) = 0;
   // Sums the counters of GET /v1/stats over all workers. Calls back on any thread.
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
-  // Records which members hold this node's keys. If several claim one key, returns the claims that lost.
+  // Records which members hold keys that this node owns. Returns the keys that a second holder must give up.
   virtual std::vector<keys::HeldBy> set_holders(const std::vector<keys::HeldBy>&) = 0;
   virtual void give_up_keys(const std::vector<std::string>&) = 0;  // releases keys lost to another holder
   // Replaces the set of this node's keys whose state other members still use. If `wait` is true, requests for
   // these keys wait. Otherwise each request rereads the state from the store.
   virtual void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) = 0;
-  // Returns the adapter's observer; null: no adapter. `changed` gets the gossip label of the actor types.
+  // Returns the adapter's observer, or null. It calls `changed` with the app's actor types, for gossip.
   virtual std::unique_ptr<AppObserver> observe_app(boost::asio::io_context&, const AppWatch&,
                                                    std::function<void(std::string)> /*changed*/) {
     return nullptr;
@@ -95,7 +95,7 @@ class ControlPlane final : api::Admin, ControlState {
   // Sets the TLS settings between members and the token for the app. Call before start(), and when keys,
   // certificates or the token have changed.
   void set_security(security::PeerSecurity, security::AppTokenPtr);
-  // Sets the HMAC keys for the hashes that identify members in session ids. ViewMaker's next view uses them.
+  // Sets the secrets with which a member's name is hashed for session ids. They apply from the next view on.
   void set_mark_secrets(std::vector<std::string> secrets) { view_maker.set_mark_secrets(std::move(secrets)); }
   // Reports the id of state.store, or in `trouble` why the store is unreachable. Callable from any thread.
   void set_store(std::string id, std::string trouble);
@@ -129,7 +129,7 @@ class ControlPlane final : api::Admin, ControlState {
   // swim::Node that takes the time, `arguments` and an outbox.
   template <class Input, class... Arguments>
   void step(Input input, Arguments&&... arguments) {
-    swim::Outbox outbox;  // local, because a task's callback may cause a nested step
+    swim::Outbox outbox;  // not a member variable, because carry_out() may call step() again
     std::invoke(input, *node, now(), std::forward<Arguments>(arguments)..., outbox);
     carry_out(outbox);
   }
@@ -178,7 +178,7 @@ class ControlPlane final : api::Admin, ControlState {
   void check_own_address();
   void recheck_own_address();
   void on_address_taken(const net::TchannelIdentity& by);
-  void on_address_free();  // no other process has this node's address any more: it left, or this node moved
+  void on_address_free();  // resumes gossip once no other process has this node's advertised address
   void on_address_claimed(const net::TchannelIdentity& peer);  // the peer advertises this node's address
 
   // --- control_plane_admin.cpp: admin commands for the cluster as a whole
@@ -190,14 +190,14 @@ class ControlPlane final : api::Admin, ControlState {
   void report_cluster(api::Reply) override;
   void report(std::function<void(std::string)> done);  // builds this node's report (api/stats.hpp)
   void ask_owners(const std::string& key, api::Reply) override;
-  // Changes the cluster keys on all members. Rejects a concurrent change; listing is always allowed.
+  // Lists or changes the cluster keys of all members. A change is rejected while another one is in progress.
   void change_keyring(const api::KeyringVerb&, api::Reply) override;
   using OnKeys = std::function<void(const std::vector<api::MemberKeys>&)>;
   void send_keyring_verb(const api::KeyringVerb&, OnKeys);
   // Handles another member's call to api::keyring_endpoint.
   void receive_keyring_verb(const net::IncomingCall&);
   [[nodiscard]] std::size_t forget_faulty();  // returns how many faulty members were removed
-  // These two look for lost partitions: among the seeds, or among `hosts`. `done` may be null.
+  // Both heal functions contact the seeds or `hosts` to merge a partitioned cluster. `done` may be null.
   void heal_with_seeds(TaskDone done);
   void heal_with(const std::vector<std::string>& hosts, TaskDone done);
   void join_found(const net::Resolved&, const api::Reply&);

@@ -19,7 +19,7 @@ using api::Code;
 using obs::Level;
 using ringpop::Status;
 
-// Whether a Survey (below) queries the member: not this node, and no member that has left or is faulty.
+// Whether a cluster-wide query goes to `member`. It skips this node, faulty members and those that have left.
 bool can_be_asked(const api::MemberView& member) {
   return !member.self && (reachable(member.status) || api::shown_status(member) == Status::alive);
 }
@@ -31,7 +31,7 @@ api::Response conflict(const std::string& why) {
 // Sends the same call to many members, `at_once` at a time. Each member's result is stored in its Row.
 template <class Row>
 struct Survey {
-  std::vector<Row> rows;  // rows[0] is for this node; the caller fills it, and no question is sent
+  std::vector<Row> rows;  // one per member; rows[0] is this node's row, which the caller fills in advance
   // Sends the question to the row's member and calls back later. Returns false if it skips the member.
   std::function<bool(const Row&, net::CallDone)> ask;
   void (*take)(Row&, const net::CallResult&);

@@ -66,8 +66,8 @@ void ControlPlane::leave_ring() {
   publish_soon();
 }
 
-// Tells the app which keys will move, while this node still owns them. They move once the app responds.
-// A node that has not joined skips this: it serves no key, and would only stay longer in the others' rings.
+// Tells the app which keys it is about to lose. This node keeps the keys until the app responds or times out.
+// A node that has not joined skips the notice: it has served no keys, so waiting would only delay the drain.
 void ControlPlane::tell_app() {
   app_ready = !view->has_joined || app->app().state != api::AppState::up ||
               app->settings().protocol != config::AppProtocol::http1;
@@ -149,7 +149,7 @@ void ControlPlane::take(Drain::Step step) {
         obs::log(Level::info, "drained", {{"took_ms", (now().wall - drain.view().since).count()}});
       return publish_soon();
     case Drain::Step::cut_at_app:
-      publish();  // before the abort, so that workers send the app no new requests afterwards
+      publish();  // workers need the new view before cut(), or they would send the app new requests
       return cut(false);
     case Drain::Step::cut_all: return cut(true);
     case Drain::Step::depart:

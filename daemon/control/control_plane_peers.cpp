@@ -29,7 +29,7 @@ void ControlPlane::dispatch(net::IncomingCall call) {
       const FaultsPtr& faults = view_maker.base.faults;
       const Fault* injected = faults ? faults->of(call.peer) : nullptr;
       if (injected != nullptr && injected->drop) return;
-      // Untrusted gossip is rejected: it came over a worker's connection, which does not verify the source.
+      // An untrusted call came through a worker, which does not verify the sender. Such gossip is rejected.
       if (is_trusted) return transport->receive(std::move(call));
       on_misbehaved(call.peer, "it gossips on a connection for calls");
       return reject(call.responder, "ringside.not-its-name", "gossip is taken on connections of its own");
@@ -153,7 +153,7 @@ void ControlPlane::on_misbehaved(const std::string& peer, const std::string& wha
   obs::log(Level::warn, "peer_misbehaved", {{"peer", peer}, {"cause", what}});
 }
 
-// swim::Node is told asynchronously, because the caller may still be using the connection that broke.
+// Reports a broken connection to swim::Node. Uses post(), because the caller may still use the connection.
 void ControlPlane::peer_lost(const std::string& address) {
   post([this, address] { step(&swim::Node::connection_lost, address); });
 }
@@ -185,8 +185,8 @@ void ControlPlane::move_to(const std::string& to) {
   publish_soon();
 }
 
-// Dials this node's own address, and repeats while another process responds there. If this member moves
-// before the response arrives, the response is about the former address and is ignored.
+// Dials this node's advertised address to see whether another process answers, and repeats while one does.
+// A response is ignored if this node has changed its address since the dial.
 void ControlPlane::check_own_address() {
   peers->identify(self, [this, asked = self](const net::TchannelIdentity& there) {
     if (asked == self && there.instance != instance) on_address_taken(there);

@@ -71,7 +71,7 @@ struct ControlState {
   bool resolving_peers = false;
   bool changing_keys = false;
 
-  std::map<TicketId, TaskDone> tasks;  // callbacks of swim::Node's pending tasks; every task completes
+  std::map<TicketId, TaskDone> tasks;  // pending tasks' callbacks; removed when swim::Node reports Done
   std::uint64_t last_ticket = 0;
 
   // `view` is the most recently published view; the other fields serve to build and schedule the next one.
@@ -86,11 +86,11 @@ struct ControlState {
                .prepare = config.drain.app_path.empty() ? Millis::zero() : config.drain.app_timeout}};
   std::optional<AskOnce> drain_notice;  // the POST that tells the app which keys it will lose
   bool app_ready = false;               // the app has answered drain_notice, or no answer is expected
-  bool evicted = false;                 // this node evicted itself, and the others were informed
+  bool evicted = false;                 // this node has told the other members to mark it as faulty
   bool workers_empty = false;           // while departing: the workers have no connection left
 
   // State of the check whether another process has this node's advertised address.
-  std::string address_taken_by;  // its TChannel process_name; empty: none. While set, no gossip is sent
+  std::string address_taken_by;  // the other process's TChannel process_name; empty: there is no conflict
   obs::LogPace address_claims;
   bool address_confirmed_taken = false;  // the other process has responded since the last check
   Instant first_member_at = never;       // when this node may start a cluster if no seed responds
@@ -100,7 +100,7 @@ struct ControlState {
     std::string id, trouble;
     std::string differs;  // name of a member whose different store keeps this node out of the ring, or ""
   } store;
-  bool has_sessions = false;  // whether a route in force has sessions
+  bool has_sessions = false;  // whether any current route has the option `session`
 
   std::string self;
   const std::string instance = std::to_string(random_bits());

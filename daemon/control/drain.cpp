@@ -17,7 +17,7 @@ void Drain::start(Now now, Millis timeout) {
 void Drain::leave(Now now, Millis timeout, bool anew) {
   if (leaving()) return;
   if (!active()) prepare(now);
-  if (anew && view_.state != DrainState::preparing) {  // repeats the gossip, but not the POST to the app
+  if (anew && view_.state != DrainState::preparing) {  // announce again, but skip Step::tell_app
     view_.state = DrainState::preparing;
     app_asked_ = true;
     prepare_until_ = now.steady;
@@ -75,8 +75,8 @@ Drain::Step Drain::finish(Instant now, const Seen& seen) {
   const bool stays = leaving() && options_.app_first && !seen.app_ended;
   const bool has_sessions = seen.sessions > 0 && !view_.overdue;
   if (seen.at_app == 0 && !has_sessions && !stays) return go(DrainState::drained, Step::show);
-  // The ring's last member gets new requests until it closes its listeners. The app saves state through these
-  // listeners, so requests at the app first get up to Options::last_turns to finish.
+  // The ring's last member may never become idle, so it departs without being drained. Departing closes the
+  // listeners through which the app saves state, so running requests first get Options::last_turns to finish.
   if (leaving() && seen.last && !stays) {
     turns_until_ = std::min({turns_until_, Instant(now + options_.last_turns), deadline_});
     if (seen.turns == 0 || now >= turns_until_) return begin_to_depart(now);
@@ -92,7 +92,7 @@ Drain::Step Drain::finish(Instant now, const Seen& seen) {
   return begin_to_depart(now);
 }
 
-// Extends the deadline if needed, so that requests forwarded to other members get a short time to complete.
+// Enters `departing`. Requests that this node forwards get at least limits::drain_close_time to complete.
 Drain::Step Drain::begin_to_depart(Instant now) {
   deadline_ = std::max<Instant>(deadline_, now + limits::drain_close_time);
   gone_until_ = never;

@@ -12,7 +12,7 @@
 //               because requests would otherwise keep arriving and the last member could never exit.
 //
 // At the deadline, requests still at the app are aborted, with a reason if the protocol can carry one.
-// Requests that this node only forwards get a little longer.
+// If the node is leaving, requests that it only forwards get limits::drain_close_time beyond the deadline.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +29,7 @@ class Drain {
     Millis telling{2000};     // longest wait for gossip to tell the other members of the leave
     bool app_first = false;   // a leaving node stays until its app has ended
     Millis prepare{0};        // longest wait for the app to prepare to lose its keys; 0: it is not told
-    Millis last_turns{5000};  // how long the ring's last member waits for Seen::turns to reach 0
+    Millis last_turns{5000};  // longest wait of the ring's last member for requests that may save state
   };
   // The present state of everything that the next step depends on.
   struct Seen {
@@ -37,7 +37,7 @@ class Drain {
     bool announced = false;      // the other members know that this node leaves, or there are none
     std::int64_t at_app = 0;     // requests in flight at the app
     std::int64_t sessions = 0;   // active sessions; their next requests come to this node
-    std::int64_t turns = 0;      // requests that may save state: `at_app` minus streams; 0 without a store
+    std::int64_t turns = 0;      // requests at the app, other than streams; always 0 without state.store
     bool app_ended = false;      // the app is not up
     bool last = false;           // no other member owns keys
     bool workers_empty = false;  // no connection is left; used only while departing
@@ -57,7 +57,7 @@ class Drain {
 
   // Starts a drain. If one is already in progress, only sets a new deadline.
   void start(Now, Millis timeout);
-  // Drains and then exits. If `anew` is set, a leave that was already gossiped is repeated with a new status.
+  // Drains and then exits. `anew` makes a running drain announce again, e.g. to gossip the status `faulty`.
   void leave(Now, Millis timeout, bool anew);
   void cancel();    // ends the drain; call only while active() and not leaving()
   void hurry(Now);  // moves the deadline to now
@@ -87,7 +87,7 @@ class Drain {
   Instant prepare_until_{};                    // latest end of the state `preparing`
   Instant notice_until_{}, announce_until_{};  // earliest and latest end of the announcement
   Instant deadline_{};
-  Instant turns_until_ = never;  // when the wait of Options::last_turns ends
+  Instant turns_until_ = never;  // when the ring's last member stops waiting for the app's requests
   Instant gone_until_ = never;   // when the wait for aborted requests ends
 };
 

@@ -21,9 +21,9 @@ bool may_hold_keys(const api::MemberView& member) {
          member.status != Status::tombstone && member.app != api::MemberApp::none;
 }
 
-// Returns the former owners (addresses) of keys gained since the last query. nullopt: ask every member.
+// Returns the addresses of the members that owned this node's new keys. nullopt: any member may have them.
 std::optional<std::set<std::string>> former_owners(const api::View& view, const std::string& self) {
-  // If the apps differ in their actor types, a member may host keys that it does not own.
+  // If the apps have different actor types, an actor may run at a non-owner, so all members must be asked.
   std::set<std::string_view> types;
   for (const api::MemberView& member : view.members)
     if (member.self || may_hold_keys(member) || view.ring->find_name(member.name))
@@ -37,9 +37,9 @@ std::optional<std::set<std::string>> former_owners(const api::View& view, const 
   return all;
 }
 
-// Sorts competing claims to keys, oldest incarnation first. Two members claim a key after one of them was
-// declared dead while it still ran. That member has returned with a new incarnation, and its app has missed
-// the key's changes. This is a heuristic: after a partition both have new incarnations.
+// Sorts the claims to keys so that the member with the oldest incarnation wins. Two members hold one key if
+// one of them was wrongly declared dead. That member has missed changes and should lose, and it has returned
+// with a newer incarnation. This is only a heuristic: after a partition both have new incarnations.
 void rank_claims(std::vector<keys::HeldBy>& claims, const api::View& view) {
   const auto incarnation = [&view](std::string_view name) {
     const api::MemberView* const member = api::find_member(view, name);
@@ -85,7 +85,7 @@ void HolderQuery::ask_again() {
   plane_.publish_soon();
 }
 
-// Queries the round's members that have not responded or still use keys, unless a query is in flight.
+// Queries each member that has not answered yet or still uses keys. A member gets one query at a time.
 void HolderQuery::ask() {
   const auto round = round_;
   if (!round || *plane_.stopped_) return;
@@ -148,7 +148,7 @@ void HolderQuery::advance() {
   plane_.publish_soon();
 }
 
-// Tells a member to release the keys whose claims it lost. If the call fails, a later round repeats the call.
+// Tells `loser` to release keys that another member also holds. If the call fails, a new round is scheduled.
 void HolderQuery::tell_loser(keys::HeldBy loser) {
   if (loser.member.empty()) return plane_.workers_.give_up_keys(loser.keys);
   const auto member = std::ranges::find(round_->members, loser.member, &Member::name);
@@ -171,8 +171,8 @@ void HolderQuery::receive_loss(const net::IncomingCall& call) const {
   call.responder.answer(0, {});
 }
 
-// Makes requests wait briefly for keys whose state a former owner still uses. After that wait, requests on
-// this node proceed but reread the state each time, because the former owner's request may still change it.
+// Tells the workers which keys a former owner still uses. Requests for them wait until Round::in_use_until.
+// After that they proceed, but reread the state each time, because the former owner may still change it.
 void HolderQuery::await_keys_in_use() {
   const Instant now = Clock::now();
   const bool wait = now < round_->in_use_until;
@@ -196,7 +196,7 @@ void HolderQuery::receive(const net::IncomingCall& call) const {
   const ring::SnapshotPtr ring = plane_.view->ring;
   if (ring->digest() != question->ring)
     return call.responder.answer(0, keys::to_text(keys::HeldAnswer{ring->digest(), {}, {}}));
-  // Finds the caller by name: ring digests omit addresses, so this ring may have the caller's old address.
+  // Prefers the address that this node's ring has for the caller's name, as the caller may have moved since.
   std::string owner = question->owner;
   for (const auto& [header, name] : call.request.headers)
     if (const auto id = ring->find_name(name); id && header == keys::member_header)

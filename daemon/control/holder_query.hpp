@@ -45,7 +45,7 @@ class HolderQuery {
     Instant until;
     Duration pause;  // delay before a member whose ring differs is asked again
     Instant in_use_until;
-    bool applied = false;  // the workers know the holders; only members with keys in use are still polled
+    bool applied = false;  // set_holders() was called; the round now only waits for keys still in use
     std::vector<Member> members{};
     std::vector<keys::HeldBy> held{};
   };

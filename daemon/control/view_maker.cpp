@@ -126,7 +126,7 @@ ViewMaker::ViewMaker(const config::Config& config, obs::ControlMetrics& metrics,
   base.callbacks = config::callbacks_of(config);
   base.serves_metrics = config.observability.metrics;
   base.started = net::wall_now();
-  // Starting at the time in ms keeps the index rising across restarts, given less than one change per ms.
+  // The index starts at the current time in ms, so that clients do not see it go back after a restart.
   base.index = static_cast<std::uint64_t>(base.started.time_since_epoch().count());
   base.events = std::make_shared<const api::EventLog>();
   base.pid = ::getpid();
@@ -190,9 +190,9 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
   return view;
 }
 
-// Returns the marks by which session ids name members (routes/session.hpp), sorted. A mark is a keyed hash of
-// the member's name and app_life, and reveals neither. It is unchanged if only ringside restarts or moves.
-// The mark changes when the app loses its sessions, so that their requests no longer go to that member.
+// Returns all members' marks, sorted. A mark is the part of a session id that identifies the session's member
+// (routes/session.hpp). It is an HMAC of the member's name and app_life, the id of its app's run. So a mark
+// survives a restart of ringside, but changes when the app has lost its sessions.
 std::vector<api::SessionMark> ViewMaker::session_marks(const std::vector<api::MemberView>& members) {
   // Picks one entry per name, preferably a reachable one: a member with a new address may appear twice.
   std::map<std::string_view, const api::MemberView*> hosts;
@@ -225,7 +225,7 @@ void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::Membe
     if (holder_rings_.size() > limits::past_rings) holder_rings_.erase(holder_rings_.begin() + 1);
     holder_rings_.push_back(ring_);
   }
-  // `seen` is the newest incarnation. Incarnations are members' timestamps and may be ahead of this clock.
+  // Incarnations are timestamps. The newest one, `seen`, replaces `time` if this node's clock is behind.
   std::int64_t seen = 0;
   for (const auto& row : rows) seen = std::max(seen, row.incarnation);
   const std::int64_t time = net::wall_now().time_since_epoch().count();
@@ -335,7 +335,7 @@ void ViewMaker::set_phase(const swim::Node& node, const Circumstances& circumsta
   input.min_members = config_.join.min_members;
   auto [phase, reason] = judge_phase(input);
   view.phase = phase;
-  // A node that drains before it was ready must not serve keys, but it can forward to the owners it knows.
+  // A node that drains before it was ever ready counts as joined if others own all keys, so that it forwards.
   const auto& owners = view.ring->servers();
   const bool only_forwards =
       !owners.empty() && std::ranges::count(owners, view.address, &ring::Server::address) == 0;

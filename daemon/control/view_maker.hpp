@@ -22,8 +22,8 @@ namespace ringside::control {
 struct PhaseInput {
   bool draining = false;
   bool leaving = false;            // the node leaves for good; implies `draining`
-  bool was_ready = false;          // the node has been ready before, so it does not wait for seeds again
-  std::string address_taken_by{};  // TChannel process_name of another process at this address; empty: none
+  bool was_ready = false;          // the node has been ready before, so it does not wait for the seeds again
+  std::string address_taken_by{};  // name of another process that answers at this node's address, or ""
   bool round_done = false;         // a join round over all seeds has ended, or there was nobody to join
   bool seeds_looked_up = false;    // the seeds have been resolved at least once
   std::size_t seeds = 0;           // number of entries in join.seeds
@@ -52,13 +52,13 @@ class ViewMaker {
   api::View base;  // each new view starts as a copy of this; holds the fields that seldom change
 
   void set_settings(const config::Config& in_force);
-  // Sets the HMAC keys of session marks: the cluster keys (current key first), or else the cluster name.
+  // Sets the secrets that hash member names for session ids. The first secret is used for new sessions.
   void set_mark_secrets(std::vector<std::string> secrets) {
     mark_secrets_ = std::move(secrets);
     marks_.clear();
   }
   void on_ring_input_changed() { ring_stale_ = true; }
-  // Call when all members have reported the keys that they hold under `ring` (HolderQuery).
+  // HolderQuery calls this once it knows who holds the keys of `ring`. Ignored if the ring has changed since.
   void set_holders_known(const ring::SnapshotPtr& ring) {
     if (ring == ring_) holder_rings_ = {ring};
   }
@@ -91,15 +91,15 @@ class ViewMaker {
 
   const config::Config& config_;
   obs::ControlMetrics& metrics_;
-  std::vector<ring::SnapshotPtr> holder_rings_;  // rings whose owners may hold keys (View::holder_rings)
+  std::vector<ring::SnapshotPtr> holder_rings_;  // a key's owner in any of these rings may still hold it
   std::vector<std::string> mark_secrets_;
-  // Cached session marks, one for each secret. The map's key is a member's name and its app_life.
+  // The cache of session_marks(). Maps a member's name plus its app_life to one mark for each secret.
   std::map<std::string, std::vector<std::string>> marks_;
   bool was_ready_ = false;
   ring::SnapshotPtr ring_;
   bool ring_stale_ = true;
   ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();  // copied to View::tenure
-  // Cached state older than this time is stale. Copied to View::alone_since while most members are alive.
+  // Key state cached before this time (Unix ms) may have been changed by another member (View::alone_since).
   std::int64_t alone_since_ = 1;
   std::int64_t incarnation_ = 0;  // this node's incarnation in last_
   api::ViewPtr last_;             // the previous view

@@ -1,4 +1,4 @@
-// A Dapr actor is the key dapr/TYPE/ID. ID is verbatim. TYPE is percent-encoded, which keeps keys unique.
+// A Dapr actor has the key dapr/TYPE/ID. Only TYPE is percent-encoded, so the first slash after it starts ID.
 #pragma once
 
 #include <optional>

@@ -9,12 +9,12 @@
 namespace ringside::dapr {
 namespace {
 
-// Delays before a deactivation is retried: if the app did not receive it, and if the app returned an error.
+// Retry delays: undelivered_pause if a request did not reach the app, refused_pause if the app sent an error.
 constexpr Millis undelivered_pause = std::chrono::seconds(1), refused_pause{100};
-// Limits failed deactivations in a row. SDKs also return 500 for an unknown actor, so retries might not end.
+// After this many error responses a deactivation counts as done, because SDKs return 500 for unknown actors.
 constexpr int refusals_max = 3;
 constexpr int timeouts_max =
-    2;  // after this many unanswered deactivations, the actor is activated before the next attempt
+    2;  // after this many deactivations time out, ringside activates the actor and then deactivates it again
 constexpr std::size_t timer_overhead = 400;  // bytes per timer in addition to its strings
 
 // Converts a wall time to an Instant at most 200 years ahead, because an Instant overflows after 292 years.
@@ -73,8 +73,8 @@ void Actors::deactivate(Record& record) {
   if (--count->second == 0) counts_.erase(count);
 }
 
-// Forgets a deactivated actor. If the instance was left from an earlier daemon run (History::inherited),
-// timers set before the actor's first call are kept, because that instance has not set them.
+// Erases the record of a deactivated actor. The record and its timers stay if the deactivation only removed
+// an instance left from an earlier daemon run, because the timers were set for the next instance.
 void Actors::deactivated(Record& record) {
   const bool keeps_timers = may_be_inherited(record.key().name) && !record.timers.empty();
   if (history_ == History::inherited) {
@@ -110,8 +110,8 @@ Actors::Timer::Timer(Record& of, Due::Timer timer, const Schedule& times)
       what(std::move(timer)),
       schedule(times) {}
 
-// Only one timer of an actor is in flight: a second would wait for the actor's turn while it occupies a slot
-// of the keys::SendWindow. A timer that fires meanwhile is skipped; timer_ended() schedules it again.
+// An actor has at most one timer call in flight, because a second call would only wait and waste a slot of
+// the keys::SendWindow. A timer that fires during the call is skipped; timer_ended() schedules it again.
 std::optional<keys::Due> Actors::Timer::fire(Now) {
   if (record.timer_call != 0) return std::nullopt;
   record.timer_call = number = ++record.actors.last_;
@@ -135,7 +135,7 @@ void Actors::ended(const Due& due, End end, Now now) {
   if (due.timer) return timer_ended(*record, due, end, now);
   if (record->deactivation == due.number) record->deactivation = 0;
   if (record->deactivation != 0 || record->queued() || !(record->active || record->outdated)) return;
-  // Retries the deactivation. No call waits for a merely idle actor, so its pause is the idle timeout.
+  // Schedules another deactivation. It is urgent only for an outdated actor, whose calls have to wait for it.
   const Millis pause =
       record->outdated ? undelivered_pause : std::max(undelivered_pause, record->idle_timeout);
   record->set(now.steady + (record->refusals > 0 ? refused_pause : pause));
@@ -231,18 +231,18 @@ void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> s
   if (!record->queued() && record->deactivation == 0) record->set(now + record->idle_timeout);
 }
 
-// Handles the result of a deactivation, or of the activation before it.
+// Handles the end of a call that ringside itself made: a deactivation, or an activation (Cleanup::activate).
 void Actors::own_call_ended(Record& record, std::optional<int> status, Instant now) {
   const bool is_answered = status && !is_unavailable(*status);
   const bool activates = record.cleanup == Cleanup::activate;
-  // The instance counts as gone after a few activations. Timeouts count: a hung deactivation may cause them.
+  // Gives up after refusals_max activations, including timed-out ones, and treats the actor as deactivated.
   if (activates && (is_answered || !status) && ++record.cleanups > refusals_max) return deactivated(record);
   if (activates && is_answered) {
     record.cleanup = Cleanup::deactivate;
-    // An instance from an earlier daemon run must not save: on deactivation it may write back outdated state.
+    // An instance from an earlier daemon run may have old state. `stale` stops it from saving that state.
     record.stale = record.stale || may_be_inherited(record.key().name);
     record.timeouts = 0;
-    record.deactivation = 0;  // invalidates a repeated activation that still waits for the actor's turn
+    record.deactivation = 0;  // makes enter() reject a second activation that may still be queued
     return record.set(now);
   }
   // After repeated timeouts, activate before deactivating: the app may have restarted and lost the actor.
@@ -251,11 +251,11 @@ void Actors::own_call_ended(Record& record, std::optional<int> status, Instant n
   if (record.timeouts >= timeouts_max) {
     record.cleanup = Cleanup::activate;
     record.outdated = true;
-    record.deactivation = 0;  // invalidates a deactivation that still waits for the actor's turn
+    record.deactivation = 0;  // makes enter() reject a deactivation that may still be queued
   }
   record.refusals = is_answered ? record.refusals + 1 : 0;
   if (is_answered && (is_gone(*status) || record.refusals == refusals_max)) return deactivated(record);
-  // Normally ended() schedules the retry. After a timeout ended() has already run, so that is done here.
+  // Schedules the retry if ended() has already run without doing so, which happens after a timeout.
   if (record.deactivation == 0 && !record.queued()) record.set(now + undelivered_pause);
 }
 
@@ -278,7 +278,7 @@ void Actors::saves(std::string_view key, std::uint64_t from, std::uint64_t to) {
   record.stamp = to;
 }
 
-// Invalidates the former stamp, which could recur: if another member empties the state, the stamp is 0 again.
+// Ends a save. The old stamp must stop being valid, as it can recur: every empty state has the stamp 0.
 void Actors::saved(std::string_view key, std::uint64_t stamp) {
   Record* const record = find(key);
   if (record != nullptr && record->stamp == stamp) record->stamp_before = stamp;

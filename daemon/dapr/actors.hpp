@@ -26,8 +26,8 @@
 
 namespace ringside::dapr {
 
-// A request that saves an actor's state does not identify its turn, so it cannot be refused after that turn
-// has timed out. An actor's turn may thus last this many times as long as a normal turn (decisions/0082).
+// An actor's turn may last this many times as long as other keys' turns. Ending it early is unsafe: Dapr's
+// save requests do not name their turn, so ringside could not refuse a late save (decisions/0082).
 inline constexpr int turn_factor = 10;
 
 class Actors {
@@ -49,7 +49,7 @@ class Actors {
   Actors(const Actors&) = delete;
   Actors& operator=(const Actors&) = delete;
 
-  // A request from this node to the app, carried in keys::Due::what. ended() must be called for each Due.
+  // A timer call or deactivation that must be sent to the app now. The sender must call ended() afterwards.
   struct Due {
     std::string key;
     std::uint64_t number = 0;  // identifies the request; never 0, never reused
@@ -58,7 +58,7 @@ class Actors {
       Registration registration{};
     };
     std::optional<Timer> timer{};  // nullopt: a deactivation
-    bool activates = false;  // if `timer` is nullopt: this is the activation that precedes a deactivation
+    bool activates = false;        // true: send an activation instead of the deactivation (see Cleanup)
   };
   enum class End : std::uint8_t {
     over,
@@ -74,7 +74,7 @@ class Actors {
     too_early,  // set_history() has not been called yet
     too_deep,   // the call would exceed ActorType::stack_depth
     stale,      // the timer or deactivation is no longer wanted
-    full,       // Limits::actors is reached, and this actor is not among them
+    full,       // the actor is new, and this node already has Limits::actors actors
   };
   // Decides whether a call may go to the app. `due`: Due::number of a timer or deactivation; otherwise 0.
   [[nodiscard]] Entry enter(std::string_view key, std::uint64_t due, std::uint64_t stamp, const ActorType&,
@@ -85,13 +85,13 @@ class Actors {
 
   // --- the state
   [[nodiscard]] bool is_active(std::string_view key) const;
-  // Whether the state that the app has cached for the actor is the state with this stamp.
+  // Whether the app's cached state of the actor is current. `stamp` identifies the version in the store.
   [[nodiscard]] bool is_based_on(std::string_view key, std::uint64_t stamp) const;
-  // Call when a save begins to replace stamp `from` by `to`. Both stamps are valid until saved() is called.
+  // Call when a save starts to change the state's stamp. is_based_on() accepts `from` and `to` until saved().
   void saves(std::string_view key, std::uint64_t from, std::uint64_t to);
   void saved(std::string_view key, std::uint64_t stamp);
   void lose(std::string_view key, Instant now);         // marks the state that the app has cached as outdated
-  void erase_state(std::string_view key, Instant now);  // like lose(), for erased state
+  void erase_state(std::string_view key, Instant now);  // calls lose(), and sets has_erased_instance()
   // Whether the actor's state was erased during a call, and the app's instance still has the old state.
   [[nodiscard]] bool has_erased_instance(std::string_view key) const;
 
@@ -104,10 +104,10 @@ class Actors {
   enum class History : std::uint8_t {
     unknown,
     fresh,      // the app has only the instances that this run of the daemon has activated
-    inherited,  // the app may have older instances: each actor is activated and deactivated before first use
+    inherited,  // the app may have instances from an earlier run; each is deactivated before its first call
   };
   void set_history(History);  // has no effect once the history is known
-  // The app's process was replaced: call new_process(), and forget() for all resident records of the table.
+  // After an app restart, call new_process(), and then forget() for each key that the table has in memory.
   void new_process();
   void forget(keys::Key&);
   void release(keys::Key&,
@@ -117,8 +117,8 @@ class Actors {
   [[nodiscard]] const Counts& count() const { return counts_; }  // active actors by "dapr/TYPE/" prefix
 
  private:
-  // The next step for an instance that may or may not exist after a restart of the app or the daemon. SDKs
-  // expect a deactivation only for an actor that they have, so the actor is activated first.
+  // The next step in removing an instance that the app may still have after a restart. ringside activates the
+  // actor first and then deactivates it, because SDKs fail to deactivate an actor that they do not have.
   enum class Cleanup : std::uint8_t { none, activate, deactivate };
   struct Record;
   struct Timer final : keys::Timer {
@@ -138,19 +138,19 @@ class Actors {
 
     Actors& actors;
     keys::TimerQueue& queue;
-    std::uint64_t stamp = 0, stamp_before = 0;  // valid stamps of the cached state: after and before a save
+    std::uint64_t stamp = 0, stamp_before = 0;  // versions of the app's cached state; differ during a save
     std::uint64_t deactivation = 0;             // Due::number of the pending deactivation; 0: none
     std::uint64_t deactivation_at_app = 0;      // Due::number of the last deactivation sent to the app
     std::uint64_t timer_call = 0;               // Due::number of the actor's timer call in flight; 0: none
     bool active = false;
     bool outdated = false;  // the actor must be deactivated before its next call
-    bool stale = false;     // the app's instance differs from the store, so it may not save
+    bool stale = false;     // the app's cached state is outdated, so the app's saves are refused
     bool erased = false;    // see has_erased_instance()
     Cleanup cleanup = Cleanup::none;
     int calls = 0;
     int refusals = 0;  // deactivations in a row that the app has answered with an error
     int timeouts = 0;  // consecutive deactivations without a response
-    int cleanups = 0;  // Cleanup::activate requests since the last call; after a few, assume no instance
+    int cleanups = 0;  // activations sent for Cleanup since the last normal call; limited by refusals_max
     std::optional<std::list<Record*>::iterator> place{};  // the record's position in by_use_
     Instant used{};
     Millis idle_timeout{};
@@ -175,9 +175,9 @@ class Actors {
   Totals& totals_;
   Limits limits_;
   History history_ = History::unknown;
-  boost::unordered_flat_set<std::size_t> cleared_;  // key hashes of actors whose inherited instance is gone
+  boost::unordered_flat_set<std::size_t> cleared_;  // hashed keys of actors with no instance from a past run
   Counts counts_;
-  std::list<Record*> by_use_;  // active actors that make_room() has not chosen, the least recently used first
+  std::list<Record*> by_use_;  // the active actors that make_room() can deactivate, least recently used first
   std::uint64_t last_ = 0;
 };
 

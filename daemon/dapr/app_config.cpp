@@ -18,7 +18,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 constexpr int hash_digits = 8;
-constexpr std::size_t label_bytes = 256;  // ringpop::Limits::label_bytes_max
+constexpr std::size_t label_bytes = 256;  // the largest label that peers accept (ringpop::Limits)
 constexpr char filter_mark = '*';
 constexpr std::size_t filter_digits = label_bytes - 1;
 

@@ -34,8 +34,8 @@ struct ParsedConfig {
   AppConfig config;
   std::vector<std::string> ignored;  // one sentence for each setting that cannot be used; at most 20
 };
-// nullopt: not a JSON object. A type listed in entitiesConfig inherits no top-level setting. A setting that
-// is null, "" or 0 gets its default, because SDKs send these for settings that the user has not set.
+// Returns nullopt unless `json` is an object. A type listed in entitiesConfig ignores the top-level settings.
+// The values null, "" and 0 select a setting's default, because SDKs send them for unset settings.
 [[nodiscard]] std::optional<ParsedConfig> parse_app_config(std::string_view json);
 
 // Encodes the types as a gossip label: the hash of each in eight hex digits. Members ignore a member whose

@@ -47,7 +47,7 @@ void add_reminders(protozero::pbf_writer& actor, const Document& document) {
   for (const Reminder& each : document.reminders) std::apply(add, fields_of(each));
 }
 
-// The period is parsed from its text again, so that the document does not store it twice.
+// Decodes a stored reminder. Schedule::period is not stored, so it is parsed from Times::period again.
 std::optional<Reminder> read_reminder(protozero::pbf_reader message) {
   Reminder reminder;
   std::apply([&message](auto&... values) { read_fields(message, values...); }, fields_of(reminder));

@@ -99,7 +99,7 @@ void Import::add_problem(std::string_view subject, std::string_view text) {
   problems_.insert(std::string(subject).append(": ").append(text));
 }
 
-// Splits `text` (TYPE||ID||NAME) into the actor's key and the name. nullopt: unusable; a problem was added.
+// Splits `text` (TYPE||ID||NAME) into the actor's key and NAME. On failure, adds a problem about `subject`.
 std::optional<Import::Named> Import::name_of(std::string_view subject, std::string_view text) {
   const auto type = take_part(text);
   const auto last = text.rfind(bars);
@@ -124,7 +124,7 @@ std::optional<Import::Named> Import::name_of(std::string_view subject, std::stri
                              "; give the actor a shorter id");
     return std::nullopt;
   }
-  // Several `||`, as also in `a|||b`, are ambiguous. The id ends at the last: names contain `||` less often.
+  // An extra `||` could be part of ID or of NAME. It is taken as part of ID, where it is more common.
   if (text.find(bars) != last)
     add_problem(subject, "its bars allow several readings; it is taken as " + quote(named.name) +
                              " of the actor " + quote(actor.id) +
@@ -180,7 +180,7 @@ void Import::add_key(std::string_view key, std::string_view value) {
   }
 }
 
-// Keeps the counters of all apps, because only a counter's job names the app, and jobs are read later.
+// Stores a reminder's call counter for add_job(). A counter does not name its app, so all counters are kept.
 void Import::add_counter(std::string_view name, std::string_view value) {
   std::optional<Counter> counter(std::in_place);
   try {
@@ -228,7 +228,7 @@ void Import::add_job(std::string_view key, std::string_view value) {
   if (!policy) return left_out("its failure policy cannot be used: " + policy.error().message);
   const auto found = counters_.find(name);
   if (found != counters_.end() && !found->second) return left_out("the count of its calls cannot be read");
-  // Ignores a counter with another job id: a re-registered reminder has the old counter until it is called.
+  // A counter with a different job id is left over from an earlier registration, so it is ignored.
   const Counter counter =
       found != counters_.end() && found->second->job == job.id ? *found->second : Counter();
   // The scheduler stores `@every 5s` for a period that the app has registered as `5s`.

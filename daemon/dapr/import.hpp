@@ -33,7 +33,7 @@ class Import {
   void add_row(std::string_view key, std::string value, WallTime expires);
   // Adds a key and value of the scheduler's etcd. Add all counters first, because a job looks up its counter.
   void add_key(std::string_view key, std::string_view value);
-  // `subject` is usually a Dapr key. `text` describes the problem and contains nothing of the key's value.
+  // Adds a line to problems(). `subject` is usually a Dapr key. `text` must not quote the key's value.
   void add_problem(std::string_view subject, std::string_view text);
   // Call after all input: runs the checks that need complete data. `value_max`: state.value_max, in bytes.
   void finish(std::int64_t value_max);

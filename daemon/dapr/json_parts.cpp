@@ -16,7 +16,7 @@ constexpr std::string_view spaces = " \t\r\n";
 std::optional<std::string_view> inside_of(std::string_view json, char bracket) {
   const std::size_t at = json.find_first_not_of(spaces);
   if (at == json.npos || json[at] != bracket) return std::nullopt;
-  if (json.find('\0') != json.npos) return std::nullopt;  // accept() takes it for the end of the text
+  if (json.find('\0') != json.npos) return std::nullopt;  // the JSON validator stops checking at a NUL
   return json.substr(json.find_first_not_of(spaces, at + 1));
 }
 

@@ -55,14 +55,14 @@ std::pair<ActorName, std::string> read_actor_and_name(protozero::pbf_reader mess
   return {std::move(actor), std::move(name)};
 }
 
-// Whether a field is dropped: it concerns one hop's connection or framing, or imitates a reserved name.
+// Whether gRPC metadata of this name must not become a header: hop-by-hop names and fakes of reserved names.
 bool is_of_connection(std::string_view name) {
   const http::Name known = http::name_of(name);
   return http::is_not_for_http2(known) || known == http::Name::expect || known == http::Name::trailer ||
          http::imitates_reserved_name(name);
 }
 
-// Adds InvokeActor's data as the body and its metadata as headers. Checks the headers, as no HTTP parser has.
+// Copies InvokeActor's data and metadata to the body and headers of `rpc`. Refuses invalid HTTP headers.
 Result<Rpc, Error> add_arguments(Rpc rpc, protozero::pbf_reader message) {
   std::size_t bytes = 0;
   while (message.next()) {

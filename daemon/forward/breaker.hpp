@@ -1,11 +1,11 @@
 // A circuit breaker for one other member. It opens after several consecutive failures. While it is open, only
 // one request per pause is sent, as a probe. Any response from the member closes the breaker.
 //
-// A member that only this node cannot reach is not dead. After a short time, requests to it go via another
-// member, if one can forward them. Otherwise they wait as long as gossip may still declare the member
-// dead, so that the ring names the next owner. After that time they are refused at once.
+// A member that this node cannot reach may still be alive. After BreakerPolicy::detour, a third member relays
+// the requests, if one can. Otherwise the requests wait, because gossip may soon declare the member dead and
+// give its keys to new owners. After BreakerPolicy::hold, they are refused at once.
 //
-// There is no half-open state to get stuck in: if a probe's result is lost, the next follows after one pause.
+// The breaker has no half-open state. If a probe's result is lost, another probe is sent after the pause.
 #pragma once
 
 #include <cstdint>

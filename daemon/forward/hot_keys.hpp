@@ -3,8 +3,8 @@
 // a slot takes over the slot with the lowest count and inherits that count, which is its maximum error. A key
 // with more than 1/`slots` of the requests always has a slot.
 //
-// All counts are halved periodically, so that old hot keys fade. After construction, only the copy that
-// sorted() returns is allocated.
+// All counts are halved periodically, so that old hot keys fade. Only the constructor and sorted() allocate
+// memory.
 #pragma once
 
 #include <algorithm>
@@ -35,7 +35,7 @@ class HotKeys {
 
   HotKeys() : hashes_(limits::hot_keys), slots_(limits::hot_keys) {}
 
-  // `hash` covers the whole key. Keys with the same hash, length and prefix are counted as one key.
+  // Counts one request. `hash` must cover the whole key, because a slot stores only the key's first bytes.
   void count(std::string_view key, std::uint64_t hash) {
     if (++counted_ >= halved_after) halve();
     for (std::size_t i = 0; i < hashes_.size(); ++i)

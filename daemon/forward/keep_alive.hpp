@@ -57,7 +57,7 @@ class KeepAlive {
     if (took) usual_ += (*took - usual_) / 4;
   }
 
-  // The app had closed the kept connection that a request was sent on. Returns true to pause reuse.
+  // Records that a request found its kept connection closed. If this returns true, the caller pauses reuse.
   [[nodiscard]] bool found_closed() noexcept { return once_more(closed_, closed_in_a_row); }
 
   // Records a response on a new connection while other connections were kept. `waited`: the time since a
@@ -75,10 +75,10 @@ class KeepAlive {
 
  private:
   static constexpr int closed_in_a_row = 3;
-  static constexpr int blocked_in_a_row = 5;  // the fifth room_timeout() is 160 ms or more, ruling out chance
+  static constexpr int blocked_in_a_row = 5;  // the fifth trial waits 160 ms or more, so it is no accident
   static constexpr int needless_max = 3;
 
-  // Counts an occurrence. Returns true from the `in_a_row`-th on, until the caller resets `times`.
+  // Counts an event in `times`. Returns true if the event has now occurred at least `in_a_row` times.
   static bool once_more(int& times, int in_a_row) noexcept {
     if (times + 1 == in_a_row) return true;
     ++times;

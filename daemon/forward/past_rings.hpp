@@ -20,7 +20,7 @@ class PastRings {
       rings_.pop_front();
     rings_.push_back({std::move(replaced), now + limits::owned_lately});
   }
-  // Called while the app is down: this node then cannot serve its former keys.
+  // Drops all recorded rings. Called while the app is down, because it cannot serve its former keys then.
   void forget() { rings_.clear(); }
 
   [[nodiscard]] bool owned(Instant now, std::string_view key, std::string_view address) const {

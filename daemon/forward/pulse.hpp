@@ -23,7 +23,7 @@ class Pulse {
     return false;
   }
 
-  // Asks for a probe before the interval ends. Returns true if it must be sent now, false if already sent.
+  // Requests a probe without waiting for on_time(). True: the caller must send it. False: one is outstanding.
   [[nodiscard]] bool doubt() noexcept {
     if (state_ >= State::asked) return false;
     state_ = State::asked;

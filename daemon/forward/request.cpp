@@ -92,7 +92,7 @@ Action Request::ring_changed(const Facts& facts) {
   return follow(routing_.on_wake(facts.now, facts.cluster));
 }
 
-// The time at which waits end: just before the deadline, so the sender learns that the request did not run.
+// Returns when to stop waiting: just before the deadline, so that the error still reaches the sender in time.
 Instant Request::last_moment(Instant now) const {
   return deadline() - std::min<Duration>(limits::wait_margin, (deadline() - now) / 10);
 }
@@ -146,8 +146,8 @@ Action Request::body_ready(const Facts& facts) {
   return proceed(facts, Proceed::From::limits);
 }
 
-// The client's connection times out a slow body (limits::body_grace). AllowBody is sent after a delay, since
-// without it a forwarding member stops at its forward.retry.buffer, which may be less than this node awaits.
+// Handles the timer in AwaitingBody. Returns AllowBody after limits::continue_time, because a forwarding
+// member sends only forward.retry.buffer bytes until then. limits::body_grace times out a stalled client.
 Action Request::body_timeout(Instant now) {
   if (times_.limited && now >= deadline()) return give_up(Failure::body_late);
   wake_at_ = times_.limited ? deadline() : never;
@@ -174,7 +174,7 @@ Action Request::key_free(const Facts& facts) {
   return proceed(facts, Proceed::From::limits);
 }
 
-// A request that waited for an owner is retried, because such requests arrive in a burst. Any other fails.
+// Fails the request, unless it has waited for an owner. Those requests come in a short burst and are retried.
 Action Request::limit_reached(const Facts& facts) {
   assert(allows(Event::limit_reached));
   return routing_.has_waited() ? failed(facts, Outcome::not_executed) : give_up(Failure::limit);
@@ -242,8 +242,8 @@ Action Request::app_refused(const Facts& facts) {
   return Proceed{Proceed::From::limits};
 }
 
-// An app may close a connection whenever no request is in flight on it (RFC 9112 9.5). That is no failure of
-// the app, so neither the retry budget nor a pause applies.
+// Resends the request at once, without using the retry budget. The app has not failed: it may close a
+// connection that it considers idle at any time (RFC 9112 9.5).
 Action Request::stale_connection() {
   assert(allows(Event::stale_connection) && at_app() && !sent_again_);
   sent_again_ = true;
@@ -309,7 +309,7 @@ Flow& Request::own_flow() {
   return const_cast<Flow&>(*flow());
 }
 
-// An endless response needs the idle timer only while the client may have unread bytes.
+// An endless response has no timer while the client has read everything, so a new piece restarts the timer.
 bool Request::piece_passed(Instant now, std::size_t bytes) {
   assert(allows(Event::piece_passed));
   Flow& flow = own_flow();
@@ -403,7 +403,7 @@ Action Request::attempt_timeout(const Facts& facts, const Progress& progress) {
     wake_at_ = deadline();
     return AllowBody{};
   }
-  // Extends the deadline while the client sends slowly. Its connection has a timeout (limits::body_grace).
+  // A slow upload extends the deadline. The client's connection ends a stalled one (limits::body_grace).
   if (progress.client_is_slow && !awaits_continue_ && !times_.limited) {
     routing_.extend(facts.now + times_.response);
     wake_at_ = deadline();

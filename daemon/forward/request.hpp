@@ -119,7 +119,7 @@ struct AllowBody {  // tell the client to send its body
 struct BecomeStream {  // try to count the response as a stream, then call became_stream()
   friend bool operator==(const BecomeStream&, const BecomeStream&) = default;
 };
-struct CountAsQueued {  // the request has waited long for its key: count it only against that key's limits
+struct CountAsQueued {  // the request has waited long for its key; it stops counting as one in flight
   friend bool operator==(const CountAsQueued&, const CountAsQueued&) = default;
 };
 struct EndEarly {  // end the response gracefully, as its protocol defines
@@ -149,7 +149,7 @@ struct Progress {
 // How long the parts of a request may take.
 struct Times {
   Duration response{};   // timeout for the response head, counted from the request body's last piece
-  bool limited = false;  // the caller set `response`, which then counts from the start of the request
+  bool limited = false;  // the client chose the timeout `response`; body pieces do not restart it
   Duration idle{};       // longest pause within a response; zero: the deadline covers the whole response
 };
 
@@ -200,7 +200,7 @@ class Request {
   void became_stream(Instant now, bool accepted, std::size_t backlog);
   Action cut();
 
-  // Call while this node's app hangs. Returns the outcome that moves the request to the key's next owner;
+  // Call while this node's app hangs. Pass the result to failed() to move the request to the key's new owner.
   // nullopt: the request stays here. A write that may have run stays, because the app may resume it.
   [[nodiscard]] std::optional<Outcome> leaves_hung_app(const Facts&, bool read, bool sent) const;
   Action tunnel_half_closed(Instant now, std::size_t backlog);  // the idle timeout now applies
@@ -225,7 +225,7 @@ class Request {
   // Whether the client waits for 100 Continue.
   [[nodiscard]] bool awaits_continue() const { return awaits_continue_; }
 
-  // Whether the app may have received the request before. If so, this attempt needs a new connection.
+  // Whether the current attempt is a retry. A retry must not use a kept HTTP/1 connection to the app.
   [[nodiscard]] bool was_sent_before() const { return sent_again_ || routing_.attempts() > 1; }
 
   // Whether the event is valid in the present state. The functions that report events assert this.

@@ -63,7 +63,7 @@ Step Routing::try_owner(Instant now, const Cluster& cluster) {
   return to_owner();
 }
 
-// Uses this node's app: the ring is empty, no hop is left, or the owner has refused because its ring differs.
+// Sends the request to this node's app although the ring does not name this node as the key's owner.
 Step Routing::serve_here() {
   state_ = State::trying;
   owner_address_ = self_address_;
@@ -146,8 +146,8 @@ Step Routing::back_off(Instant now, const Cluster& cluster) {
   return wait(State::backoff, std::min(resume_at_, subject_.deadline));
 }
 
-// The retry budget applies only to this node's app while that is up. A request without budget backs off once
-// more before it fails: other retries may show meanwhile that the app is down, and then the request can wait.
+// Repeats the request. Only repeats at this node's running app need the retry budget. If the budget is empty,
+// the request backs off once more before it fails, because the app may turn out to be down in the meantime.
 Step Routing::try_again(Instant now, const Cluster& cluster) {
   const bool free = !at_own_app() || cluster.app_unavailable || budget_ == nullptr || budget_->take(now);
   if (!free)
@@ -185,7 +185,7 @@ Step Routing::on_wake(Instant now, const Cluster& cluster) {
     if (state_ == State::backoff) ++repeats_;
     return try_owner(now, cluster);
   }
-  ring_version_ = cluster.ring_version;  // the ring still names the owner at which the attempt failed
+  ring_version_ = cluster.ring_version;  // the key has not moved, even if the ring has changed
   if (state_ == State::backoff)
     return now >= resume_at_ ? try_again(now, cluster) : Step(Wait{std::min(resume_at_, subject_.deadline)});
   if (now < resume_at_ || now >= refused_until(cluster)) return wait_for_answer(now, cluster);

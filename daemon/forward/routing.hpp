@@ -14,8 +14,8 @@
 // - A node that receives a request for a key of another member passes it on while hops are left. At the hop
 //   limit it answers not_owner, and the entry looks the owner up again. A node that owned the key a moment
 //   ago (PastRings) serves the request instead, because the members do not agree yet.
-// - An owner that refused a request because its ring differs is asked again for `ring_wait`. A node other
-//   than the entry answers the entry at once instead, unless an earlier attempt may have run.
+// - If the owner refuses a request because its ring differs, the entry retries it for `ring_wait`. Any other
+//   node returns not_owner to the entry at once, unless an earlier attempt may have run.
 // - A sticky request (of a session) goes to one member. Once that member refuses, it is routed by its key.
 // - A key with `stay` is routed to its holder while it has one, regardless of the ring.
 // - A pinned request is for this node's app only. A request for a named member is for that member only.
@@ -111,7 +111,7 @@ enum class Failure : std::uint8_t {
   no_owner,        // the ring is empty
   handover,        // timed out before the other members reported whether they still use the key
   kept_here,       // another member owns the key, and the request is local_only
-  not_owner,       // this node is not the owner, and is out of hops or was refused; the entry routes again
+  not_owner,       // this node could not pass the request on to the owner; the entry routes it again
   unreachable,     // the owner does not accept the request, and the ring has not changed
   maybe_executed,  // the connection broke while the request was in flight
   timed_out,       // the deadline has passed before the first attempt, or an app may have run the request
@@ -260,7 +260,7 @@ class Routing {
   }
   [[nodiscard]] std::string_view serving_address(const Cluster&) const;
   [[nodiscard]] bool has_moved(const Cluster&) const;
-  // Whether the last owner lookup is still valid. Never with `stay`: a holder can change without a new ring.
+  // Whether the last owner lookup is still valid. A key with `stay` can move at any time, so it gets false.
   [[nodiscard]] bool is_as_before(const Cluster& cluster) const {
     return cluster.ring_version == ring_version_ && !subject_.stays;
   }
@@ -285,7 +285,7 @@ class Routing {
   Duration margin_{};
   State state_ = State::idle;
   Instant resume_at_ = never;   // when the pause in State::refused or State::backoff ends
-  Instant ring_until_ = never;  // end of the retries at a named member, or at an owner whose ring differs
+  Instant ring_until_ = never;  // when Policy::ring_wait expires; never: that wait has not begun
   int attempts_ = 0;
   int repeats_ = 0;
   bool executed_maybe_ = false;
@@ -296,7 +296,7 @@ class Routing {
   bool to_holder_ = false;
   bool local_ = false;
   bool split_ = false;     // the last attempt was refused by a ringside whose ring differs
-  bool deferred_ = false;  // the budget was exhausted after a backoff, so one more backoff was added
+  bool deferred_ = false;  // try_again() has already postponed this repeat once for lack of retry budget
 };
 
 }  // namespace ringside::forward

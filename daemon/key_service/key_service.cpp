@@ -167,7 +167,7 @@ void KeyService::use_stay(std::string_view key, const std::function<void(Stay&)>
 
 // --- handover
 
-// The names are collected in a deque, because a growing vector would move them all under a shard's lock.
+// A deque collects the key names, because a vector's reallocation would keep a shard locked for too long.
 HeldAnswer KeyService::report(const std::function<bool(const Key&)>& is_wanted) {
   const auto collect = [&](Table::List list, const auto& applies) {
     std::deque<std::string> names;
@@ -234,7 +234,7 @@ std::pair<Instant, std::size_t> KeyService::earliest(Lane lane) const {
   return found;
 }
 
-// `armed_` is reset first, so that a timer that is set concurrently is either seen here or calls sooner_.
+// Resets `armed_` first: if another thread sets a timer that earliest() misses, that thread calls sooner_.
 Instant KeyService::next_due(Lane lane) {
   armed_.of(lane) = never;
   const Instant next = earliest(lane).first;

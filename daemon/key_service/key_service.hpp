@@ -47,7 +47,7 @@ class KeyService {
   struct Options {
     Settings settings{.stored = false};  // table settings; their limits are totals over all shards
     bool gives_turns = false;            // requests take turns by leases; false: only holders are tracked
-    // Size limit of a value, in bytes. Fewer shards are used if a shard could not cache a few such values.
+    // Size limit of a value, in bytes. It caps the number of shards, so that each can cache four such values.
     std::size_t value_max = 1;
   };
   KeyService(const Options&, obs::StateMetrics&, std::size_t workers, std::uint64_t seed);
@@ -66,7 +66,7 @@ class KeyService {
   void send_events(Wakeups&, std::optional<std::size_t> except = {});  // skips the worker `except`
   void wake_store(Wakeups&);
 
-  // The following functions send their wakeups before they return.
+  // The following functions take no Wakeups. They call send_events() and wake_store() themselves.
   auto in_shard(std::size_t shard, const auto& use) {
     ScopedWakeups wakeups{{}, *this};
     return in_shard(shard, wakeups, use);
@@ -76,7 +76,7 @@ class KeyService {
   }
   // Calls in_shard() for each shard of the set in turn. Each worker gets its events at the end, in one batch.
   void in_shards(ShardSet, const std::function<void(Table&, std::size_t shard)>& use, std::size_t first = 0);
-  // Visits a list's records in all shards, limits::keys_scanned per lock acquisition. Control thread only.
+  // Visits a list's records in all shards, unlocking after every limits::keys_scanned. Control thread only.
   void scan(Table::List, const std::function<void(Table&, Key&)>& visit);
 
   // --- workers
@@ -93,7 +93,7 @@ class KeyService {
   [[nodiscard]] bool was_paused(Instant now) const;
   void note_awake(Instant now);  // heartbeat for was_paused(); call three times per limits::state_pause
 
-  // These return the wait paths (keys/deadlock.hpp) of a call queued for `key`, and of a running request.
+  // Returns the chains of requests that a call queued for `key` waits for (keys/deadlock.hpp).
   [[nodiscard]] WaitPaths waits_for(const std::string& key);
   [[nodiscard]] WaitPaths waits_of(std::uint64_t ticket) const;
   void set_waits(std::uint64_t caller, std::uint64_t call, WaitPaths);
@@ -115,7 +115,7 @@ class KeyService {
 
   // --- timers, for the node's only scheduler (worker/state/scheduler.hpp)
 
-  // `sooner`, unless null, is called on any thread when a timer is set earlier than next_due() last said.
+  // Sets the callback that runs, on any thread, when a timer is set earlier than next_due()'s last result.
   void on_sooner(std::function<void()> sooner);
   [[nodiscard]] Instant next_due(Lane);
   [[nodiscard]] std::optional<Due> take_due(Lane, Now);  // earliest due timer of all shards, if any

@@ -19,7 +19,7 @@ void Leases::in_shard(std::size_t shard, const auto& use) {
   if (!wakeups_.empty()) batch_.flush_link(*this);
 }
 
-// Events are delivered first, because the app idles between two turns of a popular key. Waking the store's
+// Delivers the events first, because the app is idle until a key's next turn is granted. Waking the store's
 // threads costs a system call, so it is left to a second flush() later in the same event loop iteration.
 void Leases::flush() {
   if (wakeups_.events.empty()) return service_.wake_store(wakeups_);
@@ -59,7 +59,7 @@ void Leases::ring_changed() {
   }
 }
 
-// Cached rows are validated by the tenure: the time since which no other member can have served the key.
+// Access::tenure is the time since which only this node can have served the key. Older cached rows are stale.
 Begun Lease::acquire(std::string_view key, Access access, bool reread, Seen& seen) {
   assert(!is_active());
   KeyService& service = all_.service_;
@@ -92,7 +92,7 @@ Committed Lease::commit(const Change* change) {
   return committed;
 }
 
-// Events are posted, so that this worker closes an aborted turn's connection before it begins the next turn.
+// The key's next turn is granted by a posted event, so an aborted turn's app connection is closed before it.
 void Lease::release() {
   if (!is_active()) return;
   const AccessId id = std::exchange(access_, {});

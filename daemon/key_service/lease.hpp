@@ -12,7 +12,7 @@ namespace ringside::keys {
 
 class Lease;
 
-// The leases of one worker. acquire() and commit() defer their wakeups to the end of the loop's iteration.
+// The leases of one worker. It collects their Wakeups, and sends them at the end of the event loop iteration.
 class Leases final : net::Flushable {
  public:
   Leases(net::WriteBatch&, KeyService&, std::size_t worker);
@@ -44,13 +44,13 @@ class Leases final : net::Flushable {
 // Holds one access to a key at a time (keys/access.hpp): the wait for the turn, the turn, and the commit.
 class Lease {
  public:
-  // Gets the result after acquire() or commit() has returned `waits`. No Lease method calls it directly.
+  // Gets the result if acquire() or commit() returns `waits`. It is never called from inside a Lease method.
   class Listener {
    public:
     virtual void on_granted(Seen&&) = 0;          // the request may run now
     virtual void on_store_unavailable() = 0;      // the request cannot run; the access has ended
     virtual void on_settled(const Settled&) = 0;  // the commit's result; the access has ended
-    // The ring changed during a wait. `has_new_tenure`: the key was gained or lost, so its cache is stale.
+    // The ring has changed while the lease waits. `has_new_tenure`: this node has gained or lost the key.
     virtual void on_ring_change(bool /*has_new_tenure*/) {}
 
    protected:

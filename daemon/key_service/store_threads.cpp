@@ -69,7 +69,7 @@ Result<void, std::string> StoreThreads::start(OnStatus on_status) {
   threads_.emplace_back(&StoreThreads::serve_reads, this, std::move(reading));
   threads_.emplace_back(&StoreThreads::serve_writes, this, std::move(writing));
   threads_.emplace_back(&StoreThreads::maintain, this, std::move(maintaining));
-  // This thread never waits for the store, so a slow store does not look like a pause of the process.
+  // The heartbeat for KeyService::was_paused() has its own thread, so that a slow store cannot delay it.
   threads_.emplace_back([this] {
     while (!stops_within(limits::state_pause / 3)) service_.note_awake(Clock::now());
   });
@@ -152,8 +152,8 @@ store::Answer<void> StoreThreads::probe_reads(Connection& connection) {
 // Each batch begins with a different shard, so that no shard starves when batches are full.
 void StoreThreads::serve_writes(Connection connection) {
   for (std::size_t first = 0;; ++first) {
-    // Pending changes are stored before the thread ends, except those of locked rows. Any shard may have
-    // some, because a worker may have stopped before it sent its wakeups.
+    // When stopping, the thread stores all pending changes except those of locked rows. It checks every
+    // shard, because a worker may have stopped before it added its shards to `to_write`.
     const bool is_last = stopping_;
     const ShardSet shards = is_last ? all_shards : service_.to_write.take(service_.store.retry_at);
     Batch batch = is_last ? Batch() : service_.store.next_batch(Clock::now());
@@ -322,7 +322,7 @@ void StoreThreads::failed(Role role, const store::Failure& failure) {
   obs::log(obs::Level::error, "store_failed", {{"cause", failure.text}});
 }
 
-// The store works again when all threads that have failed succeed. Each of them retries by itself.
+// Records a success of the thread `role`. The store is reported as working once no thread is failing.
 void StoreThreads::works(Role role, const Connection& connection) {
   const std::lock_guard lock(mutex_);
   troubles_[role].clear();

@@ -29,7 +29,7 @@ class StoreThreads {
 
   // --- from workers. The callbacks run on any thread.
 
-  // Run Store::list() and Store::alarms(). Both fail if limits::state_lists queries are already queued.
+  // list() and alarms() queue the Store method of the same name. They fail if limits::state_lists are queued.
   using OnList = std::function<void(store::Answer<std::vector<store::Listed>>)>;
   using OnAlarms = std::function<void(store::Answer<std::vector<Alarm>>)>;
   void list(std::string prefix, std::string after, int most, OnList);

@@ -44,11 +44,11 @@ struct Seen {
 
 // A request's change to its key. A stale change is refused. What makes it stale depends on what it sets:
 // - The value: the key's version differs from `over`. `over` is ignored for the other kinds of change.
-// - The lifetime, but no value: the value has changed during the request, except by the request's own calls.
-// - Only the alarm or the stored response, which overwrite no app data: another member has changed the key.
+// - The lifetime, but no value: an unrelated request has changed the value while this request ran.
+// - Only the alarm or the stored response: another member has changed the key while this request ran.
 struct Change {
   std::optional<ValuePtr> value{};  // new value; null: deletes the value and the alarm; nullopt: unchanged
-  // Time until the value expires; 0: never. nullopt: a kept value keeps its expiry, and a new one has none.
+  // Time until the value expires; 0: never. nullopt: the expiry is unchanged, or removed if `value` is set.
   std::optional<Millis> lifetime{};
   std::optional<Version> over{};    // the change applies only if the key still has this version
   std::optional<WallTime> alarm{};  // new alarm time; WallTime{} removes the alarm; nullopt: unchanged

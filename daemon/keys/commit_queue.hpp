@@ -43,7 +43,7 @@ struct StoreStatus {
   }
   // Returns an empty batch. If it has `retries_locked`, fill it from all shards: any may have locked rows.
   [[nodiscard]] Batch next_batch(Instant now);
-  // Call after a batch's result. The retry pause starts now, so that slow retries do not starve other rows.
+  // Call after a batch's result. Restarts lock_pause, so that retrying locked rows cannot starve other rows.
   void end_batch(const Batch& batch, Instant now) {
     if (batch.retries_locked && retry_at.load() != never) retry_at = now + lock_pause;
   }
@@ -58,7 +58,7 @@ class CommitQueue {
 
   // Adds the oldest changes that fit to the batch, and returns their number. Only one batch may be in flight.
   std::size_t take(Batch&, Instant now);
-  // Both end the batch, and return its keys in take()'s order. After failed(), each row's outcome is unknown.
+  // written() and failed() end the batch and return its keys in order. A failed batch may still be stored.
   [[nodiscard]] std::vector<Key*> written();
   [[nodiscard]] std::vector<Key*> failed(Instant now);
 

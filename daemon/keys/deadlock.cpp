@@ -8,7 +8,7 @@
 namespace ringside::keys {
 namespace {
 
-// Most Holds per path, and most paths per request. Beyond these limits, only request timeouts end a deadlock.
+// Limits on a WaitPath's length and on the paths per request. A larger deadlock is ended only by timeouts.
 constexpr std::size_t longest = 16, most = 8;
 
 }  // namespace
@@ -41,7 +41,7 @@ WaitPaths CallWaits::from(const Hold& hold) const {
   return found;
 }
 
-// Every call in a deadlock sees the same cycle. The call whose caller has the greatest ticket is the victim.
+// All calls in a cycle must agree which one is refused. They pick the one whose caller's ticket is greatest.
 Deadlock find_deadlock(const WaitPaths& paths, std::string_view callers) {
   const auto is_caller = [callers](const Hold& hold) {
     return callers.find(hex(hold.ticket, 16)) != callers.npos;

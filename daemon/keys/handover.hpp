@@ -1,5 +1,5 @@
-// Messages about keys that stay (decisions/0067) and keys with state (0069). The ring owner asks all members
-// which of its keys they hold or still use, by TChannel calls to service `ringside` (proto/README.md). Pure.
+// The messages of a handover (decisions/0067, 0069), without I/O. After a ring change, an owner asks members
+// which of its keys they hold or still use, by TChannel calls to service `ringside` (proto/README.md).
 #pragma once
 
 #include <cstdint>

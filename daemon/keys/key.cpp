@@ -14,7 +14,7 @@ bool Traffic::Running::is_among(std::string_view callers) const {
   return ticket != 0 && !callers.empty() && callers.find(hex(ticket, 16)) != callers.npos;
 }
 
-// Whether the change is stale (see Change). Versions that only added a response or an alarm do not count.
+// Whether the change must be refused because the key has changed meanwhile. The rules are at struct Change.
 bool Traffic::Running::comes_too_late(const Change& change, Version latest) const {
   if (is_erased && change.alarm) return true;  // an alarm would recreate the erased key
   if (!change.value && change.lifetime) return changed > Changed::by_own_call;
@@ -42,7 +42,7 @@ const Traffic::Running* Traffic::find_caller(std::string_view callers) const {
   return found == running.end() ? nullptr : &*found;
 }
 
-// Removes a running request. If a call that shares the request's turn still runs, that call takes the turn.
+// Removes a request from `running`. If a nested call for the same key still runs, the call inherits the turn.
 Traffic::Running Traffic::stop(std::vector<Running>::iterator at) {
   const Running run = *at;
   running.erase(at);
@@ -98,7 +98,7 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   const bool lacks_data = (wish.unchecked && !(access.reads_only && known)) || (needs_lookup && cannot_read);
   // Even a read-only request depends on a write, if the change that it would see is not stored yet.
   const bool needs_write = !access.reads_only || has_unstored();
-  // A locked row's changes cannot be dropped after an unanswered write. Refusing requests stops a pile-up.
+  // If the row stays locked after an unanswered write, new requests are refused: their changes would pile up.
   const bool is_stuck = traffic->in_doubt && store.is_late(traffic->locked_since, now.steady);
   if (lacks_data || is_stuck || (needs_write && store.cannot_write(now.steady)))
     return Begun::store_unavailable;
@@ -122,8 +122,8 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   return Begun::waits;
 }
 
-// Whether the cached row may be used without a read. A change not yet sent to the store is always usable,
-// as its write will detect a conflict. A sent change may be stored and already overwritten by another member.
+// Whether the cached row may be used without a read. A row with an unsent change may, because its write will
+// detect any conflict. Once the change is sent, another member may already have overwritten it in the store.
 bool Key::is_valid_for(const Access& access, const Settings& settings) const {
   if (!settings.stored) return true;
   if (has_unstored() && !traffic->has_tried(row.version)) return true;
@@ -223,7 +223,7 @@ void Key::end(AccessId id, Now now, KeyContext& context) {
 
 bool Key::is_in_use() const {
   if (!traffic) return false;
-  // A GET counts, as it may change the value. A long poll (no turn) does not: it would delay the new owner.
+  // Even a GET may change the value in its turn. Long polls are ignored, as they would block the new owner.
   const auto may_change = [](const Traffic::Running& run) { return !run.reads_only || run.takes_turn; };
   return has_unstored() || std::ranges::any_of(traffic->running, may_change) ||
          (!traffic->waiting.empty() && handover == Handover::done);
@@ -265,8 +265,8 @@ void Key::read(const Row& found, Now now, KeyContext& context) {
   // The read may have run before a write that has completed meanwhile; its row is then outdated.
   const bool is_older = traffic->written_since && found.version.count() < stored.count();
   if (!has_unstored() && !is_older) take(found, traffic->tenure_reading);
-  // An unstored change remains usable if it is based on the row that was read. Otherwise the waiting requests
-  // must not see the change, so they continue to wait until the store has answered the change's write.
+  // If the store's row has a version unknown to this node, the unstored change conflicts with it. Waiting
+  // requests must not see that change, so reads_done does not advance until written() has the write's result.
   traffic->replaced_by.reset();
   if (is_older || found.version == stored || traffic->has_tried(found.version))
     traffic->reads_done = traffic->reads_taken;
@@ -370,7 +370,7 @@ void Key::written(const Written& result, Now now, KeyContext& context) {
   traffic->writing = false;
   traffic->written_since = true;
   const bool in_doubt = traffic->in_doubt, is_late = context.store.is_late(traffic->locked_since, now.steady);
-  // After a lost reply, this node's own write may hold the lock and yet commit, so the change is not dropped.
+  // A locked row is retried until the timeout, or for ever if in_doubt: an unanswered write may yet commit.
   if (result.obstacle == Obstacle::locked && (in_doubt || !is_late)) {
     traffic->locked_since = std::min(traffic->locked_since, now.steady);
     traffic->lock_cause = result.cause;
@@ -391,7 +391,7 @@ void Key::written(const Written& result, Now now, KeyContext& context) {
   if (has_unstored()) {
     want_write(context);
   } else if (traffic->replaced_by && !traffic->reading) {
-    // Adopts the row that was read during the write, unless the write returned a later one.
+    // Caches the row that read() has set aside, unless the write's result is at least as new.
     const Row found = *std::exchange(traffic->replaced_by, std::nullopt);
     if (found.version.count() > stored.count()) take(found, 0);
     traffic->reads_done = traffic->reads_taken;
@@ -421,7 +421,7 @@ void Key::confirm(Version version, KeyContext& context) {
     traffic->lookups_before_erasure = traffic->lookups_taken;
   }
 
-  // Stored responses stay in memory for requests whose lookup was too early to find them.
+  // A response stays in `recorded` while a waiting request has a lookup that began before it was stored.
   const std::uint64_t next_lookup = traffic->lookups_taken + 1;
   std::uint64_t earliest = next_lookup;
   for (const auto& next : traffic->waiting)

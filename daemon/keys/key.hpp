@@ -83,7 +83,7 @@ struct Traffic {
   struct Recorded {  // a response of this node's app, kept to answer repeats of its request
     StoredResponsePtr response;
     Version made;
-    std::uint64_t first_lookup = 0;  // first lookup (by number) that can find it in the store; 0: not stored
+    std::uint64_t first_lookup = 0;  // number of the first lookup after the response was stored; 0: unstored
   };
 
   // --- the turn queue
@@ -104,7 +104,7 @@ struct Traffic {
   std::uint64_t reads_taken = 0, reads_done = 0;
   bool read_wanted = false, reading = false;
   bool written_since = false;      // a write has completed since the read began
-  std::optional<Row> replaced_by;  // a row that was read and conflicts with the write; adopted afterwards
+  std::optional<Row> replaced_by;  // a row that was read but conflicts with the unstored change
   std::int64_t tenure_wanted = 0, tenure_reading = 0;
 
   // --- writes of the row
@@ -174,7 +174,7 @@ struct Key {
   // Whether a new owner has to wait: a request may still change the key here, or a change is not stored yet.
   [[nodiscard]] bool is_in_use() const;
 
-  void doubt();  // distrusts the cached row and reads in flight, as another member may change the key
+  void doubt();  // marks the cached row and reads in flight as stale: another member may change the key
   void end_handover_wait(Now, KeyContext&);
 
   // All functions below require `traffic` to be set. Those that Table also has are described in table.hpp.

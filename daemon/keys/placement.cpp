@@ -32,7 +32,7 @@ Place place(std::string_view key, std::uint32_t hash, const Knowledge& known) {
   if (!known.holder.address.empty())
     return {known.holder.address == found.member.address ? found.rule : Place::Rule::holder, known.holder};
 
-  // No handover is needed if every ring since the members last reported their keys places the key here.
+  // Requests wait for a handover unless each of handover_rings also places the key at this node.
   const auto was_ours = [&](const ring::SnapshotPtr& ring) {
     return ring.get() == &known.ring ||
            (ring && place_in(*ring, key, hash, known).member.address == known.self);

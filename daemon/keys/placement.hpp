@@ -23,8 +23,8 @@ struct Knowledge {
 
   // The key's holder (stay.hpp), if one is known and still serves its keys.
   Member holder{};
-  // For a key that has state or stays: the last ring for which all members have reported their keys
-  // (handover.hpp), then the later rings. A null first ring: no report yet. Empty: no handover is needed.
+  // The rings since the last completed handover (handover.hpp), beginning with that handover's ring. The
+  // first is null if no handover has completed yet. The list is empty if the key needs no handover.
   std::span<const ring::SnapshotPtr> handover_rings{};
   // Whether this node's app may serve the key if the ring is empty, as when all members are leaving.
   bool may_stand_in = false;

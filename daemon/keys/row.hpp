@@ -72,7 +72,7 @@ using StoredResponsePtr = std::shared_ptr<const StoredResponse>;
 
 // Stored in place of an erased response. It is not valid HTTP, so earlier releases also refuse to replay it.
 inline constexpr std::string_view erased_response = "erased";
-// Returns a copy that records only that the request has run.
+// Returns a copy whose content is erased_response. The copy still keeps the request from running again.
 [[nodiscard]] StoredResponsePtr erased(const StoredResponse&);
 
 // One row to write, with its responses. The write succeeds only if the key's row in the store still has the

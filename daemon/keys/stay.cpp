@@ -39,7 +39,7 @@ void Stay::leave(StayUse use, Instant now) {
 }
 
 void Stay::learn(std::string_view member, Instant now) {
-  // If another member has forwarded the request back here, `member` is this node. Basis::here must remain.
+  // Never overwrites Basis::here: `member` may be this node itself, if the request was forwarded back to it.
   if (open_ > 0 || holder(now).here || holder(now).member == member) return;
   basis_ = Basis::learned;
   member_ = member;
@@ -75,7 +75,7 @@ void Stay::end_round(const ClaimRound& round) {
   if (basis_ == Basis::claimed && !is_claimed_in(round)) basis_ = Basis::none;
 }
 
-// Using the key does not postpone the timer. If the timer fires before the stay ends, it is set again here.
+// touch() does not move the timer, so the timer may fire before the stay ends. lasts() then sets it again.
 bool Stay::lasts(Instant now) {
   if (open_ > 0 || basis_ == Basis::claimed) return true;
   if (!is_current(now)) return false;

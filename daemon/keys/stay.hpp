@@ -39,8 +39,8 @@ class Stay final : public Timer {
   [[nodiscard]] Holder holder(Instant now) const;
   void touch(Instant now);  // restarts the idle time when a request for the key passes this node
 
-  // Call when a request enters this node's app; leave() must follow a true result. Returns false for a visit
-  // of a key not held here. No stay expires during a visit, or the owner could miss the visit's change.
+  // Call when a request enters this node's app. If this returns true, the stay cannot expire until leave()
+  // is called. It returns false, and has no effect, for a visit of a key that this node does not hold.
   bool enter(StayUse, Instant now);
   void leave(StayUse, Instant now);
 
@@ -49,11 +49,11 @@ class Stay final : public Timer {
   void forget();   // call when the presumed holder, which may be this node, no longer serves the key
   void give_up();  // call when this node has lost the key to another. Open requests must still call leave()
 
-  // claim() records that a member reports holding the key. If several do in one round, this node wins unless
-  // the other member outranks it. Among other members, the first claim wins.
+  // claim() records that a member reports holding the key; the first claim of a round wins. If this node
+  // holds the key too, the claim loses unless HeldBy::outranks_owner is set.
   enum class Verdict : std::uint8_t { wins, loses, displaces_this_node };
   [[nodiscard]] Verdict claim(const HeldBy&, const ClaimRound&, Instant now);
-  void end_round(const ClaimRound&);  // drops the claim unless its member repeated it or is in `silent`
+  void end_round(const ClaimRound&);  // drops a claim whose member has answered without repeating it
 
   // The table calls this after each change, to set the timer. Returns false if the stay has ended.
   [[nodiscard]] bool lasts(Instant now);

@@ -45,7 +45,7 @@ const Traffic& Table::traffic_of(std::string_view name) const {
   return key != nullptr && key->traffic ? *key->traffic : none;
 }
 
-// Call after changing a key in use. Moves an idle key to the cache, and may evict any cached record.
+// Call after changing a key in use. Moves an idle key to `cached_`. Eviction may then destroy even `key`.
 void Table::rest(Key& key) {
   const ValuePtr& value = key.row.value;
   const std::size_t size = record_overhead + 2 * key.name.size() +
@@ -98,7 +98,7 @@ Committed Table::commit(std::string_view name, AccessId id, const Change* change
   return committed;
 }
 
-// The access may have ended already: its Refused or Settled event may not have reached the worker yet.
+// An unknown `id` is no error: the table may have ended the access by an event that is still in transit.
 void Table::end(std::string_view name, AccessId id, Now now) {
   Key* const key = find(name);
   if (key == nullptr || !key->traffic) return;

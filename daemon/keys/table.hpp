@@ -29,7 +29,7 @@ class Table {
   [[nodiscard]] Begun begin(std::string_view key, const Access&, Now, Seen&);
   // Reports the app's response. `change` is null if the response leaves the value unchanged.
   [[nodiscard]] Committed commit(std::string_view key, AccessId, const Change*, Now);
-  // Ends an access that has no response or is no longer awaited. A change passed to commit() is still stored.
+  // Cancels an access at any stage. A change that was already passed to commit() is still stored.
   void end(std::string_view key, AccessId, Now);
   [[nodiscard]] bool has_events() const { return !context_.events.empty(); }
   [[nodiscard]] std::vector<Event> take_events() { return std::exchange(context_.events, {}); }
@@ -55,7 +55,7 @@ class Table {
   void read(std::span<const Row>, Now);
   void looked_up(std::span<const StoredResponsePtr>, Now);  // a null element: no response is stored
   void written(std::span<const Written>, Now);
-  // After a failed batch, call the matching function below on every table, even one with no part in it.
+  // After a failed batch, call reads_failed() or write_failed() on every table, even those not in the batch.
   void reads_failed(Now);  // refuses the requests of the batch, and those that are queued behind it
   void write_failed(Now);  // the batch's rows may or may not be stored; all are written again
 
@@ -70,7 +70,7 @@ class Table {
   // --- timers
 
   [[nodiscard]] Instant next_due(Lane lane) const { return timers_.of(lane).next(); }
-  // Fires the lane's earliest timer if it is due. nullopt: no timer was due, or the timer needs no request.
+  // Fires the lane's earliest timer if it is due. Returns the request to send to the app, if there is one.
   [[nodiscard]] std::optional<Due> fire(Lane, Now);
   void add_alarm(const Alarm&, Now);                    // sets the key's alarm; see AlarmTimer::schedule()
   void end_alarm(std::string_view key, AlarmEnd, Now);  // call once per Due from fire(Lane::stored)
@@ -94,7 +94,7 @@ class Table {
   void scan(List, std::size_t count, const std::function<void(Key&)>& visit);
 
   void note_served(std::string_view key);  // records that this node's app has served the key
-  // Appends the served keys, newest first, up to about `bytes`. Returns false if the list is incomplete.
+  // Appends the keys marked by note_served(), newest first, up to `bytes`. Returns false if any are missing.
   [[nodiscard]] bool list_served(std::vector<std::string>& keys, std::size_t bytes) const;
 
   struct Counts {

@@ -8,7 +8,7 @@
 
 namespace ringside::keys {
 
-// An overdue alarm is queued for now, not for its past time, so a backlog cannot overtake alarms already due.
+// An overdue alarm is queued with the current time, so that it cannot overtake alarms that already wait.
 void AlarmTimer::schedule(WallTime due, Now now) {
   if (due == due_) return;
   if (in_flight_) {

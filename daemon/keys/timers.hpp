@@ -39,7 +39,7 @@ using TimerQueue = PerLane<DeadlineQueue>;
 struct Due {
   std::string key;
   WallTime alarm{};  // with Lane::stored: the time of the row's alarm
-  std::any what{};   // with Lane::memory: data that only the adapter that has set the timer reads
+  std::any what{};   // with Lane::memory: opaque data for the adapter that has set the timer
 };
 
 // A timer of one key. Destroying it cancels it. The queue and the key must outlive it.
@@ -73,7 +73,7 @@ class AlarmTimer final : public Timer {
  public:
   AlarmTimer(TimerQueue& queue, Key& key) : Timer(queue, Lane::stored, key) {}
 
-  // Sets the alarm's time. An unchanged time is a no-op. A new time applies after the request in flight ends.
+  // Sets the alarm's time. If the alarm is being delivered, the new time takes effect in ended().
   void schedule(WallTime due, Now);
   // Reports the end of the request for the last Due. Returns false if the alarm is over.
   [[nodiscard]] bool ended(AlarmEnd, Now);

@@ -28,7 +28,7 @@ class Connector {
   using OnDone = std::function<void(Result<Socket>)>;
   // `to`: unix sockets and literal addresses; if empty, the error is host_not_found. `timeout` covers all
   // attempts. Calls back once, never from inside the constructor; destruction cancels without a callback. If
-  // all attempts fail, a refusal is reported if there was one, as the most informative; else the last error.
+  // all attempts fail, the error is a refusal (nobody_listens()) if any was refused, else the last error.
   // `error_pause` delays the report of errors other than a refusal or `timeout`, such as a lack of
   // descriptors. Such errors occur at once, so a caller that connects again would spin.
   Connector(boost::asio::io_context&, Timers&, const std::vector<Address>& to, Duration timeout, OnDone,

@@ -1,4 +1,4 @@
-// A fully received call and the means to respond to it, whichever thread owns the connection.
+// A fully received TChannel call and its responder, which hides the thread that owns the connection.
 #pragma once
 
 #include <cstdint>

@@ -204,7 +204,7 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
       const bool exhausted = error == boost::asio::error::no_descriptors || error.value() == ENFILE ||
                              error.value() == ENOBUFS || error.value() == ENOMEM ||
                              error.value() == ENOSPC;  // fs.epoll.max_user_watches is reached
-      if (!exhausted) return self->accept();  // also if another worker was faster, or the client has left
+      if (!exhausted) return self->accept();           // other errors are harmless, e.g. the client has left
       obs::log(obs::Level::warn, "accept_paused",
                {{"listener", self->address.to_string()}, {"cause", error.message()}});
       self->pause.expires_after(limits::out_of_descriptors_pause);

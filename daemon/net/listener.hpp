@@ -65,8 +65,8 @@ class Acceptor {
   using OnAccept = std::function<void(Socket, std::string remote)>;
   Acceptor(boost::asio::io_context&, const ListeningSocket&, OnAccept);
   ~Acceptor();  // stops accepting; no callback follows
-  // Accepts the connections in the kernel's queue, which closing the socket would reset. Afterwards no TCP
-  // handshake begins, for any acceptor of this socket. A handshake in progress can still be reset.
+  // Call before closing. Accepts the connections in the kernel's queue, which would otherwise be reset. It
+  // also blocks new TCP handshakes for all acceptors of this socket. A handshake in progress may be reset.
   void take_waiting();
   Acceptor(const Acceptor&) = delete;
   Acceptor& operator=(const Acceptor&) = delete;

@@ -7,8 +7,8 @@
 
 namespace ringside::net {
 
-// True if this port has open connections and each is either not accepted or has unread data. False if the
-// server has read all data of at least one, or if no connection is visible, as in another network namespace.
+// Whether the server on `port` neglects all its connections: each is unaccepted or has unread data. Returns
+// false if no connection is visible, for example because the server is in another network namespace.
 [[nodiscard]] bool all_untaken(std::uint16_t port);
 
 // Returns the cookie (the kernel's id) of the oldest socket that listens on this port, or 0 if none is

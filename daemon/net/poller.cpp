@@ -79,7 +79,7 @@ int Poller::poll_round() {
   return count;
 }
 
-// Schedules a round of event dispatch. Epoll events that the round skips are reported by the next wait.
+// Posts run_round(), unless it is already posted. Unfetched epoll events are reported again by the next wait.
 void Poller::post_round(bool with_epoll) {
   if (std::exchange(round_posted_, true)) return;
   boost::asio::post(in_asio_.get_executor(), [this, with_epoll] {
@@ -125,7 +125,7 @@ int WatchedSocket::control(int operation, std::uint32_t events) {
   return ::epoll_ctl(poller.epoll_, operation, socket_, &event);
 }
 
-// epoll always watches for EOF, because a multishot receive can miss an EOF that comes with the last bytes.
+// EPOLLRDHUP is always set, because io_uring's multishot receive can miss an EOF that follows the last bytes.
 std::uint32_t WatchedSocket::wanted_events() const {
   std::uint32_t events = EPOLLRDHUP | EPOLLET;
   if (!receiving() && !ended) events |= EPOLLIN;

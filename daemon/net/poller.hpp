@@ -53,7 +53,7 @@ class Poller final : public boost::asio::execution_context::service {
   [[nodiscard]] bool in_round() const { return dispatching_; }
   // The pipe for splice(2), shared by all streams of the thread. It is empty except during a splice.
   [[nodiscard]] Pipe& pipe() { return pipe_; }
-  // A read buffer that streams borrow. It stays in the CPU cache, and idle connections need no buffer.
+  // A read buffer that streams borrow while they have input, so that idle connections need no buffer.
   [[nodiscard]] std::vector<char>& spare_buffer() { return spare_buffer_; }
 
  private:
@@ -96,7 +96,7 @@ class WatchedSocket : private Uring::Inbox {
   [[nodiscard]] boost::system::error_code watch();
   [[nodiscard]] int descriptor() const { return socket_; }  // -1 after close() and release()
 
-  // Like non-blocking recv(2). After a read of fewer than `room` bytes, further bytes raise an event.
+  // Like non-blocking recv(2). If this returns fewer than `room` bytes, on_ready() reports the next input.
   ssize_t receive(char* to, std::size_t room);
   [[nodiscard]] bool may_splice() const;  // the next bytes come from the descriptor, not the inbox
   void await_writable();                  // requests EPOLLOUT; call it when a send would block

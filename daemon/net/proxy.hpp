@@ -27,7 +27,7 @@ struct ProxyAnswer {
   std::string head, body;
 };
 [[nodiscard]] ProxyAnswer proxy_refusal(std::string_view type, std::string message);
-// The only refusal that is sent as a normal response: status 429, which must not be retried.
+// Reports overload as HTTP status 429 with code 0. Unlike proxy_refusal(), it does not invite a retry.
 [[nodiscard]] ProxyAnswer proxy_overload(std::string message);
 
 // A ringpop-node's request for this node's app.

@@ -63,8 +63,8 @@ int write_addresses(const NameLookup& target, int family, int fd) {
   return 0;
 }
 
-// Each family has its own query. Many name servers never answer the IPv6 query, and the IPv4 results must not
-// wait for it.
+// Looks up IPv4 first and IPv6 separately. Many name servers never answer an IPv6 query, and the IPv4
+// addresses must not wait for that query.
 void write_addresses(const std::vector<NameLookup>& targets, int fd) {
   std::vector<int> v4_codes;
   for (const NameLookup& target : targets) v4_codes.push_back(write_addresses(target, AF_INET, fd));
@@ -118,7 +118,7 @@ void look_up_name(const NameLookup& lookup, int fd) {
 
 // --- seeds
 
-// What a seed asks for: addresses that are known at once, or a name to look up.
+// A parsed seed: either its addresses, if they need no DNS lookup, or the name to look up.
 using Plan = std::variant<NameAnswer, NameLookup>;
 
 Plan plan_host(std::string_view text) {
@@ -249,7 +249,7 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
     read(slot);
     try {
       std::thread(look_up_name, lookup, ends[1]).detach();
-    } catch (const std::system_error&) {  // no thread is available: the reader gets EOF, an empty answer
+    } catch (const std::system_error&) {  // no thread could start; the close ends the lookup with no result
       ::close(ends[1]);
     }
   }
@@ -290,7 +290,7 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
     callback(std::move(resolved));
   }
 
-  // If a seed resolves to this node, drops the seed's addresses of the other IP family: no member uses them.
+  // If `addresses` includes this node, drops those of the other IP family, because members use one family.
   void leave_out_ourselves(std::vector<std::string>& addresses) const {
     if (std::ranges::count(addresses, own) == 0) return;
     std::erase_if(addresses, [this](const std::string& address) {

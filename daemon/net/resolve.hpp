@@ -45,11 +45,11 @@ inline constexpr std::uint16_t default_peer_port = 7601;
 class SeedResolver {
  public:
   using Done = std::function<void(Resolved)>;
-  // `own`: the ip:port that this node advertises, if any. Members use one address family, so if a name also
-  // resolves to this node, that name's addresses of the other family are omitted.
+  // `own`: the ip:port that this node advertises, if any. If a seed resolves to `own`, only its addresses of
+  // the same IP family (IPv4 or IPv6) are returned, because all members use one family.
   SeedResolver(boost::asio::io_context& io, Duration time_limit, std::string own = {})
       : io_(io), time_limit_(time_limit), own_(std::move(own)) {}
-  ~SeedResolver();  // no callback follows
+  ~SeedResolver();  // cancels a resolve() in progress without calling its `done`
   SeedResolver(const SeedResolver&) = delete;
   SeedResolver& operator=(const SeedResolver&) = delete;
 
@@ -64,8 +64,8 @@ class SeedResolver {
   std::shared_ptr<Round> round_;
 };
 
-// Returns the addresses in a seed file: one per line, or Ringpop's hosts.json. One parser reads both: it
-// skips JSON's punctuation, which Ringpop's addresses never contain, like white space. '#' starts a comment.
+// Returns the addresses in a seed file, which has one per line or is Ringpop's hosts.json. JSON punctuation
+// is skipped like white space, so one parser reads both formats. '#' starts a comment.
 std::vector<std::string> seeds_in_file(std::string_view text);
 
 // What a lookup has found. Its helper thread writes each result as one line, as soon as it is known: an

@@ -25,7 +25,7 @@ void write_outcome(std::string& out, std::uint32_t id, const AnswerStyle& style,
   response.code = answer.code;
   response.tracing = style.tracing;
   response.headers = {{"as", style.as}};
-  response.checksum = style.checksum;  // tchannel::write() replaces the type farmhash with none
+  response.checksum = style.checksum;  // if this is farmhash, tchannel::write() sends no checksum
   response.arg2 = std::move(answer.arg2);
   response.arg3 = std::move(answer.arg3);
   tchannel::write(out, id, response);

@@ -52,7 +52,7 @@ class ServedCalls {
   };
   ServedCalls(boost::asio::io_context&, Timers&, Owner&, const CallLimits& = {});
 
-  // Accepts a frame: either the first of a call, whose id must not be open, or a continuation.
+  // Handles a request frame. If it starts a new call, the caller must ensure that contains(id) is false.
   void take(const tchannel::FrameView&);
   void cancel(std::uint32_t id);
   void drop_all() { open_.clear(); }  // forgets all open calls; they get no response

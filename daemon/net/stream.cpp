@@ -24,7 +24,7 @@ constexpr int reads_at_once = 4;                // most reads in a row before ot
 constexpr std::size_t bulk_buffer = 64 * 1024;  // the largest single read of a long body
 constexpr std::size_t first_buffer = 2 * 1024;  // initial input buffer; most requests fit; grows on demand
 constexpr std::size_t least_piped = 32 * 1024;  // smallest splice; fewer bytes are faster to copy
-constexpr int reads_between_pipes = 4;          // small reads after a splice, to find the next header
+constexpr int reads_between_pipes = 4;          // small reads after a splice, so the next body can be spliced
 constexpr std::size_t record_bytes = 16 * 1024 + 256 + 5;  // the largest TLS record (RFC 8446 5.2)
 
 struct Input {
@@ -33,9 +33,9 @@ struct Input {
   std::size_t buffer_max;
   bool wanted = false, eof = false, eof_reported = false;
   bool filled = false;    // the last read filled all the free space in the buffer
-  int narrow_reads = 0;   // reads still limited to first_buffer bytes, after a splice
+  int narrow_reads = 0;   // this many further reads take at most first_buffer bytes each
   bool readable = false;  // the kernel may have unread bytes
-  bool ending = false;    // EOF or an error follows the kernel's unread bytes
+  bool ending = false;    // epoll has reported EOF or an error, but unread bytes may precede it
   bool reset = false;     // the peer accepts no more output
   bool reset_reported = false;
   bool pumping = false, pump_posted = false, report_posted = false;
@@ -112,8 +112,8 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
       if (narrow_reads > 0) --narrow_reads;
       eof = count == 0;
       filled = static_cast<std::size_t>(count) == room;
-      // A short read has emptied the socket, and later bytes raise a new event. Reading must continue if
-      // epoll has announced EOF, or with TLS, where a short read does not show that the socket is empty.
+      // After a short read the socket is empty, so reading waits for the next event. There are two
+      // exceptions: a pending EOF raises no further event, and a TLS read can be short while input remains.
       if (eof || (static_cast<std::size_t>(count) < room && !ending && !tls)) readable = false;
       report();
     }
@@ -139,7 +139,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     return most >= (narrow_reads > 0 ? first_buffer : least_piped) && poller.pipe().open() ? most : 0;
   }
 
-  // Like recv(), but decrypts. After EINTR check may_read() again: a callback of the owner may have run.
+  // Like recv(), but decrypts. EINTR means "retry if may_read()": a callback may have closed the stream.
   ssize_t receive_secured(char* to, std::size_t room) {
     using Session = security::TlsSession::State;
     if (const std::size_t count = tls->read(to, room)) return static_cast<ssize_t>(count);
@@ -234,7 +234,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     if (write_failed) return output.clear();
     if (tls) seal();
     std::string& bytes = tls ? sealed : output;
-    const bool shaking = tls && !output.empty();  // the plaintext keeps waiting for the handshake
+    const bool shaking = tls && !output.empty();  // seal() leaves `output` queued during the handshake
     const bool had_waited = !shaking && std::exchange(was_blocked, false);
     while (written < bytes.size()) {
       const auto count =
@@ -256,9 +256,9 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     if (had_waited && events) events->on_drained();
   }
 
-  // Handles a failed send. The peer accepts no more output, but may have sent the reason first, so reading
-  // continues until EOF. If EOF has already been read, no other event will come, so the error is reported to
-  // the owner from the event loop.
+  // Handles a failed send. Reading continues until EOF, because the peer may have sent an error response
+  // before it closed. If EOF has already been read, no further event will come, so this function posts the
+  // error to the stream's owner.
   void give_up_writing(boost::system::error_code why) {
     write_failed = wanted = true;
     output.clear();
@@ -356,8 +356,8 @@ Stream::~Stream() {
 
 void Stream::read() {
   const bool was_reading = std::exchange(state_->wanted, true);
-  // Bytes may have arrived, or come from feed(), while reading was paused. They are reported later, because
-  // the owner expects events only from the event loop.
+  // Input that is already buffered raises no new event, so it must be reported. pump_later() does that,
+  // because the stream's owner does not expect a callback from inside read().
   const bool news = !was_reading && (state_->unread() > 0 || (state_->eof && !state_->eof_reported));
   if (news || (state_->may_read() && !state_->pumping)) state_->pump_later(news);
 }

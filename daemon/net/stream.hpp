@@ -30,8 +30,8 @@ class StreamEvents {
   // more output, but what it sent before can still be read.
   virtual void on_reset() {}
   virtual void on_secured() {}  // the TLS handshake is complete
-  // How many of the next input bytes the owner relays unparsed to another stream. If there are many, and TLS
-  // is off, they may arrive by on_piped() instead of on_bytes(). on_piped() must empty the pipe.
+  // Returns how many of the next input bytes are only relayed to another stream. The Stream may splice those
+  // bytes into a pipe and call on_piped() instead of on_bytes(). on_piped() must empty the pipe.
   [[nodiscard]] virtual std::size_t passes_on() const { return 0; }
   virtual void on_piped(Pipe&) {}
 
@@ -44,7 +44,7 @@ class Stream {
   // Takes a connected, non-blocking socket. `buffer_max`: reading stops while that much is unconsumed.
   // `tls`: a fresh session, or none for a plain connection.
   Stream(Socket, StreamEvents&, std::size_t buffer_max, security::TlsSessionPtr tls = nullptr);
-  // Moves the connection and its buffered bytes to another owner. Nothing is reported before read().
+  // Moves the connection and its buffered bytes to another StreamEvents. Input is paused until read().
   Stream(Stream&&, StreamEvents&, std::size_t buffer_max);
   // A connection that another thread has released. `bytes` is its unconsumed input, as plaintext.
   struct Released {
@@ -57,9 +57,9 @@ class Stream {
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
-  // Reads and reports input until pause(). Reading also stops while the buffer is full, so call read() again
-  // after consuming outside of on_bytes(). Views into buffered() are valid until the next read(), or until
-  // on_bytes() returns if everything has been consumed.
+  // Reads and reports input until pause(). A full buffer also stops reading, so call read() again after any
+  // consume() outside on_bytes(). The next read() invalidates views into buffered(). So does the return of
+  // on_bytes() if all input has been consumed.
   void read();
   void pause();  // bytes stay in the kernel, which applies backpressure to the peer
 
@@ -75,8 +75,8 @@ class Stream {
   void feed(std::string_view bytes);
   // Switches a plain connection to TLS. The buffered bytes are treated as part of the handshake.
   void secure(security::TlsSessionPtr);
-  // Makes the connection close at once if this process is killed, by reading with system calls instead of
-  // io_uring. With io_uring the socket stays open for some milliseconds, and data that arrives then is lost.
+  // Stops using io_uring for reads, so that the socket closes at once if this process is killed. io_uring
+  // would keep the socket open for some milliseconds, and data that arrived in that time would be lost.
   void close_with_process();
 
   [[nodiscard]] std::string& out();  // append here, then flush()
@@ -104,8 +104,8 @@ class Stream {
   std::shared_ptr<State> state_;
 };
 
-// Sends the output of many streams with one system call, if their thread has an io_uring. flush() of each
-// must follow: it sends what is left and reports errors.
+// Sends the output of many streams with one system call, if their thread has an io_uring. After send(), the
+// caller must flush() each stream, which sends the remaining output and reports errors.
 class SendBatch {
  public:
   void add(Stream&);  // add each stream only once, and do not change it until send()

@@ -184,7 +184,7 @@ void TchannelConnection::flush() {
     stream_->flush();
   }
   if (backlog() == 0) return on_drained();
-  if (!stream_ || stall_timer_.pending()) return;  // no stream yet: dial() is in progress
+  if (!stream_ || stall_timer_.pending()) return;  // stream_ is null while dial() is connecting
   taken_ = passed_ - stream_->backlog();
   stall_timer_.after(options_.stall_time);
 }
@@ -226,7 +226,7 @@ void TchannelConnection::leave() {
   held_ = false;
   timer_.after(limits::tchannel_farewell_time);
   pass_output();
-  stream_->read();  // to detect the peer's EOF
+  stream_->read();  // reading may be paused, and must run to detect the peer's EOF
   stream_->end_output();
 }
 
@@ -238,7 +238,7 @@ void TchannelConnection::hang_up(std::uint32_t id, const std::string& why) {
 void TchannelConnection::break_off(std::uint32_t id, const std::string& why) {
   if (stage_ >= Stage::leaving || !stream_) return;
   const CallFailure failure{Errc::connection_lost, "the peer broke the protocol: " + why, is_open()};
-  hang_up(id, why);  // comes first, so that the callbacks below cannot write any more
+  hang_up(id, why);  // must precede the callbacks below, so that any output of theirs is discarded
   events_.on_misbehaved(why);
   events_.on_broken_off(failure);
 }
@@ -276,7 +276,7 @@ void TchannelConnection::on_broken(boost::system::error_code error) {
   using security::TlsErrc;
   if (error.category() != security::tls_category())
     return close({Errc::connection_lost, error.message(), is_open()});
-  // A close during the handshake is no rejection: the peer may be a proxy whose container is not running yet.
+  // A close in the handshake is not Errc::turned_away: the peer may be a proxy whose backend is still down.
   const bool hung_up = error == TlsErrc::closed || error == TlsErrc::too_slow;
   const Errc code = error == TlsErrc::oneself ? Errc::oneself
                     : hung_up || is_open()    ? Errc::connection_lost

@@ -31,7 +31,7 @@ namespace ringside::net {
 struct CallFailure {
   Errc code = Errc::connection_lost;
   std::string message;
-  // For a call: it was sent and may have run at the peer. For a connection: it was open when it ended.
+  // True if the failed call may have run at the peer, or if the ended connection was open for calls.
   bool maybe_executed = false;
 };
 
@@ -41,11 +41,11 @@ class TchannelEvents {
   virtual void on_connected(int /*fd*/) {}                      // dial() has connected; set socket options
   virtual void on_open(TchannelIdentity&&) = 0;                 // the handshake is complete
   virtual void on_heard(std::size_t bytes) = 0;                 // `bytes` new bytes have been read
-  // Delivers a frame of a call, a cancel or a ping req. Return false if it cannot be taken now: it is
-  // delivered again after resume(), and nothing else is read before it.
+  // Delivers a call, cancel or ping req frame. Return false to pause reading: the connection then delivers
+  // the same frame again after resume().
   [[nodiscard]] virtual bool on_frame(const tchannel::FrameView&) = 0;
   virtual void on_error(const tchannel::FrameView&, const tchannel::Error&) = 0;  // one call has failed
-  virtual void on_peer_drains() = 0;  // open calls go on, new ones need another connection
+  virtual void on_peer_drains() = 0;  // the peer finishes open calls but accepts no new ones here
   virtual void on_misbehaved(const std::string& /*what*/) {}  // the peer broke a rule
   virtual void wants_flush() = 0;                             // asks the owner to call flush() soon
   virtual void on_written() = 0;                              // all queued output has been written
@@ -80,7 +80,7 @@ class TchannelConnection final : public StreamEvents {
   [[nodiscard]] std::size_t backlog() const { return out_.size() + (stream_ ? stream_->backlog() : 0); }
   void answer_ping(std::uint32_t id);
   void resume();  // redelivers the frame that on_frame() refused, and continues reading
-  // The next id for a call or a ping. Ids wrap around; one that is in `open` is skipped.
+  // Returns the id for a new call or ping. Ids wrap around, so those still in use (`open`) are skipped.
   template <class Calls>
   [[nodiscard]] std::uint32_t take_id(const Calls& open) {
     for (;;) {
@@ -90,8 +90,8 @@ class TchannelConnection final : public StreamEvents {
     }
   }
 
-  // drain(), retire(), leave() and close() end the connection, from slow to immediate. The first two wait
-  // until no call is open. drain() also tells the peer; retire() does not.
+  // drain() and retire() stop new calls, and end the connection once no call is open. drain() announces this
+  // to the peer with an error frame; retire() does not.
   void drain(const std::string& why);
   void retire();
   void leave();  // writes the queued output, sends FIN and waits briefly for the peer's EOF
@@ -154,7 +154,7 @@ class TchannelConnection final : public StreamEvents {
   std::string out_;
   std::size_t left_ = 0;      // bytes of input left unconsumed by the last on_bytes()
   std::uint64_t passed_ = 0;  // total bytes of output given to stream_
-  std::uint64_t taken_ = 0;   // the part of passed_ that the kernel had taken when the stall timer was set
+  std::uint64_t taken_ = 0;   // total bytes that the kernel had accepted when stall_timer_ was set
   Timer timer_;               // timeout for the handshake, later for the peer's EOF after leave()
   Timer stall_timer_;         // runs while output is queued
 };

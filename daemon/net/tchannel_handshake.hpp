@@ -12,7 +12,7 @@
 
 namespace ringside::net {
 
-// The host_port that a process announces if it does not listen. Peers make no calls over its connections.
+// A process that does not listen announces this host_port. Peers then make no calls to that process.
 inline constexpr std::string_view nowhere = "0.0.0.0:0";
 
 // What this node announces about itself. `hop`: how many times the calls on this connection have been
@@ -37,7 +37,7 @@ struct TchannelIdentity {
   int hop = 0;
   ClusterId cluster{};   // the peer's cluster; only a ringside announces one
   std::string instance;  // identifies the peer's process; empty: an older ringside, or not a ringside
-  // Not from the init message. `dialled`: this node opened the connection. `remote`: the other end's address.
+  // TchannelLink fills in these two. `dialled`: this node opened the connection. `remote`: peer's address.
   bool dialled = false;
   std::string remote;
 };

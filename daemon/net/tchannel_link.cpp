@@ -25,7 +25,7 @@ using tchannel::FrameView;
 constexpr std::size_t idle_buffer_bytes = 4 * 1024;  // small, because thousands of links are idle
 constexpr int unacknowledged_ms = 10'000;
 constexpr int unsent_bytes = 128 * 1024;
-constexpr std::size_t app_piece_bytes = 64 * 1024;  // most app bytes per flush, but at least one frame
+constexpr std::size_t app_piece_bytes = 64 * 1024;  // limits what one flush takes from app_out_
 
 // Whether the error code means that the peer refused the call before it ran anything (spec A.6).
 bool is_surely_not_executed(ErrorCode code) {
@@ -63,7 +63,7 @@ void TchannelLink::on_connected(int fd) {
   // A host that vanished acknowledges nothing. Without a limit the kernel would retransmit for a quarter of
   // an hour, and calls would still be put on this connection after the host is back.
   set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, unacknowledged_ms);
-  // Keeps few unsent bytes in the kernel: a ping cannot overtake them and would wait behind a large body.
+  // Limits the unsent bytes in the kernel, so that a ping does not queue there behind a large body.
   set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, unsent_bytes);
 }
 
@@ -224,7 +224,7 @@ void TchannelLink::hand_on(std::string_view frame) {
   events_.on_foreign_frame(*this, frame);
 }
 
-// Sends the peer an error. The worker may have frames of the call, so it gets a cancel as if from the caller.
+// Refuses a call with an error frame. Also sends the worker a cancel, since it may have earlier frames.
 void TchannelLink::refuse_foreign(std::uint32_t id, ErrorCode code, const std::string& message) {
   tchannel::write(connection_.out(), id, tchannel::Error{code, {}, message});
   wants_flush();
@@ -250,7 +250,7 @@ void TchannelLink::answer_foreign(std::string_view frames, std::size_t taken) {
       found->second.answered = frame.type == FrameType::error || !*tchannel::parse_more(frame.payload);
       if (found->second.answered && found->second.asked) foreign_.erase(found);
     } else {
-      events_.on_foreign_written(*this, frame.size);  // drops the frame: its call has already ended
+      events_.on_foreign_written(*this, frame.size);  // the call has ended, so the frame is dropped
     }
     frames.remove_prefix(frame.size);
   }
@@ -327,7 +327,7 @@ void TchannelLink::wants_flush() {
   });
 }
 
-// Call when a call ends: a draining connection closes in the flush after its last call.
+// Must run after a TChannel call ends, because a draining connection closes only during a flush.
 void TchannelLink::flush_if_ending() {
   if (connection_.ending()) wants_flush();
 }
@@ -336,7 +336,7 @@ void TchannelLink::flush() {
   flush_posted_ = false;
   if (is_open() && connection_.backlog() == 0) take_app_frames();
   connection_.flush();
-  // Only call() enforces write_bytes; responses bypass it. A peer that lets them pile up is disconnected.
+  // Responses are queued regardless of write_bytes, so a peer that does not read them must be disconnected.
   if (connection_.backlog() <= 2 * options_->write_bytes) return;
   on_misbehaved("the peer does not read");
   close({Errc::connection_lost, "the peer does not read: too much is queued", is_open()});
@@ -347,7 +347,7 @@ void TchannelLink::on_written() {
   if (app_bytes() > 0) wants_flush();
 }
 
-// Moves a chunk of app_out_ to the connection. The chunk has only whole frames, because gossip may follow.
+// Moves whole frames from app_out_ to the connection, so that gossip is never written inside a frame.
 void TchannelLink::take_app_frames() {
   std::size_t end = app_taken_;
   while (end < app_out_.size()) {
@@ -360,7 +360,7 @@ void TchannelLink::take_app_frames() {
   foreign_writing_ = std::min(foreign_unwritten_, end - app_taken_);
   foreign_unwritten_ -= foreign_writing_;
   app_taken_ = end;
-  // On a busy link app_out_ may never become empty, so its taken bytes are erased once they fill half of it.
+  // Erases the moved bytes once they fill half of app_out_, because a busy link may never empty app_out_.
   if (app_taken_ >= app_bytes()) app_out_.erase(0, std::exchange(app_taken_, 0));
 }
 

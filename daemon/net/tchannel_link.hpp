@@ -43,8 +43,8 @@ class TchannelLinkEvents {
   virtual void on_closed(TchannelLink&) = 0;  // called once; no event follows
   virtual void on_call(IncomingCall&&) = 0;
   virtual void on_misbehaved(TchannelLink&, const std::string& what) = 0;  // the peer broke a rule
-  // True: a call for a service other than this process's own is "foreign". Its frames go unassembled to
-  // on_foreign_frame(), and answer_foreign() sends the response. False: every call is for this process.
+  // If this returns true, calls for the app ("foreign calls") go frame by frame to on_foreign_frame(), and
+  // answer_foreign() sends their responses. If it returns false, all calls go to on_call().
   [[nodiscard]] virtual bool takes_foreign() const { return false; }
   virtual void on_foreign_frame(TchannelLink&, std::string_view /*frame*/) {}
   virtual void on_foreign_written(TchannelLink&, std::size_t /*bytes*/) {}  // response bytes sent or dropped
@@ -70,14 +70,14 @@ class TchannelLink final : public TchannelEvents,
   void drain(const std::string& why);  // no new calls in either direction; closes when the open ones are done
   void turn_away(const std::string& why);  // tells the peer, then disconnects
   void close(CallFailure failure) { connection_.close(std::move(failure)); }  // fails the open calls
-  // Sends the response frames of foreign calls. `taken`: how many bytes of the frames from on_foreign_frame()
-  // the worker has released.
+  // Sends response frames of calls for the app. `taken`: how many request bytes from on_foreign_frame() the
+  // worker has released; they no longer count against limits::tchannel_foreign_bytes.
   void answer_foreign(std::string_view frames, std::size_t taken);
 
   [[nodiscard]] bool is_open() const { return connection_.is_open(); }
   [[nodiscard]] bool is_closed() const { return connection_.is_closed(); }
-  // Whether new calls may use this link. Also false after a call has timed out, until input arrives: the
-  // peer's host may have lost its address, which a new connection detects sooner than this link would.
+  // Whether new calls may use this link. If a call times out and the peer has sent nothing meanwhile, this
+  // is false until input arrives: the peer may be gone, and a new connection detects that sooner.
   [[nodiscard]] bool takes_calls() const { return connection_.takes_calls() && !peer_drains_ && !silent_; }
   // Whether the closed link was lost unexpectedly: it was open, and neither side had announced its end.
   [[nodiscard]] bool broke() const { return broke_; }
@@ -164,7 +164,7 @@ class TchannelLink final : public TchannelEvents,
   std::size_t foreign_held_ = 0;       // bytes of foreign calls' frames that the worker has not released yet
   std::size_t foreign_unwritten_ = 0;  // bytes of responses to foreign calls that wait in app_out_
   std::size_t foreign_writing_ = 0;    // bytes of responses to foreign calls that wait in connection_
-  // Frames of Lane::app, sent when no other output is queued. The first app_taken_ bytes went to connection_.
+  // Frames of Lane::app wait here so that gossip goes first. The unsent part starts at offset app_taken_.
   std::string app_out_;
   std::size_t app_taken_ = 0;
 };

@@ -26,7 +26,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   struct Entry {
     LinkPtr link;
     std::uint64_t number;
-    bool tunnelled = false;  // a worker got foreign calls from this link, and must learn of the link's end
+    bool tunnelled = false;  // a worker has relayed calls from this link, so on_closed() must notify it
   };
 
   [[nodiscard]] TchannelLink* find(const std::string& address, Over over = Over::any,
@@ -113,7 +113,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
 
   void tunnel(TchannelLink& link, TunnelNews news) {
     const auto found = links.find(&link);
-    if (found == links.end()) return;  // the link of identify() is not in `links`
+    if (found == links.end()) return;  // ignores calls on the temporary link of identify()
     found->second.tunnelled = true;
     news.connection = found->second.number;
     news.answer = [&context = io, weak = link.weak_from_this()](std::string frames, std::size_t taken) {
@@ -128,7 +128,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     if (&link == identifying.get()) return on_identified(link);
     const auto& identity = link.identity();
     if (!identity.instance.empty() && identity.instance == options->instance) {
-      // This process has dialled itself. The dialling side closes the connection after reading the init res.
+      // This process has dialled itself. Only the dialling end closes, so that its calls get Errc::oneself.
       if (identity.dialled) link.close({Errc::oneself, "this member itself answers there"});
       return;
     }
@@ -176,7 +176,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     return events.name_of ? events.name_of(address) : std::string();
   }
 
-  // Returns why the link's certificate does not match the address that its peer announced; empty if it does.
+  // Returns an error if the peer's certificate is not for the member at its announced address; else "".
   [[nodiscard]] std::string wrong_name(const TchannelLink& link) const {
     const auto& names = link.peer_names();
     const auto& announced = link.identity().host_port;
@@ -303,7 +303,7 @@ void TchannelPeers::meet(const std::string& address) {
   static_cast<void>(state_->dial(address, state_->security.dials_with()));
 }
 
-// Drains all links, because peers learn the new identity only from the handshake of a new connection.
+// Drains all links, because peers learn the new address or cluster only from a new connection's handshake.
 void TchannelPeers::introduce(const std::string& host_port, const ClusterId& cluster) {
   auto options = *state_->options;
   if (options.host_port == host_port && options.cluster == cluster) return;

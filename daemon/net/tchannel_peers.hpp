@@ -1,11 +1,11 @@
 // The TChannel connections of the control thread: those that it has dialled, by address, and those that were
 // accepted.
 //
-// A call uses an open connection to the address if there is one, whichever side dialled it (an accepted one
-// belongs to the address that its peer announced), else one that is being opened, else a new one. A call that
-// must prove that the address is reachable uses only connections dialled to it, because a connection from the
-// peer proves nothing about its announced address. So two members may have two connections. Do not destroy
-// this object from inside its events; close() may be called there.
+// A call prefers an open connection to its address, then one that is being opened, and otherwise dials. An
+// accepted connection is used for the address that its peer announced. That does not prove the address to be
+// reachable, so calls that test reachability use Over::dialled. Two members may thus have two connections.
+// Do not destroy this object from inside one of its Events callbacks. It is safe to call close() from such a
+// callback.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -31,8 +31,8 @@ class TchannelPeers {
     std::function<void(const std::string& address)> lost{};  // an open connection with that peer broke
     // A connection with a member of another cluster was refused. `peer` is its remote or dialled address.
     std::function<void(const std::string& peer, const ClusterId& theirs)> other_cluster{};
-    // The name of the member at that address; empty: unknown. With certificates, a peer at that address, or
-    // a peer that announces that address, must have a certificate for this name.
+    // Returns the name of the member at `address`; empty: unknown. If certificates are used, a peer that
+    // claims `address` is refused unless its certificate contains that member name.
     std::function<std::string(const std::string& address)> name_of{};
   };
   // `connections_max` applies separately to accepted and to dialled connections, so that a flood of callers
@@ -49,17 +49,17 @@ class TchannelPeers {
   // `done` is called exactly once, never from inside call(); after close() not at all.
   void call(const std::string& address, tchannel::CallRequest, Instant deadline, CallDone done,
             Lane = Lane::gossip, Over = Over::any);
-  // Fails a call as if it had been cancelled before it was sent.
+  // Calls `done` from the event loop with Errc::cancelled. Use it for a call that will not be sent.
   void fail_later(CallDone done);
-  // Like call(), but only over TLS, even while other connections are plain. For secrets.
+  // Like call(), but always uses TLS, even if plain connections are allowed. Use it to send secrets.
   void call_secured(const std::string& address, tchannel::CallRequest, Instant deadline, CallDone done);
   // Changes this node's announced address or cluster. Open connections close when their calls have ended.
   void introduce(const std::string& host_port, const ClusterId&);
-  // Finds out over a separate connection which process responds at the address. The callback does not run if
-  // nothing responds, if this process reaches itself over TLS, or if another identify() is in progress.
+  // identify() dials the address and passes the peer's identity to the callback. A failure is not reported:
+  // the callback just never runs. While one identify() is in progress, further ones are ignored.
   using Identified = std::function<void(const TchannelIdentity&)>;
   void identify(const std::string& address, const Identified&);
-  // The local addresses (without a port) of the current connections that peers have dialled to this node.
+  // Returns this node's own IP addresses at which the currently connected peers have reached it.
   [[nodiscard]] std::vector<std::string> reached_at() const;
   // The local address of the connection with that peer; empty if there is no connection.
   [[nodiscard]] std::string local_host_towards(const std::string& address) const;

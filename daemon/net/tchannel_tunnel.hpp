@@ -13,7 +13,7 @@ struct TunnelNews {              // posted by the control thread to the worker
   std::string frames{};          // whole frames of foreign calls
   std::size_t written = 0;       // response bytes written to the peer (or dropped) since the last report
   bool closed = false;           // the connection has closed; this is the last message
-  // Sends response frames, from any thread. `taken`: bytes of TunnelNews::frames that the worker released.
+  // The worker calls this to send response frames. `taken`: how many request bytes it has released.
   std::function<void(std::string frames, std::size_t taken)> answer{};
 };
 

@@ -21,19 +21,19 @@ namespace ringside::net {
 namespace {
 
 constexpr unsigned submission_entries = 128;
-constexpr unsigned completion_entries = 2 * limits::uring_buffers;  // the kernel queues what does not fit
+constexpr unsigned completion_entries = 2 * limits::uring_buffers;  // on overflow the kernel keeps the rest
 constexpr std::size_t buffer_list_bytes = limits::uring_buffers * sizeof(io_uring_buf);
 constexpr std::size_t buffer_memory_bytes =
     buffer_list_bytes + limits::uring_buffers * limits::uring_buffer_bytes;
-// From Linux 6.13 on, io_uring_enter(2) may stop after this many sockets, so wait() repeats the call.
+// From Linux 6.13 on, io_uring_enter(2) may return after this many completions, so wait() calls it again.
 constexpr std::size_t served_at_once = 20;
-// wait() stops collecting input at this many buffers, or the process that gets the output would sit idle.
+// wait() stops collecting input at this many buffers, so that the next hop does not idle waiting for data.
 constexpr std::size_t round_buffers = 64;
 // IORING_FEAT_NO_IOWAIT and IORING_ENTER_NO_IOWAIT of Linux 6.15, which liburing 2.3 does not know.
 constexpr unsigned feature_no_iowait = 1U << 17;
 constexpr unsigned enter_no_iowait = 1U << 7;
 
-// An operation is identified by the address of its object, with its kind in the two lowest bits.
+// An operation's user_data is the address of its object (such as an Inbox), plus this kind in the low 2 bits.
 enum class Operation : std::uint8_t { receive, send, cancel, poll };
 constexpr std::uint64_t operation_bits = 3;
 
@@ -103,7 +103,7 @@ struct Uring::Queues {
     params.cq_entries = completion_entries;
     if (const int result = io_uring_queue_init_params(submission_entries, &uring, &params)) return -result;
     made = true;
-    // Tests io_uring_enter(2), which seccomp may forbid separately. EBADFD only means "not enabled yet".
+    // Tests whether seccomp allows io_uring_enter(2). EBADFD is expected, since enable() has not run yet.
     if (const int result = io_uring_get_events(&uring); result < 0 && result != -EBADFD) return -result;
     memory = ::mmap(nullptr, buffer_memory_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (memory == MAP_FAILED) return errno;
@@ -124,7 +124,7 @@ struct Uring::Queues {
 
   io_uring uring{};
   bool made = false;
-  void* memory = MAP_FAILED;  // the list of free buffers, then the buffers
+  void* memory = MAP_FAILED;  // one mapping: the list of free buffers, followed by the buffers
   int wakeup = -1;            // for sleep_in_poll(): an epoll descriptor with the sockets of all inboxes
 };
 
@@ -144,7 +144,7 @@ void Uring::enable() {
     throw std::system_error(errno, std::system_category(), "io_uring_register");
 }
 
-// Cancels all receives now. The kernel would cancel them only later, and keep their sockets open until then.
+// Cancels the receives explicitly. Closing the io_uring would do so asynchronously, and keep sockets open.
 Uring::~Uring() {
   while (receives_ > 0) {
     io_uring_sqe& entry = prepare();
@@ -171,7 +171,7 @@ void Uring::receive(int socket, Inbox& inbox) {
   ++receives_;
 }
 
-// A cancellation may miss an operation that is about to run, so it is repeated.
+// Cancels repeatedly until the receive has ended, because the kernel may miss one that is about to run.
 void Uring::stop(Inbox& inbox) {
   while (inbox.receiving()) {
     io_uring_sqe& entry = prepare();
@@ -218,9 +218,9 @@ std::array<bool, 2> Uring::wait(std::array<int, 2> descriptors, int timeout_ms) 
   return readable;
 }
 
-// Polls the sockets themselves (`wakeup`), where new bytes stay until the next enter(). Polling only the
-// io_uring's descriptor would show just the work that is already due. The io_uring's eventfd signals new work
-// late (findings/liburing-eventfd-comes-late.sh).
+// Sleeps until there is input. `wakeup` watches the sockets directly, because ring_fd does not show bytes
+// that have newly arrived at a socket. An eventfd on the io_uring cannot be used instead, because it is
+// signalled late (findings/liburing-eventfd-comes-late.sh).
 void Uring::sleep_in_poll(std::array<int, 2> descriptors, int timeout_ms) {
   std::array<pollfd, 4> watched{{{queues_->wakeup, POLLIN, 0},
                                  {queues_->uring.ring_fd, POLLIN, 0},

@@ -61,8 +61,8 @@ class Uring {
   Uring(const Uring&) = delete;
   Uring& operator=(const Uring&) = delete;
 
-  // Fills the inbox until stop(), until the stream ends, or until the buffers run out. Does nothing if epoll
-  // can watch no more sockets; receiving() then stays false.
+  // Starts receiving into the inbox. Receiving ends at stop(), at EOF, or when the shared buffers run out.
+  // If epoll cannot watch the socket, receiving does not start; check Inbox::receiving().
   void receive(int socket, Inbox&);
   void stop(Inbox&);    // stops receiving; the bytes received so far stay in the inbox
   void forget(Inbox&);  // like stop(), and next() no longer returns the inbox
@@ -72,8 +72,8 @@ class Uring {
   // `descriptors` must be the same in all calls. `timeout_ms` is as in poll(2). May return early.
   std::array<bool, 2> wait(std::array<int, 2> descriptors, int timeout_ms);
   [[nodiscard]] bool has_news() const { return taken_ < filled_.size(); }
-  // Returns the next inbox with an update; the caller must consume or keep its bytes. Returns nullptr when
-  // there are no more, and then gives the buffers back to the kernel.
+  // Returns the next inbox that has changed, or nullptr. The caller must consume() or keep() its bytes,
+  // because the call that returns nullptr gives the shared buffers back to the kernel.
   Inbox* next();
 
  private:
@@ -89,7 +89,7 @@ class Uring {
   enum class Descriptor : std::uint32_t { unwatched, watched, readable };
   std::unique_ptr<Queues> queues_;
   std::vector<Inbox*> filled_;
-  std::size_t taken_ = 0;  // entries of filled_ that next() has passed
+  std::size_t taken_ = 0;  // index in filled_ at which next() continues
   std::vector<std::uint16_t> used_buffers_;
   std::size_t receives_ = 0, sends_ = 0;     // operations that the kernel has not finished
   std::array<Descriptor, 2> descriptors_{};  // the states of the descriptors of wait()

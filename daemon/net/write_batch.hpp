@@ -24,7 +24,7 @@ class Deletable {
 class Flushable {
  public:
   virtual void flush() = 0;
-  // Returns the stream whose output may be sent just before flush(), in one batch with other streams.
+  // Returns the stream that flush() writes to, so that WriteBatch can send it with others; may be null.
   [[nodiscard]] virtual Stream* stream_to_flush() { return nullptr; }
 
  protected:
@@ -47,7 +47,7 @@ class WriteBatch {
   void flush_link(Flushable& link) { schedule(links_, link); }
   void flush(Flushable& session) { schedule(sessions_, session); }
 
-  // Runs `handler` on the batch's thread, then flushes without polling first. Any thread may call this.
+  // Runs `handler` on the worker's thread, and flushes its output right afterwards. Thread-safe.
   void post(auto handler) {
     boost::asio::post(io_, [this, handler = std::move(handler)]() mutable {
       running_ = true;
@@ -56,7 +56,7 @@ class WriteBatch {
     });
   }
 
-  // Deletes `object` after this iteration. Cancels the flush of `flushable`, which must not be rescheduled.
+  // Deletes `object` at the end of this loop iteration. `flushable` (may be null) is never flushed again.
   void delete_later(std::unique_ptr<Deletable> object, Flushable* flushable) {
     if (flushable != nullptr && std::exchange(flushable->scheduled_, true)) {  // true blocks schedule()
       for (auto* list : {&links_, &sessions_})
@@ -74,7 +74,7 @@ class WriteBatch {
     end_soon();
   }
 
-  // Posts run(), unless the Poller is dispatching: it then calls run() itself, without another poll first.
+  // Ensures that run() is called soon. While the Poller dispatches events, it calls run() afterwards itself.
   void end_soon() {
     if (poller_.in_round() || running_ || std::exchange(posted_, true)) return;
     post([this] { posted_ = false; });

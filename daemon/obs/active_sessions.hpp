@@ -21,7 +21,7 @@ class ActiveSessions {
     slots_.store(memory_.get(), std::memory_order_release);
   }
 
-  // Marks a session as active. `session`: a hash of its id. If no probed slot is free, evicts the oldest.
+  // Marks a session, given by the hash of its id, as active. A crowded table evicts an older session.
   void touch(std::uint32_t session, Instant now) const noexcept {
     Slot* const slots = slots_.load(std::memory_order_acquire);
     if (slots == nullptr) return;
@@ -60,7 +60,7 @@ class ActiveSessions {
   }
 
  private:
-  using Slot = std::atomic<std::uint64_t>;  // high half: session hash; low: second of last request; 0: free
+  using Slot = std::atomic<std::uint64_t>;  // session hash << 32, plus last use in seconds; 0: free
   static constexpr std::uint32_t probes = 8;
 
   static std::uint32_t seconds(Instant now) noexcept {

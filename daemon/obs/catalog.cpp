@@ -1,6 +1,6 @@
-// The only table of metrics. The rows of one metric are adjacent and differ in their label. prometheus-cpp
-// only writes the text format. Its counters are not used: ringside's have one writer each, so they need no
-// locked CPU instruction.
+// The table of all metrics. The rows of one metric are adjacent and differ in their label. prometheus-cpp is
+// used only to write the text format. Ringside has its own counters (metric.hpp), which are cheaper because
+// each has only one writing thread.
 #include "daemon/obs/catalog.hpp"
 
 #include <prometheus/metric_family.h>

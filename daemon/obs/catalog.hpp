@@ -45,7 +45,7 @@ struct WorkerMetrics {
   Gauge app_connections;
 
   // Requests in flight, by the limit that counts them, and rejections by these limits.
-  Gauge in_flight;       // active requests; each counts until at most a second after its response head
+  Gauge in_flight;       // active requests; long-lasting ones move to `streams`
   Gauge streams;         // responses that last longer than a second, and requests that wait long for a key
   Gauge at_app;          // requests at the app; counted only with app.max_concurrency
   Gauge app_queue;       // requests that wait because app.max_concurrency is reached
@@ -82,7 +82,7 @@ struct WorkerMetrics {
 
   // Long-lived API requests.
   Gauge event_streams;         // open subscriptions to GET /v1/events
-  Counter event_resets;        // times a subscriber got the whole state because missed events were gone
+  Counter event_resets;        // times a subscriber fell too far behind and got the whole state
   Counter event_streams_slow;  // subscriptions closed because the client read nothing for too long
   Gauge log_streams;           // open readers of GET /v1/logs
   Counter log_stream_lost;     // log lines lost because a reader was too slow
@@ -90,7 +90,7 @@ struct WorkerMetrics {
   Counter full_event_streams, full_log_streams, full_long_polls;  // requests refused at each limit
 };
 
-// Metrics of the keys' state. The store's threads write them; any thread updates key counts by add_shared().
+// Metrics of the keys' state. The store's threads write them. Other threads must use Gauge::add_shared().
 struct StateMetrics {
   Gauge store_up;
   Gauge keys, bytes;  // number of keys in memory, and their total size
@@ -152,7 +152,7 @@ struct ControlMetrics {
   Counter events;                                               // events for GET /v1/events and webhooks
   Counter webhook_delivered, webhook_retried, webhook_refused;  // POSTs, by result
   Counter webhook_resets;  // times a webhook got the whole state because its queue was full
-  // ringpop-node members that compute other owners, because this node uses names or labels.
+  // Number of ringpop-node members that disagree on key owners, because this node uses names or labels.
   Gauge ringpop_node_misfits;
 };
 

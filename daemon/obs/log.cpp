@@ -186,7 +186,7 @@ struct Log {
   AsyncWriter writer{"ringside", {errors, taps}};
 };
 
-// Set before the threads start and reset after they ended; in between only read.
+// These pointers need no lock: they change only before the other threads start and after they have ended.
 std::unique_ptr<Log> the_log;
 std::unique_ptr<AsyncWriter> access_log;
 std::shared_ptr<FileSink> access_file;  // null: the access log is off or goes to standard output

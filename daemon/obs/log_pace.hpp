@@ -9,7 +9,7 @@ namespace ringside::obs {
 
 class LogPace {
  public:
-  // Whether a line may be logged now. A result of true starts a new quiet period.
+  // Whether a line may be logged now. After true, returns false for limits::quiet_between_complaints.
   [[nodiscard]] bool due(Instant now) {
     if (now < next_) return false;
     next_ = now + limits::quiet_between_complaints;

@@ -17,8 +17,8 @@ struct LogQueue;
 
 class LogTap {
  public:
-  // Queues the lines of recent_log() first. `wake` is called whenever a line arrives in an empty queue, from
-  // the constructor or on the log thread. `wake` must only post work to another thread.
+  // The queue starts with the lines of recent_log(). `wake` is called when the queue becomes non-empty. It
+  // runs under the log's mutex (on the log thread or in this constructor), so it must only post work.
   LogTap(Level least, std::function<void()> wake);
   ~LogTap();  // `wake` is not called after destruction
   LogTap(const LogTap&) = delete;
@@ -35,8 +35,8 @@ class LogTap {
   std::shared_ptr<LogQueue> queue_;  // null if the log was not started
 };
 
-// The last limits::log_lines_kept lines, without those below `least`. A line is missing if neither stderr nor
-// a LogTap wanted its level at the time.
+// Returns those of the last limits::log_lines_kept lines that have level `least` or higher. Lines whose level
+// was disabled when they were logged are not included.
 [[nodiscard]] std::string recent_log(Level least);
 
 // The media type of log lines: "application/x-ndjson" if stderr gets JSON, else "text/plain; charset=utf-8".

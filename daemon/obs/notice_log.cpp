@@ -19,7 +19,7 @@ std::string_view status_name(const std::optional<ringpop::Status>& status, std::
 struct NoticeLogger {
   ControlMetrics& metrics;
 
-  // A change of only the incarnation or the labels is logged at debug level.
+  // Logs a change of status at info level, and other changes (incarnation, labels) at debug level.
   void operator()(const swim::MemberChanged& n) const {
     metrics.member_changes.add();
     log(n.before == n.after ? Level::debug : Level::info, "member_changed",

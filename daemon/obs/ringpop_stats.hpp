@@ -24,7 +24,7 @@ struct RingpopStat {
   StatType type{};
 };
 
-// All names are Ringpop's except changes.refused: Ringpop lacks the checks by which ringside refuses changes.
+// The names are Ringpop's. Only changes.refused is ringside's own; it counts rejected gossip records.
 inline constexpr RingpopStat ringpop_stat_table[] = {
     {"changes.apply", StatType::gauge},
     {"changes.disseminate", StatType::gauge},

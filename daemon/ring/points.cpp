@@ -18,7 +18,7 @@ Points::Points(std::vector<Point> sorted) : points_(std::move(sorted)), count_(p
   const int bits = std::max(1, static_cast<int>(std::bit_width(count_)) - 1);
   shift_ = static_cast<unsigned>(32 - bits);
   slices_.resize(std::size_t{1} << bits);
-  // A slice's start index is the sum of earlier slices' point counts. Counting avoids unpredictable branches.
+  // Counts the points of each slice of the hash space. The prefix sums then give each slice's start index.
   for (const Point& point : all()) ++slices_[point.hash >> shift_];
   std::exclusive_scan(slices_.begin(), slices_.end(), slices_.begin(), std::uint32_t{0});
 }

@@ -24,8 +24,8 @@ struct Point {
   friend bool operator==(const Point&, const Point&) = default;
 };
 
-// Orders points by hash, then by server id, which follows the order of addresses. Two points of one server
-// with the same hash are equal, so their index (the i of name#i) need not be compared.
+// Orders points by hash, then by server id. Ids follow the order of addresses, so the server with the lowest
+// address wins a hash collision.
 [[nodiscard]] inline bool comes_before(const Point& a, const Point& b) noexcept {
   const auto rank = [](const Point& point) { return (std::uint64_t{point.hash} << 32) | point.server.value; };
   return rank(a) < rank(b);
@@ -33,7 +33,7 @@ struct Point {
 
 class Points {
  public:
-  // Number of sentinel points that the constructor appends to `sorted`. Reserve room to avoid a reallocation.
+  // The constructor appends this many sentinel points. Callers can reserve room to avoid a reallocation.
   static constexpr std::size_t padding = 4;
 
   Points() = default;
@@ -54,7 +54,7 @@ class Points {
  private:
   // The index of the first point at or after the hash; count_ if there is none. Each step counts how many of
   // the next four points are below the hash. Branching on each point instead would make a lookup 50% slower.
-  // The padding makes it safe to read past the last point.
+  // Sentinel points follow the last point, so reading four points at once never leaves points_.
   [[nodiscard]] std::size_t search(std::uint32_t hash) const noexcept {
     std::size_t at = slices_[hash >> shift_];
     for (;;) {
@@ -67,7 +67,7 @@ class Points {
     }
   }
 
-  std::vector<Point> points_;  // the count_ sorted points, then the padding
+  std::vector<Point> points_;  // count_ sorted points, followed by `padding` sentinel points
   // For each slice (the top bits of a hash), the index of the first point at or after the slice's start.
   std::vector<std::uint32_t> slices_;
   std::size_t count_ = 0;

@@ -24,7 +24,7 @@ std::vector<Arc> arcs(std::span<const Point> points) {
   result.reserve(points.size() + 1);
   std::uint64_t next = 0;
   const auto up_to = [&](std::uint32_t last, std::uint32_t owner) {
-    if (last < next) return;  // on a collision the first point owns the hash
+    if (last < next) return;  // an earlier point has the same hash and already owns it
     const auto from = static_cast<std::uint32_t>(next);
     next = std::uint64_t{last} + 1;
     if (!result.empty() && result.back().owner == owner)

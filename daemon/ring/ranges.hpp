@@ -33,7 +33,7 @@ struct Range {
 // The hashes in `a` and not in `b`. In `a`, `b` and the result, the ranges are ascending and not adjacent.
 [[nodiscard]] std::vector<Range> difference(std::span<const Range> a, std::span<const Range> b);
 
-// The addresses of the servers in `before` whose hashes the server at `address` has gained in `now`.
+// Returns the addresses of the servers that lost hashes to `address` between the rings `before` and `now`.
 [[nodiscard]] std::set<std::string> former_owners(const Snapshot& before, const Snapshot& now,
                                                   std::string_view address);
 

@@ -62,7 +62,7 @@ std::vector<Point> points_of(std::span<const MemberId> added, std::span<const Se
   points.reserve(added.size() * points_each);
   for (const MemberId id : added)
     append_points(servers[id.value], id, points_of(servers[id.value], points_each), points);
-  // Unlike a function pointer, the lambda is inlined.
+  // The lambda lets the compiler inline comes_before(); a function pointer would not.
   std::ranges::sort(points, [](const Point& a, const Point& b) { return comes_before(a, b); });
   return points;
 }
@@ -119,8 +119,8 @@ std::uint32_t digest_of(std::span<const MemberId> by_name, std::span<const Serve
   return fingerprint32(text);
 }
 
-// How many hashes each server owns. A point owns those after its predecessor up to itself; the first point's
-// predecessor is the last point, wrapping around.
+// Returns how many hashes each server owns. A point owns the hashes after the previous point, up to and
+// including its own. The first point also owns the hashes after the last point.
 std::vector<std::uint64_t> shares(std::span<const Point> points, std::size_t servers) {
   std::vector<std::uint64_t> owned(servers);
   if (points.empty()) return owned;

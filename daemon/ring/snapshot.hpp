@@ -2,8 +2,8 @@
 // shared by pointer with every worker. A change derives a new snapshot from it. A lookup costs a hash and one
 // or two steps from the index (points.hpp), with no lock and no allocation.
 //
-// Terms: a *server* is an entry of the ring. Its *name* is what is hashed (points name#i); without an
-// identity of its own the name is the address and the points are address+i, exactly as in Ringpop.
+// A *server* is an entry of the ring. Its points are the hashes of "NAME#0", "NAME#1" and so on. A server
+// without a name hashes its address followed directly by the number, exactly as in Ringpop.
 #pragma once
 
 #include <cstdint>
@@ -50,8 +50,8 @@ class Snapshot {
   // A hash of the servers' names and weights and of the number of points per server. Two nodes with equal
   // digests agree on the owners of all keys. Ringpop's checksum covers only the names.
   [[nodiscard]] std::uint32_t digest() const noexcept { return digest_; }
-  // Ringpop-go's `checksums.replica`: Fingerprint32 over "hash-address;" of all points. Computed on demand,
-  // because its text has about 27 bytes per point.
+  // Returns ringpop-go's `checksums.replica`: Fingerprint32 over "hash-address;" of all points. This is slow:
+  // each call builds and hashes about 27 bytes per point.
   [[nodiscard]] std::uint32_t replica_checksum() const;
   // Counts the changes of the ring on this node, from 1. Not comparable between nodes.
   [[nodiscard]] std::uint64_t version() const noexcept { return version_; }

@@ -38,8 +38,8 @@ std::int64_t Tenure::since(std::uint32_t hash) const noexcept {
   return std::ranges::lower_bound(pieces_, hash, {}, &Piece::last)->since;
 }
 
-// Appends a piece, or extends the previous one if it has the same time. A `last` that is already covered is
-// ignored: after() visits an old piece again if a range ended exactly at that piece's end.
+// Appends a piece that ends at the hash `last`, or extends the previous piece if `since` is the same. Does
+// nothing if pieces_ already reaches `last`, because after() may pass the same end twice.
 void Tenure::add(std::uint32_t last, std::int64_t since) {
   if (!pieces_.empty() && pieces_.back().last >= last) return;
   if (!pieces_.empty() && pieces_.back().since == since)
@@ -48,7 +48,7 @@ void Tenure::add(std::uint32_t last, std::int64_t since) {
     pieces_.push_back({last, since});
 }
 
-// If there are too many pieces, merges those of each owned range into one, which gets their latest time.
+// Limits memory: if pieces_ is too long, merges adjacent owned pieces and keeps their latest `since`.
 void Tenure::bound(std::size_t ranges) {
   if (pieces_.size() <= 2 * ranges + 1 + limits::tenures) return;
   std::vector<Piece> all;

@@ -19,8 +19,8 @@ class Tenure {
   Tenure();
 
   // Returns the tenure of the server at `self` in the new ring. `now`: milliseconds since 1970, above 0.
-  // `seen`: the highest incarnation (a timestamp) of any member. Gained hashes never get a time below any
-  // `now` or `seen` so far, even if the clock steps back.
+  // `seen`: the highest incarnation (a timestamp) of any member. Gained hashes get the highest `now` or
+  // `seen` passed so far, so the times never decrease, even if the clock steps back.
   [[nodiscard]] Tenure after(const Snapshot& ring, std::string_view self, std::int64_t now,
                              std::int64_t seen) const;
 

@@ -9,8 +9,8 @@
 namespace ringside::routes {
 namespace {
 
-// Returns the path in lower case, with backslashes as slashes and with escapes decoded recursively. A % that
-// begins no escape stays.
+// Returns the path in lower case, with backslashes turned into slashes. Percent escapes are decoded
+// repeatedly, so %2561 becomes "a". A % without two hex digits is kept.
 std::string decoded_path(std::string_view path) {
   std::string out;
   const auto ends_with_escape = [&out] {
@@ -81,8 +81,8 @@ bool Callback::matches(std::string_view method, std::string_view target) const {
     return std::ranges::search(path, segment, {}, http::lower).empty();
   };
   if (path.find('%') == path.npos && std::ranges::any_of(segments_, is_missing)) return false;
-  // Servers remove parameters before or after decoding, and some end the path at a decoded ?, # or NUL. So
-  // every such reading is tried.
+  // HTTP servers differ: they strip ";name=value" before or after decoding, and some cut the path at a
+  // decoded ?, # or NUL. The request matches if any of these interpretations does.
   constexpr std::string_view ends("?#\0", 3);
   for (const std::string& decoded : {decoded_path(path), decoded_path(without_parameters(path))})
     if (matches_reading(decoded, is_safe) ||
@@ -98,8 +98,8 @@ bool Callback::matches_reading(std::string_view path, bool is_safe) const {
   const bool may_drop = path.starts_with("//") || std::ranges::find(segments, "..") != segments.end();
   std::size_t found = 0, seen = 0;
   for (; found < segments_.size() && seen < segments.size(); ++seen) {
-    // Routers may take a suffix as the response format, so /alarm.json matches /alarm. Not so with a safe
-    // method such as GET, where the suffix more likely names a file, such as /alarm.mp3.
+    // The app's router may treat a suffix as a response format, so POST /alarm.json matches /alarm. Safe
+    // methods are exempt, because GET /alarm.mp3 more likely asks for a file.
     const bool may_have_suffix = itself_ && !is_safe && found + 1 == segments_.size();
     if (segments[seen] == segments_[found] ||
         (may_have_suffix && segments[seen].starts_with(segments_[found] + ".")))

@@ -17,12 +17,12 @@ inline constexpr std::string_view actors_folder = "/actors/";  // path prefix of
 
 class Callback {
  public:
-  // A callback at `target`, a path with an optional query. `option`: its setting's name, a string literal.
+  // Creates a callback at `target` (path and query). `option` names its setting, and must be a literal.
   [[nodiscard]] static Callback at(std::string_view option, std::string_view target);
   // A callback for all paths below `folder`, but not the folder itself.
   [[nodiscard]] static Callback below(std::string_view option, std::string_view folder);
 
-  // Whether the request may reach the callback's handler. `target` is in origin form (RFC 9112 3.2.1).
+  // Whether the app might route this request to the callback's handler. `target` is the path and query.
   [[nodiscard]] bool matches(std::string_view method, std::string_view target) const;
 
   // The path, such as "/alarm" or "/actors/". The query is left out, because it may hold a secret.
@@ -39,17 +39,17 @@ class Callback {
   std::vector<std::string> segments_;  // the segments of path_, decoded and in lower case
   bool itself_ = true;                 // whether a request for path_ itself matches
   bool children_ = false;              // whether requests for paths below path_ match
-  bool shared_ = false;  // path_ also serves pages (target is "/" or has a query): no safe method matches
+  bool shared_ = false;  // the app may also serve pages at path_, so safe methods (GET) never match
 };
 
 using Callbacks = std::vector<Callback>;
 
-// Returns the first callback that matches; nullptr: none. Allocates only if the path has a % or contains
-// all segments of a callback, or for the callback "/".
+// Returns the first callback that the request matches, or nullptr. This is cheap enough for every request:
+// most paths are ruled out without an allocation.
 [[nodiscard]] const Callback* find_callback(const Callbacks&, std::string_view method,
                                             std::string_view target);
-// Like the overload above, but also tries the path without the prefix in a SCRIPT_NAME field (RFC 3875
-// 4.1.13). The app's server may trust that field, because ringside connects from the same host.
+// Like the overload above, but also tries the path minus the prefix that a SCRIPT_NAME header names (RFC
+// 3875 4.1.13). The app's server may strip that prefix, because it trusts headers from its own host.
 [[nodiscard]] const Callback* find_callback(const Callbacks&, const http::RequestHead&);
 
 }  // namespace ringside::routes

@@ -65,8 +65,8 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
   Values values;
   out.entry = table.find(head, values);
   if (out.entry != nullptr && out.entry->key && !table.sessions().empty()) {
-    // A key may contain a session id, whose mark (a suffix, see session.hpp) names the session's host. Marks
-    // are removed first, because the app sees the key, and the key must not change with the host.
+    // The key may be built from a session id, to which ringside has appended a mark that names a member
+    // (session.hpp). The mark is removed first, so that the key stays the same if the session moves.
     http::RequestHead unmarked = head;
     Store store;
     remove_marks(unmarked, table.sessions(), store);

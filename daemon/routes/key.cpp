@@ -10,7 +10,7 @@
 namespace ringside::routes {
 namespace {
 
-// The first value of a header, cookie or query parameter, and whether a repetition has a different value.
+// Collects the values of a repeated header, cookie or parameter: keeps the first, and notes if any differs.
 struct OnlyValue {
   std::optional<std::string_view> first;
   bool differs = false;

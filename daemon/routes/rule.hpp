@@ -32,7 +32,7 @@ struct Rule {
   std::optional<int> retry{};        // overrides forward.retry.max
   std::optional<int> concurrency{};  // limit on this route's active requests that entered at this node
   bool upgrade = false;              // connections may switch to another protocol
-  std::string node{};                // template for the name of the destination member; instead of `key`
+  std::string node{};                // instead of `key`: template for the destination member's name
   std::optional<Session> session{};  // each request goes to the host of its session; instead of `key`
   bool held = false;                 // the route's GETs are long polls: they wait for updates by design
   bool stay = false;                 // a key in use stays at its member, even if the ring's owner changes

@@ -104,7 +104,7 @@ std::string without_mark(std::string_view value) {
   return is_quoted(value) ? '"' + id + '"' : id;
 }
 
-// Appends the values of `name` in a list of name=value pairs.
+// Appends to `found` the session id in each name=value pair of `pairs` that is called `name`.
 void find_ids(std::string_view pairs, char separator, std::string_view name, std::vector<MarkedId>& found) {
   while (!pairs.empty()) {
     const Pair pair = split_pair(take_until(pairs, separator));

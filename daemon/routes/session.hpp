@@ -59,9 +59,9 @@ using Store = std::forward_list<std::string>;
 [[nodiscard]] MarkedId split_mark(std::string_view value) noexcept;
 [[nodiscard]] std::string join_mark(const MarkedId&);
 
-// Returns the session's ids in the order of the request, as views into the head. There are several if the
-// client sends cookies of the same name for different paths. Ringside's own cookie comes last. That cookie
-// also carries the mark if the app's id is too long to be marked.
+// Returns the request's session ids, as views into the head. A client may send several cookies of one name.
+// The id in ringside's own cookie comes last. That cookie is read for every Source, because it carries the
+// mark if the app's cookie is too long for one.
 [[nodiscard]] std::vector<MarkedId> session_ids(const http::RequestHead&, const Session&);
 
 // The id that the app sets in a response, without a mark; empty: none.
@@ -76,14 +76,14 @@ void remove_own_cookies(http::RequestHead&, std::span<const Session>, Store&);
 enum class Marked : std::uint8_t {
   none,      // the response sets no id
   yes,       // every id that the response sets now has a mark
-  too_long,  // an id is left as it is: with the mark, browsers would drop the cookie
+  too_long,  // a cookie stays unmarked, because the mark would exceed browsers' size limit
 };
-// Appends `mark` to the ids that the response sets. An id that has a mark in `kept` gets that mark instead.
+// Appends `mark` to each session id that the response sets. An id listed in `kept` reuses its mark there.
 Marked add_marks(http::ResponseHead&, const Session&, std::string_view mark, Store&,
                  std::span<const MarkedId> kept = {});
 
-// Adds a Set-Cookie with ringside's own cookie. `secure`: the client uses TLS. The cookie is also Secure if
-// the session says so, or if browsers would reject it otherwise.
+// Adds a Set-Cookie field for ringside's own cookie. `secure` (the client uses TLS) adds the Secure
+// attribute. Secure is also added if it is configured, or if browsers require it for this cookie.
 void set_own_cookie(http::ResponseHead&, const Session&, std::string_view id, std::string_view mark,
                     bool secure, Store&);
 

@@ -50,7 +50,7 @@ class Table {
 
   [[nodiscard]] const std::vector<Entry>& entries() const { return entries_; }
   [[nodiscard]] bool wants_client() const { return wants_client_; }  // some key uses {client}
-  // The routes' `session` settings, without duplicates. A request on any route may carry all their cookies.
+  // The distinct `session` settings of all routes. Browsers send a session's cookie on other routes too.
   [[nodiscard]] const std::vector<Session>& sessions() const { return sessions_; }
 
  private:

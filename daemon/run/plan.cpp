@@ -57,7 +57,7 @@ bool is_set(const config::Loaded& loaded, std::string_view path) {
   return loaded.origin_of(path).source != config::Source::built_in;
 }
 
-// No port is bound until the processes start, so Ports::any may repeat a port. spare_ports detects repeats.
+// Ports::any may return a port twice, since none is bound yet. The loop skips ports already chosen.
 std::uint16_t Plan::choose_port(const Ports& ports, int wanted) {
   auto port = static_cast<std::uint16_t>(wanted);
   if (port != 0 && ports.is_free(port)) return port;
@@ -94,7 +94,7 @@ Result<Plan, std::string> make_plan(const PlanInput& input, const Ports& ports) 
     if (!is_set(input.loaded, "cluster")) plan.add_flag("--cluster", input.group);
     if (!input.seeds_file.empty()) {
       plan.add_flag("--join", "file:" + input.seeds_file);
-      plan.add_flag("--join-alone", "true");  // serve even if no seed answers: all may have crashed
+      plan.add_flag("--join-alone", "true");  // the listed instances may be dead, so do not wait for them
     }
   }
   plan.app_environment = app_environment(input, plan);

@@ -25,7 +25,7 @@ struct Plan {
   std::string api;   // the API's URL for RINGSIDE_ADDR: http://127.0.0.1:7600 or unix:///path
   std::string peer;  // the peer listener's host:port, for other instances on this machine
   std::string app;   // the app's address
-  std::string note;  // text that an adapter appends to the start message
+  std::string note;  // extra text for the message that `ringside run` prints at start
   std::vector<std::string> daemon_arguments;  // the arguments that follow `ringside agent`
   config::Environment app_environment;
   std::set<std::uint16_t> spare_ports;  // ports from Ports::any that the plan already uses

@@ -65,7 +65,7 @@ bool can_listen(int family, const auto& address) {
   const Descriptor socket(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
   const int fd = socket.get();
   if (fd < 0) return errno == EAFNOSUPPORT;
-  const int on = 1;  // SO_REUSEADDR, as real listeners set it: old connections must not block the port
+  const int on = 1;  // SO_REUSEADDR keeps connections in TIME_WAIT from making the port look busy
   ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   return (::bind(fd, at, sizeof address) == 0 && ::listen(fd, 1) == 0) || errno == EADDRNOTAVAIL;
 }
@@ -73,7 +73,7 @@ bool can_listen(int family, const auto& address) {
 }  // namespace
 
 Result<pid_t> start_process(const Command& command) {
-  // What the child needs, allocated before the fork: nothing may be allocated between fork and exec.
+  // The child's arguments are built here, because it must not allocate memory between fork and exec.
   std::vector<std::string> words = command.words, variables;
   for (const auto& [name, value] : command.environment) variables.push_back(name + "=" + value);
   std::vector<char*> argv = pointers(words), envp = pointers(variables);

@@ -34,11 +34,11 @@ struct Command {
 void signal_group(pid_t leader, int number);  // signals the child and the processes that it has started
 [[nodiscard]] bool group_lives(pid_t leader);
 
-// Blocks these signals and returns a signalfd for them. Must be called before threads start. Works for PID 1
-// too, which otherwise gets no signal without a handler. start_process() unblocks the signals in children.
+// Blocks these signals and returns a signalfd for them. Call it before any thread starts. It also works in
+// PID 1, which normally gets only signals that have a handler. start_process() unblocks them in children.
 [[nodiscard]] Descriptor take_signals(std::span<const int> numbers);
-// Reads the pending signals. For SIGCHLD it collects all processes that have ended: children, and orphans
-// that were passed to this process (as process 1 of a container, or as subreaper).
+// Reads the pending signals. On SIGCHLD, reaps each exited child (including adopted orphans) and calls
+// `ended` for it. Every other signal is passed to `other`.
 void read_signals(const Descriptor&, const std::function<void(pid_t, End)>& ended,
                   const std::function<void(int number)>& other);
 
@@ -48,8 +48,8 @@ void poll_until(std::span<pollfd> sources, Instant deadline);
 // Whether a loopback port is free for a child process to listen on. If another process takes the port before
 // the child binds it, the child reports the error and exits.
 [[nodiscard]] bool port_is_free(std::uint16_t port);
-// Returns a free port, or 0 if none was found. The port is below the ephemeral range (unless that range
-// begins at 12,000 or lower), so that no outgoing connection takes the port while the app restarts.
+// Returns a free port, or 0 if none was found. If there is room, the port is chosen below the kernel's
+// ephemeral range, so that no outgoing connection takes it while the app restarts.
 [[nodiscard]] std::uint16_t free_port();
 
 [[nodiscard]] std::string host_name();  // this machine's host name, or "node" if there is none

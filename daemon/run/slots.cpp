@@ -63,7 +63,7 @@ std::string file_of(const std::string& folder, int slot) {
   return folder + "/" + std::to_string(slot) + ".json";
 }
 
-// Reads a slot's file. nullopt: no instance runs there, or the file is incomplete or of another version.
+// Reads a slot's file. Returns nullopt unless a running instance has written a valid peer address to it.
 std::optional<Instance> read_instance(const std::string& folder, int slot) {
   const Descriptor file = open_private(file_of(folder, slot), O_RDONLY);
   std::array<char, limits::slot_bytes> text{};
@@ -109,14 +109,14 @@ Slot::Slot(std::string folder, int number, Descriptor file)
       number_(number),
       file_(std::move(file)),
       watch_(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) {
-  // inotify has no event for a released lock, so IN_CLOSE_WRITE watches for the close that releases the lock.
+  // IN_CLOSE_WRITE reports that an instance has exited. inotify has no event for the release of its lock.
   if (watch_) ::inotify_add_watch(watch_.get(), folder_.c_str(), IN_MODIFY | IN_CLOSE_WRITE);
 }
 
 bool Slot::reserve(std::uint16_t port) {
   // The leading dot avoids a clash with the apps' folders, whose names never begin with a dot.
   Descriptor file = open_private(folder_ + "/../.port-" + std::to_string(port), O_RDWR | O_CREAT);
-  if (!file) return true;  // without a lock file, the caller uses the port unreserved
+  if (!file) return true;  // the port cannot be locked, so the caller may use it without a reservation
   if (!try_lock(file)) return false;
   ports_.push_back(std::move(file));
   return true;
@@ -125,7 +125,7 @@ bool Slot::reserve(std::uint16_t port) {
 void Slot::announce(const std::string& name, const std::string& peer, const std::string& api) {
   const Json json{{"name", name}, {"peer", peer}, {"api", api}, {"pid", ::getpid()}};
   const std::string text = json.dump() + "\n";
-  // The file is rewritten in place: a replacement would not carry the lock.
+  // The file is rewritten in place, because a new file renamed over it would not be locked.
   if (::ftruncate(file_.get(), 0) != 0) return;
   [[maybe_unused]] const auto written = ::pwrite(file_.get(), text.data(), text.size(), 0);
 }

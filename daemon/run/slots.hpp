@@ -5,8 +5,8 @@
 // instance takes the lowest free slot. An instance writes its own file before it reads the other files. So if
 // two instances start at the same time, at least one finds the other.
 //
-// The lock is an open file description lock (fcntl, OFD). Unlike flock it can be tested without taking it: a
-// lock that is taken for a moment could make another instance believe that the slot is in use.
+// The lock is an open file description lock (fcntl, OFD), which can be tested without taking it. Testing an
+// flock means taking it briefly, and another instance could then mistake a free slot for a used one.
 #pragma once
 
 #include <cstdint>

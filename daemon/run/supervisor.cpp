@@ -36,7 +36,7 @@ void Supervisor::on_signal(Instant now, int number, Outbox& out) {
   }
   if (phase_ == Phase::running || phase_ == Phase::orphaned) return end_daemon(now, Phase::draining, out);
   // Shutdown has already begun. Another SIGTERM is ignored, because process managers may repeat it, or send
-  // it to both the group and its leader. Only Ctrl-C ends the current wait early.
+  // it to both the process group and its leader. SIGINT (Ctrl-C) stops waiting for the child to exit.
   if (number == SIGINT) end_wait(now, out);
 }
 
@@ -112,7 +112,7 @@ void Supervisor::end_app(Instant now, Outbox& out) {
   out.emplace_back(Signal{Child::app, SIGTERM});
 }
 
-// Ends the current wait, because its deadline has passed or the user has pressed Ctrl-C again.
+// Forces the next step of the shutdown, because the phase has timed out or the user has pressed Ctrl-C again.
 void Supervisor::end_wait(Instant now, Outbox& out) {
   deadline_ = never;
   switch (phase_) {

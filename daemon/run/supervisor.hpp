@@ -65,8 +65,8 @@ class Supervisor {
   explicit Supervisor(const Settings& settings) : settings_(settings) {}
 
   void start(Instant now, Outbox&);
-  // SIGTERM and SIGINT stop the daemon, then the app; another SIGINT ends the current wait. Other signals go
-  // to the app, SIGHUP also to the daemon.
+  // SIGTERM and SIGINT stop the daemon, then the app. A further SIGINT kills the child that is being stopped.
+  // Other signals are forwarded to the app; SIGHUP is forwarded to both.
   void on_signal(Instant now, int number, Outbox&);
   void on_ended(Instant now, Child, End, Outbox&);
   void on_deadline(Instant now, Outbox&);

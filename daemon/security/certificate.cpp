@@ -16,7 +16,7 @@ namespace {
 using ExtensionPtr = std::unique_ptr<X509_EXTENSION, Release<X509_EXTENSION_free>>;
 using NumberPtr = std::unique_ptr<BIGNUM, Release<BN_free>>;
 
-constexpr long backdated_s = 3600;  // validity starts this early, because members' clocks differ
+constexpr long backdated_s = 3600;  // certificates are backdated, because members' clocks differ
 constexpr long day_s = 24 * 3600;
 
 // Aborts if an OpenSSL call has failed, which happens only when OpenSSL gets no memory or no random numbers.

@@ -20,15 +20,15 @@ struct ClusterKey {
 };
 using ClusterKeys = std::vector<ClusterKey>;  // outgoing connections use the first key
 
-// Parses a key file, ignoring empty lines and # comments. The error is one sentence with no part of a key.
+// Parses a key file, ignoring empty lines and # comments. The error message never quotes a key.
 [[nodiscard]] Result<ClusterKeys, std::string> parse_cluster_keys(std::string_view text);
 
 // Generates a key as a line of a key file, from the system's random generator.
 [[nodiscard]] std::string new_key_text();
 
 // The cluster keys of one member, and the three operations that change them.
-// Holds 1 to limits::cluster_keys keys with different ids. An operation without effect is no error. A refused
-// one changes nothing; its error is one sentence without any part of a key.
+// Holds 1 to limits::cluster_keys keys with different ids. Repeating an operation is not an error. A failed
+// operation changes nothing, and its error message never quotes a key.
 class Keyring {
  public:
   explicit Keyring(ClusterKeys keys) : keys_(std::move(keys)) { assert(!keys_.empty()); }
@@ -50,7 +50,7 @@ struct StoredKeyring {
   ClusterKeys keys;
   std::vector<std::string> file_ids;
 };
-// Format and parse the stored keyring: a version, named lines and a checksum. The error is one sentence.
+// to_text() formats the keyring file and adds a checksum, which parse_stored_keyring() verifies.
 [[nodiscard]] std::string to_text(const StoredKeyring&);
 [[nodiscard]] Result<StoredKeyring, std::string> parse_stored_keyring(std::string_view text);
 

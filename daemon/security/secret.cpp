@@ -34,8 +34,8 @@ std::string cannot_read(const std::string& path, const std::string& cause) {
   return "cannot read " + path + ": " + cause;
 }
 
-// Returns a hint that names the owner of an unreadable file. In a container the owner is often a user of the
-// host. Empty if the file's folder is inaccessible too.
+// Returns text for a "permission denied" error that names the file's owner and this process's user. The two
+// often differ in a container. Returns "" if stat() fails.
 std::string owner_hint(const std::string& path) {
   struct stat info{};
   if (::stat(path.c_str(), &info) != 0) return "";

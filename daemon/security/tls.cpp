@@ -66,7 +66,7 @@ class Category final : public boost::system::error_category {
 };
 #pragma GCC diagnostic pop
 
-// Creates a session that only carries a PSK, without early data.
+// Wraps a cluster key in an SSL_SESSION, the form in which OpenSSL takes a pre-shared key (PSK).
 SSL_SESSION* psk_session(SSL* ssl, const ClusterKey& key) {
   SSL_SESSION* session = SSL_SESSION_new();
   if (session == nullptr) return nullptr;
@@ -230,8 +230,8 @@ TlsSession::Impl& session_of(SSL* ssl) {
   return *static_cast<TlsSession::Impl*>(SSL_get_app_data(ssl));
 }
 
-// Client: returns the key to dial with. If the server has asked for a second hello, `digest` is the hash of
-// the server's cipher suite. The handshake fails unless that is SHA-256, the only hash that the key supports.
+// OpenSSL calls this on the dialling side to get the pre-shared key. After a HelloRetryRequest, `digest` is
+// the hash that the server chose. The key works only with SHA-256, so any other hash fails the handshake.
 int use_key(SSL* ssl, const EVP_MD* digest, const unsigned char** id, std::size_t* size, SSL_SESSION** out) {
   const ClusterKey& key = session_of(ssl).tls->keys.front();
   if (digest != nullptr && EVP_MD_get_type(digest) != NID_sha256) return 0;
@@ -306,7 +306,7 @@ Tls::Impl for_members() {
   Tls::Impl impl;
   impl.client = new_context(TLS_client_method());
   impl.server = new_context(TLS_server_method());
-  // OpenSSL requires a session id context for servers that verify clients, and refuses one for PSK clients.
+  // OpenSSL needs a session id context to verify clients. Only the server gets one: it breaks PSK clients.
   constexpr std::array<unsigned char, 8> id_context = {'r', 'i', 'n', 'g', 's', 'i', 'd', 'e'};
   SSL_CTX_set_session_id_context(impl.server.get(), id_context.data(), id_context.size());
   SSL_CTX_set_alpn_select_cb(impl.server.get(), choose_protocol, nullptr);
@@ -354,8 +354,8 @@ std::string trust(SSL_CTX* context, const std::string& ca, const std::string& ca
   return "";
 }
 
-// Chooses HTTP/2 or HTTP/1.1 for clients that offer protocols (ALPN). The protocol that is served is still
-// detected from the client's first bytes, as without TLS.
+// ALPN callback: chooses HTTP/2 or HTTP/1.1 from the client's offer. The choice only informs the client;
+// ringside detects the protocol from the client's first bytes, as it does without TLS.
 int choose_http(SSL*, const unsigned char** out, unsigned char* size, const unsigned char* offered,
                 unsigned int offered_size, void*) {
   constexpr std::string_view spoken("\x02h2\x08http/1.1", 12);

@@ -112,7 +112,7 @@ class Tls {
                                                              const std::string& ca_file);
   explicit Tls(Impl);
 
-  // Starts a session to the member `name` (empty: unknown). With certificates, the peer must have that name.
+  // Starts a session to the member `name`, which the peer's certificate (if any) must list; empty: any name.
   [[nodiscard]] TlsSessionPtr dial(Protocol, const std::string& name = {}) const;
   // Connects to an HTTPS server, whose certificate must be valid for this name or IP address.
   [[nodiscard]] TlsSessionPtr dial_server(const std::string& host) const;

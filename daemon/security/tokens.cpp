@@ -24,8 +24,8 @@ Entry take_apart(std::string_view line) {
   return {role, line.substr(line.find_first_not_of(" \t", blank))};
 }
 
-// Returns why a token is invalid, or an empty string. `holder` and `size_is` are the first words of that
-// message: `holder` if a character is wrong, `size_is` if the size is wrong.
+// Returns why a token is invalid, or an empty string. A message about a bad character starts with `holder`
+// ("line 3"). A message about a bad length starts with `size_is` ("line 3 has a token of ").
 std::string token_fault(std::string_view token, const std::string& holder, const std::string& size_is) {
   // RFC 6750 2.1, b64token: the characters allowed after Bearer.
   constexpr std::string_view allowed =

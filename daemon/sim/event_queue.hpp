@@ -1,5 +1,5 @@
-// Pending events, ordered by time and then by insertion. That order is total, so a run depends only on its
-// seed.
+// The simulator's pending events, ordered by time. Events with the same time run in insertion order, so the
+// same random seed always gives the same run.
 #pragma once
 
 #include <algorithm>

@@ -23,7 +23,7 @@ class Network {
  public:
   explicit Network(Rng rng) : rng_(rng) {}
 
-  // These set how many of 1,000 messages suffer each fault.
+  // Each per_mille setter sets how many of 1,000 messages are lost, reset, duplicated or delayed.
   void set_loss_per_mille(std::uint32_t loss) { loss_per_mille_ = loss; }
   void set_resets_per_mille(std::uint32_t resets) { resets_per_mille_ = resets; }
   void set_duplicates_per_mille(std::uint32_t duplicates) { duplicates_per_mille_ = duplicates; }

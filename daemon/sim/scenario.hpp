@@ -44,7 +44,7 @@ struct Detection {  // how soon a killed node was detected, counted from its dea
 
 struct Disagreement {  // an interval in which nodes disagree about owners
   Duration at{}, lasts{};
-  std::uint32_t worst_per_mille = 0;  // peak share of owner lookups that differ from the most common result
+  std::uint32_t worst_per_mille = 0;  // peak share of lookups whose owner is not the most common answer
 };
 
 struct Report {
@@ -58,7 +58,7 @@ struct Report {
   std::uint64_t node_seconds = 0;    // sum of the nodes' running times
   std::uint64_t ring_changes = 0;    // ring changes after the cold start, summed over all nodes
   std::vector<Disagreement> disagreements;
-  // Time that the nodes needed to converge after Scenario::time; zero: none; empty: more than settle_limit.
+  // Time from the end of the run until the nodes converged. Empty if they did not within settle_limit.
   std::optional<Duration> agreed_after;
   std::size_t running_at_end = 0;
   Duration simulated{};

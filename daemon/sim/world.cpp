@@ -270,7 +270,7 @@ Now World::now_at(HostId id) const {
 
 void World::when_awake(HostId id, EventQueue::Action action) {
   Host& h = host(id);
-  if (h.frozen_until > now_) {  // checks again when the freeze ends: the host may then be frozen anew or busy
+  if (h.frozen_until > now_) {  // retry after the freeze, because the host may have been frozen again by then
     queue_.plan(h.frozen_until,
                 [this, id, action = std::move(action)]() mutable { when_awake(id, std::move(action)); });
     return;
@@ -333,7 +333,7 @@ void World::let_in(HostId to, EventQueue::Action arrival) {
   const Host& h = host(to);
   const bool stalled = h.stalled_until > now_;
   if (!stalled && h.frozen_until <= now_) return when_awake(to, std::move(arrival));
-  // Delivers when a stall ends, or 1 us after a freeze ends, so that overdue timers run first (worst case).
+  // The message arrives 1 us after a freeze ends, so that overdue timers fire before the node can read it.
   queue_.plan(stalled ? h.stalled_until : h.frozen_until + std::chrono::microseconds(1),
               [this, to, arrival = std::move(arrival)]() mutable { let_in(to, std::move(arrival)); });
 }

@@ -48,7 +48,7 @@ class World {
   void set_clock_offset(HostId id, Millis offset) { host(id).clock_offset = offset; }  // shifts wall time
   void stop_gossip(HostId id) { host(id).node->stop_gossip(); }
   void leave(HostId id);
-  void set_app(HostId id, swim::App app);  // sets a running host's app state; start() uses Config::app_state
+  void set_app(HostId id, swim::App app);  // lasts until a restart, which uses Config::app_state again
 
   // Cuts the links between two groups, in both directions.
   void cut(std::span<const HostId> some, std::span<const HostId> others);

@@ -49,7 +49,7 @@ using OnRow = std::function<void(const ResultRow&)>;
 keys::Row row_of(const ResultRow&);           // reads key, version, value, type, expires, alarm
 KeyedResponse response_of(const ResultRow&);  // reads key, id, answer, expires
 
-// The number of columns that a write sets: key, version, was, value, type, expires, changed, alarm, in order.
+// A write sets these columns, in this order: key, version, was, value, type, expires, changed, alarm.
 inline constexpr std::size_t columns = 8;
 std::array<Parameter, columns> columns_of(const keys::Write&, std::string_view encoded_key, WallTime now);
 
@@ -58,8 +58,8 @@ class SqlStore : public Store {
  public:
   virtual Answer<void> open() = 0;  // called once, before any other function
 
-  // If a locked or rejected row makes the batch fail, the batch is bisected until that row is alone, because
-  // a database does not report which row made a statement fail.
+  // A database does not report which locked or rejected row made a statement fail. So write() splits a failed
+  // batch in halves and retries each half, until the failing row is alone.
   Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) final;
   Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                    WallTime now) final;
@@ -69,7 +69,7 @@ class SqlStore : public Store {
  private:
   Answer<std::vector<keys::Written>> write_apart(std::span<const keys::Write>, WallTime now);
 
-  virtual Answer<void> before_write(WallTime now) = 0;  // called once for each batch, before any bisection
+  virtual Answer<void> before_write(WallTime now) = 0;  // called once by write(), even if it splits a batch
   // Writes rows in one transaction. If a row makes it fail (Failure::obstacle is set), no row is stored.
   virtual Answer<std::vector<keys::Written>> write_together(std::span<const keys::Write>, WallTime now) = 0;
   // Runs a query. `sql` must be a string literal in which $1, $2, ... first appear in ascending order, since

@@ -21,7 +21,7 @@ using keys::Row;
 using keys::Written;
 
 constexpr std::size_t rows_at_once = 1000;  // most rows per INSERT; PostgreSQL allows 65,535 parameters
-constexpr std::size_t rows_prepared = 32;   // most rows in a prepared INSERT; larger row counts seldom repeat
+constexpr std::size_t rows_prepared = 32;   // larger INSERTs are not prepared: they would seldom be reused
 constexpr int swept_at_once = 1000;         // rows per DELETE; more would delay reads and writes
 constexpr int most_tries = 10;              // attempts of a transaction that conflicts with another one
 constexpr const char* replace_answer =
@@ -164,7 +164,7 @@ class Postgres final : public SqlStore {
   Answer<Millis> maintain(WallTime now) override {
     if (auto there = connect(); !there) return std::move(there).error();
     if (auto indexed = add_key_index(); !indexed) return std::move(indexed).error();
-    // The outer WHERE repeats the condition, since another transaction may write a row after the subquery.
+    // The outer WHERE checks the expiry again: another transaction may renew a row that the subquery chose.
     const PgRows removed = connection_.ask(
         R"(DELETE FROM ringside_state
            WHERE expires > 0 AND expires < $1 AND alarm = 0 AND key IN (SELECT key FROM ringside_state
@@ -204,8 +204,8 @@ class Postgres final : public SqlStore {
     return texts;
   }
 
-  // Classifies a failed change of rows. A missing table or privilege can have the same SQLSTATE as a trigger
-  // or policy that rejects one row. So this tries an INSERT of zero rows: if it succeeds, a row is the cause.
+  // Returns the last failure, with an obstacle if a row caused it. The SQLSTATE does not tell a rejected row
+  // from a missing table or privilege. So this tries an INSERT of zero rows: if it works, a row is the cause.
   Failure failure_with_rows() {
     Failure failure = connection_.failure();
     const std::string message = connection_.message();
@@ -324,15 +324,15 @@ class Postgres final : public SqlStore {
     }
     if (is_prepared_) return {};
     if (!connection_.await_abandoned()) return connection_.failure();
-    // Limits the wait for table locks, so that no statement stays blocked on the server. await_abandoned() is
-    // not enough here: if open() fails, this store is destroyed and forgets its abandoned statement.
+    // The server must time out waits for table locks itself. If open() fails, this store is destroyed, so
+    // await_abandoned() could not keep blocked statements from piling up on the server.
     if (!connection_.ask("SET lock_timeout = '2500ms'") && !connection_.is_open())
       return connection_.failure();
     auto checked = prepare_tables();
     if (checked && !connection_.ask("RESET lock_timeout") && !connection_.is_open())
       return connection_.failure();
     is_prepared_ = checked.has_value();
-    if (!checked) connection_.close();  // so that the next call checks again
+    if (!checked) connection_.close();  // the next connect() reconnects and checks the tables again
     return checked;
   }
 
@@ -354,8 +354,8 @@ class Postgres final : public SqlStore {
     return connection_.failure();
   }
 
-  // Whether the last statement lost a race with another session that created the same table. CREATE TABLE IF
-  // NOT EXISTS then finds no table, but the name of the table, of an index or of the row type is in use.
+  // Whether the last statement failed because another session created the same table at the same time.
+  // Even with IF NOT EXISTS, PostgreSQL then reports a duplicate key, table or type.
   [[nodiscard]] bool is_race() const {
     const auto state = connection_.sqlstate();
     return connection_.may_repeat() || state == "23505" || state == "42P07" || state == "42710";
@@ -378,8 +378,8 @@ class Postgres final : public SqlStore {
                "CREATE INDEX IF NOT EXISTS ringside_answers_expires ON ringside_answers (expires)") &&
            connection_.ask(index_answers);
   }
-  // Adds the key index that older tables lack. The index only speeds up erasure, so connect() skips it.
-  // Creation is tried only once, because the server continues a statement after its client has timed out.
+  // Adds the index ringside_answers_key, which older tables lack. It speeds up erase_answers(). CREATE INDEX
+  // is sent only once, because the server keeps building the index after this client has timed out.
   Answer<void> add_key_index() {
     if (has_tried_index_) return {};
     const PgRows there = connection_.ask(

@@ -14,8 +14,8 @@ constexpr int silence_ms = 3000;
 constexpr int abandoned_polls = 20;
 constexpr auto abandoned_pause = std::chrono::milliseconds(100);
 
-// SQLSTATEs or classes that no row causes: connection, outdated plan, transaction state, prepared statement,
-// rollback, resources, operator intervention, system and internal errors. A trigger may raise any other.
+// Prefixes of the SQLSTATEs that blame the connection or the server (lack of resources, shutdown, ...).
+// Any other SQLSTATE may be caused by a single row, because a trigger can raise it.
 constexpr std::string_view of_the_server[] = {"08",    "0A", "25", "26", "40",
                                               "42P05", "53", "57", "58", "XX000"};
 
@@ -170,8 +170,8 @@ bool PgConnection::is_open() {
   return true;
 }
 
-// A statement that timed out is not cancelled: that could expose a commit that a synchronous standby lacks.
-// A server process that waits for its client is not awaited, because it may never end by itself.
+// Cancelling the statement instead could make a commit visible that a synchronous standby has not received.
+// The query ignores a server process that is waiting for its client, because that wait may never end.
 bool PgConnection::await_abandoned() {
   for (int polls = 1; abandoned_ != 0; ++polls) {
     const PgRows rows = ask(
@@ -180,7 +180,7 @@ bool PgConnection::await_abandoned() {
              AND wait_event_type IS DISTINCT FROM 'Client' AND pid <> pg_backend_pid())",
         PgParameters::of(abandoned_));
     if (!connection_) return false;
-    if (!rows || rows.size() == 0) break;  // an error ends the wait too: some servers lack these columns
+    if (!rows || rows.size() == 0) break;  // stop waiting if the query fails: not all servers support it
     if (polls == abandoned_polls) {
       const std::string waits = std::string(rows.text(0, 0));
       fail("", "an earlier statement still runs in the process " + std::to_string(abandoned_) +

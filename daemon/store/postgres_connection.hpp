@@ -94,7 +94,7 @@ class PgConnection {
   [[nodiscard]] PgRows ask(const std::string& sql, const PgParameters& = PgParameters(0),
                            const std::string& name = {});
 
-  // Makes the last call a failure, as if a trigger had raised this error.
+  // Records `message` as a trigger's error, so that may_be_of_row() is true and the row counts as rejected.
   void reject(std::string_view message) { fail("P0001", message); }
 
   // Details of the last failed call.
@@ -104,7 +104,7 @@ class PgConnection {
   // Whether the failure was a serialization failure or deadlock: nothing has changed and a retry may succeed.
   [[nodiscard]] bool may_repeat() const { return sqlstate_ == "40001" || sqlstate_ == "40P01"; }
   [[nodiscard]] bool met_lock() const { return sqlstate_ == "55P03"; }
-  // Whether a row may have caused the failure, not the connection or the server. If so, nothing was changed.
+  // Whether a row, rather than the connection or the server, may have caused the last failure.
   [[nodiscard]] bool may_be_of_row() const;
 
   [[nodiscard]] std::string database() const;  // database and host, for error messages

@@ -88,7 +88,7 @@ class LockFile {
   };
   using Hold = std::unique_ptr<const LockFile, Unlock>;  // releases the lock when it is destroyed
 
-  // Blocks until the lock is free. Returns null after `timeout`, or if the system has no room for a lock.
+  // Waits for the lock and takes it. Returns null if `timeout` passes first or flock() fails.
   [[nodiscard]] Hold take(Millis timeout) const {
     if (::flock(fd_, LOCK_EX | LOCK_NB) == 0) return Hold(this);
     const Instant deadline = Clock::now() + timeout;
@@ -258,7 +258,7 @@ class File final : public SqlStore {
   Answer<Millis> maintain(WallTime now) override {
     if (auto there = check_files(now); !there) return std::move(there).error();
     const bool often = options_.fsync > Millis::zero();
-    if (!run("SELECT id FROM ringside_store")) return failure();  // opens the write-ahead log for xSync
+    if (!run("SELECT id FROM ringside_store")) return failure();  // a read opens the log, synced below
     sqlite3_file* log = nullptr;
     if (often &&
         sqlite()->sqlite3_file_control(db_.get(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &log) == SQLITE_OK &&
@@ -287,8 +287,8 @@ class File final : public SqlStore {
     return {};
   }
 
-  // Mode 0660 lets a group of users share the store; SQLite gives its other files that mode too. An existing
-  // file is not opened: closing it would release SQLite's locks in this process (POSIX.1-2017, fcntl).
+  // Creates the database file with mode 0660, so that a group of users can share it. O_EXCL avoids opening an
+  // existing file, because close() would release this process's SQLite locks on it (POSIX.1-2017, fcntl).
   Answer<void> make_file() {
     const int fd = ::open(path_.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0660);
     if (fd >= 0) ::close(fd);
@@ -303,8 +303,8 @@ class File final : public SqlStore {
             "; its holder (see lslocks) is stopped, or waits for a slow disk or for another program"};
   }
 
-  // Detects a deleted or replaced database or log, into which SQLite would silently commit. Checking every
-  // batch would slow writes, so checks are rate-limited; a deletion loses the latest changes anyway.
+  // Fails if the database file or its log was deleted or replaced, because SQLite would keep writing to the
+  // old file unnoticed. To keep writes fast, a successful check is not repeated within file_check_pause.
   [[nodiscard]] Answer<void> check_files(WallTime now) {
     if (std::chrono::abs(now - files_checked_) < file_check_pause) return {};
     for (const auto& [path, inode] : files_)
@@ -330,7 +330,7 @@ class File final : public SqlStore {
     }
   }
 
-  // Classifies a failed write. SQLITE_ERROR comes from an expression in a trigger, or from a missing table.
+  // Returns the last failure, marked `rejected` if a row caused it. The SELECT rules out a missing table.
   [[nodiscard]] Failure failure_with_rows() const {
     const int code = sqlite()->sqlite3_errcode(db_.get()) & 0xff;
     Failure why = failure();

@@ -45,7 +45,7 @@ Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_
            AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $5)))
          ORDER BY key LIMIT $6)";
   const std::string begin = key_text(prefix), last = key_text(after);
-  const std::string from = std::max(begin, last);  // combines both lower bounds: SQLite seeks to only one
+  const std::string from = std::max(begin, last);  // SQLite uses only one lower bound to search an index
   std::vector<Listed> found;
   auto done = select("list", sql, {from, last, begin + "\x7f", keys::own_type, millis(now), most},
                      [&](const ResultRow& row) { found.push_back({key_of(row.text(0)), row_of(row)}); });
@@ -108,7 +108,7 @@ Answer<std::vector<Written>> SqlStore::write(std::span<const keys::Write> writes
     Written& result = (*results)[i];
     if (result.stored) continue;
     result.now = std::move(*row++);
-    // The version matched, so a trigger skipped the row. Reporting a conflict would cause endless retries.
+    // An unwritten row with the expected version was skipped by a trigger. Reject it, or retries never end.
     if (result.obstacle == Obstacle::none && result.now.version == writes[i].was) {
       result.obstacle = Obstacle::rejected;
       result.cause =

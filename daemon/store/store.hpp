@@ -32,7 +32,7 @@ inline constexpr int format = 1;  // version of the table; a store with a later 
 // A store error. `text` is a sentence that names the cause and the remedy.
 struct Failure {
   std::string text;
-  bool is_lasting = false;  // permanent error, such as a wrong password or a later format
+  bool is_lasting = false;  // retrying will not help, as with a wrong password
   keys::Obstacle obstacle =
       keys::Obstacle::none;  // if not `none`, the store works: a locked or rejected row caused the failure
 };

@@ -21,13 +21,13 @@ namespace ringside::swim {
 class DampScore {
  public:
   static constexpr int penalty = 500;  // points added for each return to the ring; Ringpop's value
-  static constexpr int most = 10'000;  // cap on the score, as in Ringpop, so damping cannot last for hours
+  static constexpr int most = 10'000;  // highest score, as in Ringpop; limits how long damping lasts
 
   explicit DampScore(Millis half_life) : half_life_(half_life) {}
   void add(Instant now, int points) { raise_to(now, at(now) + points); }
   void raise_to(Instant now, int points);  // never lowers the score
   [[nodiscard]] int at(Instant now) const;
-  // The earliest time at which the score is at most `points`, to a sixteenth of the half-life.
+  // Returns when the score will have decayed to `points`. The precision is a sixteenth of the half-life.
   [[nodiscard]] Instant falls_to(int points) const;
 
  private:

@@ -8,7 +8,7 @@ namespace {
 
 constexpr int pings_max = 4;
 constexpr int refusals_alone = 2;
-// The target must also refuse two helpers (or the only one): a firewall may block one member, hardly three.
+// A death is proved once this many helpers are refused too, since a firewall may refuse just this node.
 constexpr int refused_helpers_wanted = 2;
 
 }  // namespace
@@ -55,7 +55,7 @@ DeathProbe::Next DeathProbe::on_helper(HelperSays says) {
   }
   if (refused() && refused_helpers_ >= std::clamp(helpers_, 1, refused_helpers_wanted)) return Next::dead;
   if (left_ > 0) return Next::wait;
-  // If all helpers are gone too, the death is not proved: this node may be the last member, or be cut off.
+  // If the target and all helpers refuse this node, it may be cut off. So the target only becomes suspect.
   const bool nobody_left = helpers_ == 0 && refused();
   return somebody_said_no_ || nobody_left ? Next::unreachable : Next::inconclusive;
 }

@@ -26,7 +26,7 @@ class DeathProbe {
     wait,  // wait for more answers, or until next_ping()
     ping,
     ask,  // send ping-reqs to helpers
-    // Verdicts
+    // The remaining values are verdicts, which end the probe.
     alive,
     dead,
     unreachable,  // declare the member suspect
@@ -36,7 +36,7 @@ class DeathProbe {
   // `incarnation`: the probed member's current incarnation. The verdict does not apply to later incarnations.
   DeathProbe(std::uint64_t number, std::int64_t incarnation) : number_(number), incarnation_(incarnation) {}
 
-  // Returns the next step after a ping. Without helpers (`alone`), two refusals in a row prove the death.
+  // Returns the next step after a ping. If no helper exists (`alone`), two refused pings prove the death.
   [[nodiscard]] Next on_ping(Instant now, PingResult result, bool alone);
   void ask(std::size_t helpers);  // records the number of ping-reqs sent; at least one
   [[nodiscard]] Next on_helper(HelperSays says);
@@ -60,7 +60,7 @@ class DeathProbe {
   Instant next_ping_ = never;
   int pings_ = 0, refusals_ = 0;
   std::size_t left_ = 0;  // helpers that have not answered
-  int helpers_ = 0;       // helpers that were asked, minus those that turned out to be gone
+  int helpers_ = 0;       // helpers that were asked, except those that refused this node's connection
   int refused_helpers_ = 0, silent_helpers_ = 0;
   bool somebody_said_no_ = false;
 };

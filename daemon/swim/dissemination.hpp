@@ -18,7 +18,7 @@ namespace ringside::swim {
 
 class Dissemination {
  public:
-  // The serial number of the latest change when a call was sent. delivered() skips changes recorded later.
+  // A change's serial number. Save mark() when sending a call, and pass it to delivered() on the answer.
   using Mark = std::uint64_t;
 
   // Sets how often a change is sent: factor * ceil(log10(pingable + 1)). With no other members this is 0,
@@ -33,7 +33,7 @@ class Dissemination {
   [[nodiscard]] Mark mark() const { return last_serial_; }
   void delivered(Mark);
 
-  // The changes for an answer: all but those that the requester declared. They count as sent (spec D.3).
+  // The changes to send in an answer. answer_to() omits those that came from the requester (spec D.3).
   struct Batch {
     std::vector<ringpop::Change> changes;
     std::size_t filtered = 0;  // number of changes omitted because the requester declared them
@@ -98,7 +98,7 @@ class FullSyncs {
  private:
   int at_once_;
   Millis pause_;
-  Instant paid_at_{};  // when the pauses for all lists sent so far are over
+  Instant paid_at_{};  // when a full burst is allowed again; each list sent moves this time forward
 };
 
 }  // namespace ringside::swim

@@ -44,7 +44,7 @@ class HealClock {
     next_ = std::min(next_, now + lonely_period_);
   }
   [[nodiscard]] bool lonely() const { return lonely_since_.has_value(); }
-  void repaired(Instant now) {  // a heal has suspected members; they refute soon, so check again early
+  void repaired(Instant now) {  // call after a heal suspects members: they refute soon, allowing the merge
     if (lonely_since_) next_ = std::min<Instant>(next_, now + Millis(300));
   }
   void saw_hosts(std::size_t hosts) { hosts_ = hosts; }  // records the number of seeds

@@ -32,7 +32,7 @@ class Joiner {
   // Starts the join, or replaces its seeds. This node's own address is skipped. During a join, an unchanged
   // list has no effect. With a changed list, all seeds count as untried, except those being asked right now.
   void set_seeds(Instant now, std::string_view self, std::span<const std::string> seeds);
-  // Adds a peer that has called this node during a back-off to the seeds. The peer is up, so the wait ends.
+  // Adds a peer that has called this node to the seeds, and ends the back-off. Ignored outside a back-off.
   void offer(Instant now, std::string_view self, std::string_view address, std::size_t seeds_max);
   // Ends the join early, when this node has got a member list in another way.
   void stop() { phase_ = Phase::idle; }
@@ -110,7 +110,7 @@ class CatchUp {
     --left_;
   }
 
-  std::string last_peer;  // the next fetch avoids this peer: verification needs two peers (newcomers.hpp)
+  std::string last_peer;  // the peer asked last; skipped next time, as verifying a member takes two peers
 
  private:
   void plan(Instant now) {
@@ -118,7 +118,7 @@ class CatchUp {
   }
 
   bool enabled_;
-  int left_;  // remaining fetches that growth of the list may trigger
+  int left_;  // how many more fetches grew() may schedule
   Duration period_;
   Instant ends_at_ = Instant::min();
   Instant calm_since_{};  // time of the last growth of the list or the last fetch

@@ -17,8 +17,8 @@ struct Member {
   std::int32_t label_checksum = 0;  // cached checksum of `labels`; breaks ties in precedence.hpp
   std::int64_t incarnation = 0;
   ringpop::Labels labels;
-  bool unverified = false;       // known by gossip only, not reached yet (newcomers.hpp)
-  bool holds_place = false;      // dead, but kept in the ring while a new member with its name is pinged
+  bool unverified = false;       // this node has only heard of the member, so it owns no keys yet
+  bool holds_place = false;      // dead, but kept in the ring until its new address has been pinged
   std::uint32_t rtt_micros = 0;  // smoothed round-trip time of direct pings; 0: none was answered yet
   bool has_served = false;       // the member is or has been in the ring
 };
@@ -69,7 +69,7 @@ inline constexpr const char* store_label = "__store";
 // The label that names the actor types of the member's app (Config::actor_types).
 inline constexpr const char* actors_label = "__actors";
 
-// The label that holds a member's weight in digits, unless that is 1. A missing or invalid value counts as 1.
+// The label that holds a member's weight as a decimal number. A missing or invalid label means weight 1.
 inline constexpr const char* weight_label = "__weight";
 [[nodiscard]] inline int weight_of(const ringpop::Labels& labels) {
   const std::string_view text = label_of(labels, weight_label);

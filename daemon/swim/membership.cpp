@@ -64,7 +64,7 @@ Applied Membership::apply(std::span<const ringpop::Change> changes, std::int64_t
 }
 
 bool Membership::may_enter(const ringpop::Change& change, bool too_many, ChangesRefused& refused) const {
-  // Dead members are listed so that old gossip cannot revive them. Their lower cap leaves room for live ones.
+  // Dead members may fill only part of the list, so that there is room left for live members.
   const std::size_t room =
       members_max_ - (lives(change.status, change.labels) ? 0 : members_max_ / live_share);
   if (!dialable(change.address)) {
@@ -143,7 +143,7 @@ void Membership::write(const ringpop::Change& change, const Standing& incoming, 
   if (was_in_ring != is_in || (is_in && moves_points)) {
     applied.ring_changed = true;
   } else if (is_in && raised && shares_its_name(address, name_of(address, row.labels))) {
-    applied.ring_changed = true;  // the highest incarnation owns the name, see ring_servers()
+    applied.ring_changed = true;  // of members with one name, the highest incarnation gets the keys
   }
 }
 
@@ -170,7 +170,7 @@ bool Membership::set_self(ringpop::Status status, std::int64_t incarnation, cons
 void Membership::move_self(const std::string& address, std::int64_t incarnation) {
   assert(incarnation > me_->incarnation && find(address) == nullptr);
   const Member present = *me_;
-  // The old row becomes a tombstone if it is `leave`, which `faulty` cannot override at the same incarnation.
+  // The old row must override the peers' copies. `faulty` does not override `leave`, but `tombstone` does.
   me_->status = reachable(present.status) ? ringpop::Status::faulty : ringpop::Status::tombstone;
   count(*me_, 1);
   me_ = &rows_.add(address).member;

@@ -62,14 +62,14 @@ class Rows {
   boost::unordered_flat_map<std::string_view, Row*> index_;
 };
 
-// Whether `address` is an ip:port that others can dial, in its canonical spelling: another spelling would be
-// a second member.
+// Whether `address` is an ip:port that other members can connect to. Only the canonical spelling is accepted,
+// because two spellings of one address would be listed as two members.
 [[nodiscard]] bool dialable(std::string_view address);
 
 struct Update {  // a change that apply() has accepted; `change` points into the batch
   const ringpop::Change* change;
   std::optional<ringpop::Status> before;  // empty: the member is new
-  bool returned = false;                  // back in the ring after an involuntary absence
+  bool returned = false;                  // the member is back after it was dead or its app was down
   bool says_unreachable = false;          // the member has just begun to report itself unreachable
 };
 
@@ -83,7 +83,7 @@ struct Applied {
   ChangesRefused refused;
 };
 
-// Which new members own keys at once: all, those that the sender of a list has reached itself, or none.
+// Which new members own keys without a ping: all (vouched), those the sender verified (as_told), or none.
 enum class Newcomers : std::uint8_t { vouched, as_told, unverified };
 
 [[nodiscard]] constexpr bool is_vouched(const ringpop::Change& change, Newcomers newcomers) {
@@ -100,7 +100,7 @@ class Membership {
   Applied apply(std::span<const ringpop::Change> changes, std::int64_t incarnation_max,
                 std::size_t newcomers_max = std::numeric_limits<std::size_t>::max(),
                 Newcomers newcomers = Newcomers::vouched);
-  // Marks the unverified member as reached. Returns whether the ring changed.
+  // Marks the member as verified, which allows it to own keys. Returns whether the ring changed.
   bool verify(std::string_view address);
   // Keeps a dead member in the ring until give_up_places() is called with its name (see class Unverified).
   void hold_place(std::string_view address);
@@ -137,7 +137,7 @@ class Membership {
 
  private:
   [[nodiscard]] bool may_enter(const ringpop::Change& change, bool too_many, ChangesRefused& refused) const;
-  void count(const Member& member, int sign);  // adds another member to *_count_ (1) or removes it (-1)
+  void count(const Member& member, int sign);  // adds `sign` (1 or -1) to each *_count_ that applies
   void write(const ringpop::Change& change, const Standing& incoming, Newcomers newcomers, Applied& applied);
   [[nodiscard]] bool shares_its_name(std::string_view address, std::string_view name) const;
 

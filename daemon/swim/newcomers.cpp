@@ -13,7 +13,7 @@ using ringpop::Status;
 
 constexpr Duration first_pause = 1s;
 constexpr Duration last_pause = 30s;
-constexpr Duration next_list_time = 400ms;  // wait for the next member list (CatchUp: one every 300 ms)
+constexpr Duration next_list_time = 400ms;  // long enough for CatchUp to fetch another member list
 
 }  // namespace
 

@@ -33,7 +33,7 @@ class NewcomerQuota {
     std::size_t taken;
     [[nodiscard]] bool over(Instant now) const { return now - began >= std::chrono::minutes(1); }
   };
-  [[nodiscard]] bool full(Instant now) const;  // no room for another sender; capped, as senders can be forged
+  [[nodiscard]] bool full(Instant now) const;  // minutes_ is at its limit, which bounds forged senders
 
   std::size_t per_minute_;
   std::map<std::string, Minute, std::less<>> minutes_;
@@ -51,9 +51,9 @@ class Unverified {
  public:
   explicit Unverified(std::size_t at_once) : at_once_(at_once) {}  // `at_once`: most pings in flight
 
-  // Schedules a ping to a new member. `vouched_soon` delays it: another peer's list may verify the member.
+  // Schedules a ping to a new member. `vouched_soon` delays the ping, as vouched() may make it unnecessary.
   void add(Instant now, const std::string& address, bool vouched_soon = false);
-  // Records that the list of `sender` marks the member as reached. Returns true for a second such sender.
+  // Records that `sender` has verified the member at `address`. Returns true if another peer has done so too.
   [[nodiscard]] bool vouched(std::string_view address, std::string_view sender);
   // Returns the next member to ping now. Call it until it returns nullopt.
   [[nodiscard]] std::optional<std::string> take(Instant now);
@@ -62,7 +62,7 @@ class Unverified {
 
   // Records that the dead member called `name` stays in the ring until the first ping to `successor` ends.
   void set_place(std::string_view successor, std::string name);
-  [[nodiscard]] std::string take_place(std::string_view successor);  // removes and returns that name, or ""
+  [[nodiscard]] std::string take_place(std::string_view successor);  // undoes set_place(); returns its name
 
   [[nodiscard]] Instant next_deadline() const;
   [[nodiscard]] bool is_promising(std::string_view address) const;  // no ping to the member has failed yet
@@ -82,7 +82,7 @@ class Unverified {
   std::size_t at_once_;
   std::map<std::string, Entry, std::less<>> entries_;
   std::set<std::pair<Instant, std::string>> due_;  // next ping times; omits members being pinged now
-  Instant freed_{};  // when a ping slot last became free; nothing is due earlier
+  Instant freed_{};  // when the number of pings in flight last fell below at_once_
 };
 
 // Members whose death reports only cause suspicion (decision 0027). A member that was cut off considers all
@@ -91,7 +91,7 @@ class Unverified {
 // to refute.
 class UntrustedReporters {
  public:
-  explicit UntrustedReporters(Millis lasts) : lasts_(lasts) {}  // time of distrust after a return; 0: off
+  explicit UntrustedReporters(Millis lasts) : lasts_(lasts) {}  // `lasts`: distrust after returned()
 
   void returned(Instant now, const std::string& address);  // a suspect or faulty member is alive again
   // Returns `changes` with deaths from untrusted reporters turned into `suspect`; empty if none is affected.

@@ -14,7 +14,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::int64_t clock_tolerance = Millis(24h).count();
-// JavaScript peers cannot count beyond 2^53; no incarnation above this is accepted.
+// Keeps accepted incarnations below 2^53, above which JavaScript peers cannot represent every integer.
 constexpr std::int64_t incarnation_limit = (std::int64_t{1} << 53) - 1 - clock_tolerance;
 
 void measure_changes(Stat stat, std::span<const ringpop::Change> changes, Outbox& out) {
@@ -62,7 +62,7 @@ bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how,
   const bool counts = how == Learned::by_gossip && !changes.empty() && sender != self();
   const std::size_t newcomers_max =
       counts ? quota_.left(now.steady, sender) : std::numeric_limits<std::size_t>::max();
-  // The operator has named the seeds, so their lists are trusted. Other lists are treated like gossip.
+  // A new member needs no ping if a seed has verified it, because the operator chose the seeds.
   const Newcomers newcomers = !config_.verify_newcomers ? Newcomers::vouched
                               : how == Learned::by_join ? Newcomers::as_told
                                                         : Newcomers::unverified;
@@ -87,7 +87,7 @@ bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how,
   if (applied.refute_above) {
     if (applied.called_faulty) count_own_return(now, out);
     set_self(now, me().status, *applied.refute_above, out);
-    health_.add(1);  // being accused suggests that this node was too slow to answer
+    health_.add(1);  // a higher score is worse: the accusation suggests that this node answers too slowly
     own_.reach.request(now.steady);
     out.notices.emplace_back(Refuted{me().incarnation, applied.called_alive});
   }
@@ -111,7 +111,7 @@ void Node::follow_up(Now now, const Update& update, Learned how, Newcomers newco
       unverified_.add(now.steady, change.address, how == Learned::by_catch_up && !change.unverified);
   }
   if (update.returned) flaps_.returned(now.steady, name);
-  // When a suspect or dead member returns, even as `leave`, its reports of deaths are distrusted for a while.
+  // A member that was suspect or dead may have been cut off, so its death reports are distrusted for a while.
   const bool was_accused =
       update.before && update.before != ringpop::Status::alive && update.before != ringpop::Status::leave;
   const bool is_cleared = change.status == ringpop::Status::alive || change.status == ringpop::Status::leave;
@@ -157,7 +157,7 @@ void Node::keep_places(std::span<const Update> updates) {
   }
 }
 
-// Verifies the members that a list marks as reached. A seed's list is enough; otherwise two lists are needed.
+// Accepts new members without a ping if a seed, or two other peers, have verified them.
 void Node::take_vouched(Now now, std::span<const ringpop::Change> changes, Learned how,
                         std::string_view sender, Outbox& out) {
   if (how != Learned::by_join && how != Learned::by_catch_up) return;
@@ -177,8 +177,8 @@ void Node::spread(const ringpop::Change& change, Learned how) {
   dissemination_.record(std::move(gossip));
 }
 
-// A confirmation is a known suspicion that arrives with another source (Lifeguard). It is gossiped, so that
-// other members count it too. Peers without Lifeguard ignore it as a duplicate.
+// Counts accusations of a known suspect by further members (Lifeguard's confirmations). Each new one is
+// gossiped, so that other members count it too. Peers without Lifeguard ignore it as a duplicate.
 void Node::take_confirmations(std::span<const ringpop::Change> changes) {
   for (const ringpop::Change& change : changes) {
     if (change.status == ringpop::Status::suspect &&
@@ -230,7 +230,7 @@ void Node::detect_pause(Now now, Outbox& out) {
 
 Send& Node::send(Now now, Purpose purpose, const std::string& to, ringpop::Request body, Duration wait,
                  Outbox& out) {
-  // Addresses are reused, so a call names the member it is meant for. ask_seeds() clears the name for seeds.
+  // The call names the member expected at `to`, because another member may have taken over the address.
   const Member* known = members_.find(to);
   const std::string addressee(known == nullptr ? "" : label_of(known->labels, ringpop::identity_label));
   const CallId id{++last_call_};
@@ -301,8 +301,8 @@ void Node::leave(Now now, Outbox& out) {
 
 void Node::rejoin(Now now, Outbox& out) {
   own_.yielded = own_.left = false;
-  // Schedules pings to the members that have left: they may have rejoined too. Otherwise, after all had left,
-  // each would form its own ring.
+  // Members listed as `leave` may have rejoined too, so ping them soon. Otherwise, if all members left and
+  // rejoined, each would form its own ring.
   left_members_.ping_all_soon(now.steady);
   update_self(now, out);
 }

@@ -55,8 +55,8 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void on_request(Now, ReplyId, const ringpop::Request&, Outbox&);
   void on_response(Now, CallId, Result<ringpop::Response>, Outbox&);
   void on_deadline(Now, Outbox&);
-  // A connection to this address broke or was refused: the member there is probed now. May be called at any
-  // rate.
+  // Reports a broken or refused connection, so that the member at `address` is probed at once. Repeated calls
+  // start no second probe while the first one runs.
   void connection_lost(Now, const std::string& address, Outbox&);
   // Changes this node's address to this ip:port.
   void move(Now, const std::string& address, Outbox&);
@@ -77,7 +77,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // Ringpop's /admin/* commands. A command with a TicketId reports its end in Outbox::done, exactly once.
   void stop_gossip() { prober_.stop(); }  // no more protocol periods; peers are still answered and timers run
   void start_gossip(Now);
-  // Runs one protocol period now, even after stop_gossip(). If a period is in progress, awaits its end.
+  // Runs one protocol period now, even after stop_gossip(). A period already in progress counts instead.
   void tick(Now, TicketId, Outbox&);
   // Makes all faulty members tombstones (spec I.3). Returns how many.
   std::size_t reap(Now, Outbox&);
@@ -137,7 +137,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   struct Call : Purpose {
     std::string to;
     Instant sent;
-    Dissemination::Mark carried;  // serial number of the latest gossip change when the call was sent
+    Dissemination::Mark carried;  // tells Dissemination::delivered() which changes the call carried
   };
 
   // Returns nullptr if the call has failed or the response has another type.
@@ -206,7 +206,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   bool continue_as_death_probe(Now now, const Prober::Target& target, DeathProbe::PingResult result,
                                Outbox& out);
   void advance(Now now, const std::string& address, DeathProbe& probe, DeathProbe::Next next, Outbox& out);
-  // Returns nullptr if the member has a death probe already or too many run. Normal probes check it anyway.
+  // Returns nullptr if the member is being probed already, or if limits::inquests death probes are running.
   [[nodiscard]] DeathProbe* start_death_probe(const std::string& address, std::int64_t incarnation);
   [[nodiscard]] DeathProbe* find_death_probe(const std::string& address, std::uint64_t number);
   void run_death_probes(Now now, Outbox& out);
@@ -292,7 +292,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // Joining
   Joiner joiner_{config_};
   CatchUp catch_up_{config_.catch_up, config_.period};
-  struct {  // from join answers: the highest incarnation (a timestamp); this node's old scores and status
+  struct {  // what the answers to this node's join say about the time before this process started
     std::int64_t highest_incarnation = 0;
     std::vector<int> damp_scores;
     bool was_faulty = false;
@@ -300,7 +300,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
 
   struct {
     std::int64_t born;    // the first incarnation of this process
-    App app, wanted_app;  // current and requested app state; the latter applies at next_app_change
+    App app, wanted_app;  // `app` takes the value of `wanted_app` no later than next_app_change
     bool app_was_ready;   // the app has been ready at least once since this process started
     DampScore score;      // this node's flap score; each return to the ring raises it
     OwnReach reach;

@@ -54,7 +54,7 @@ void Node::on_death_pong(Now now, const Call& call, const Answer& answer, Outbox
   advance(now, call.to, *probe, probe->on_ping(now.steady, result, alone_with(call.to)), out);
 }
 
-// Classifies a failed ping. Addresses are reused, so another member's or cluster's answer counts as refused.
+// Classifies a failed ping. If another member or cluster answers, the target is gone: that counts as refused.
 DeathProbe::PingResult Node::result_of(const Call& call, const Answer& failed) {
   using enum DeathProbe::PingResult;
   if (failed) {
@@ -74,7 +74,7 @@ DeathProbe::PingResult Node::result_of(const Call& call, const Answer& failed) {
 void Node::on_death_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
   HelperSays says = take_help(now, call, answer, out);
   DeathProbe* probe = find_death_probe(call.target, call.number);
-  if (probe == nullptr) return;  // there is a verdict already
+  if (probe == nullptr) return;  // the probe ended before this helper answered
   const bool heard = says == HelperSays::reachable || says == HelperSays::refused;
   if (!heard && pauses_.paused_since(call.sent)) says = HelperSays::nothing;
   advance(now, call.target, *probe, probe->on_helper(says), out);
@@ -108,7 +108,7 @@ void Node::advance(Now now, const std::string& address, DeathProbe& probe, Death
   } else if (next == Next::unreachable) {
     health_.add(alone_with(address) ? 1 : ended.silent_helpers());
     declare(now, address, ringpop::Status::suspect, ended.incarnation(), out);
-    // A member that is merely slow does not refuse connections, so the suspicion counts as fully confirmed.
+    // A refused connection shows that the member is not just slow, so it gets the shortest suspect timeout.
     if (ended.refused()) transitions_.confirm_all(address, ended.incarnation());
   } else if (next == Next::dead) {
     out.notices.emplace_back(DeathProved{address, ended.incarnation(), ended.refused_helpers()});

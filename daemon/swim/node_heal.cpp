@@ -32,7 +32,7 @@ Repair repair(const Membership& ours, std::span<const ringpop::Change> theirs) {
   for (const ringpop::Change& row : theirs) {
     const Member* known = ours.find(row.address);
     if (known == nullptr) continue;
-    const Standing here{known->status, known->incarnation};  // precedence (spec C.2) ignores labels here
+    const Standing here{known->status, known->incarnation};  // labels are left out of the comparison
     const Standing there{row.status, row.incarnation};
     if (reachable(there.status) && !reachable(here.status) && overrides(here, there))
       found.for_them.push_back(suspicion(row.address, here.incarnation));
@@ -52,7 +52,7 @@ void Node::heal(Now now, std::optional<TicketId> ticket, std::span<const std::st
     return;
   }
   std::set<std::string> wanted(hosts.begin(), hosts.end());
-  if (heal_clock_.lonely()) {  // the lost members may not be among the seeds
+  if (heal_clock_.lonely()) {  // most peers are faulty: try them too, since they may not be seeds
     for (const auto& [address, member] : members_.rows())
       if (member.status == ringpop::Status::faulty) wanted.insert(address);
   }

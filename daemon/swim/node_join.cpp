@@ -36,7 +36,7 @@ void Node::on_seed_list(Now now, const Call& call, const Answer& answer, Outbox&
     error = seed + ": " + answer.error().message();
   } else if (const auto* rejection = std::get_if<ringpop::Rejection>(&*answer)) {
     is_ourselves = rejection->type == "ringpop.self-join";
-    // turned_away implies that the cluster runs. A rejection only for the wrong member name is no such proof.
+    // other_member_rejection only says that another member has the address, not that this node is unwelcome.
     turned_away = rejection->type != other_member_rejection;
     error = seed + ": " + rejection->message;
   } else if (const auto* response = std::get_if<ringpop::JoinResponse>(&*answer)) {
@@ -67,8 +67,8 @@ void Node::take_first_list(Now now, const std::string& peer, const ringpop::Join
   apply(now, response.membership, Learned::by_join, peer, out);
 }
 
-// Members with different checksum formats still converge, but every ping without changes ends in a full sync
-// (spec F.1), so the mismatch is reported. A list without a checksum is skipped.
+// Reports a peer that uses the other checksum format. The member lists still converge, but the checksums
+// never match, which causes needless full syncs (spec F.1).
 void Node::note_dialect(const std::string& peer, const ringpop::JoinResponse& response, Outbox& out) {
   if (response.membership_checksum == 0 || other_dialect_.size() >= config_.members_max) return;
   const bool ours_is_go = config_.checksum == ChecksumDialect::go;
@@ -82,7 +82,7 @@ void Node::note_dialect(const std::string& peer, const ringpop::JoinResponse& re
 
 void Node::become_ready(Now now, int joined, Outbox& out) {
   out.notices.emplace_back(JoinComplete{joined});
-  if (ready_) return;  // a repeated join: this node was ready but alone
+  if (ready_) return;  // this node first started alone, so the setup below has already run
   ready_ = true;
   out.measures.push_back({Stat::join_time, micros(now.steady - joiner_.began().value_or(now.steady))});
   catch_up_.start(now.steady);

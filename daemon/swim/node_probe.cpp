@@ -40,8 +40,8 @@ Duration Node::ping_wait() const {
   return std::clamp<Duration>(10 * prober_.usual_time(), least, config_.ping_timeout);
 }
 
-// Whether this node seems cut off. It then uses short timeouts, or each probe would last many seconds. No
-// member is accused, since no helper answers. Frequent pings restore contact once the network is back.
+// Whether no peer has been heard for a while, so that this node seems cut off. Probes then use short
+// timeouts, because frequent pings restore contact sooner once the network is back.
 bool Node::unheard(Now now) const {
   constexpr auto a_while = 3s;
   return config_.ping_timeout_min < config_.ping_timeout && now.steady - heard_at_ > a_while;
@@ -63,7 +63,7 @@ void Node::end_period(Now now, Outbox& out, bool reached) {
 
 void Node::send_ping(Now now, Purpose purpose, const std::string& target, Duration wait, Outbox& out) {
   std::vector<ringpop::Change> changes = dissemination_.all();
-  // Buddy system (Lifeguard): every ping to a suspect carries the suspicion, even after the retransmit limit.
+  // A ping to a suspect always tells it of the suspicion, so that it can refute (Lifeguard's buddy system).
   const Member* member = config_.lifeguard.buddy ? members_.find(target) : nullptr;
   if (member != nullptr && member->status == ringpop::Status::suspect &&
       std::ranges::find(changes, target, &ringpop::Change::address) == changes.end())
@@ -162,7 +162,7 @@ void Node::ask_helpers(Now now, std::uint64_t probe, Outbox& out) {
 
 void Node::on_probe_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
   HelperSays says = take_help(now, call, answer, out);
-  if (!prober_.asking(call.number)) return;  // there is a verdict already
+  if (!prober_.asking(call.number)) return;  // the probe ended before this helper answered
   if (pauses_.paused_since(call.sent) && says != HelperSays::reachable) says = HelperSays::nothing;
   const auto outcome = prober_.on_helper(now.steady, call.to, says);
   if (outcome) conclude(now, *outcome, out);
@@ -195,7 +195,7 @@ void Node::ping_newcomers(Now now, Outbox& out) {
   }
 }
 
-// A timeout causes no suspicion: the member may be starting, and the rotation will probe it too.
+// A new member that does not answer is not suspected here: it may be starting, and regular probes cover it.
 void Node::on_newcomer_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
   if (!take_pong(now, call, answer, out)) not_reached(now, call.to, out);
 }
@@ -206,7 +206,7 @@ void Node::reached(Now now, const std::string& address, Outbox& out) {
   unverified_.remove(now.steady, address);
   if (members_.verify(address)) out.notices.emplace_back(RingInputChanged{});
   if (!ready_ || config_.name.empty()) return;
-  // A member with this node's name may have left the ring already. Then the conflict is only reported.
+  // meet_namesake() ignores a member that has left the ring, so a name conflict with one is reported here.
   const Member* member = members_.find(address);
   const bool has_yielded = member != nullptr && member->status == ringpop::Status::leave &&
                            address != self() && name_of(address, member->labels) == config_.name;
@@ -219,7 +219,7 @@ void Node::not_reached(Now now, const std::string& newcomer, Outbox& out) {
   give_up_place(newcomer, out);
 }
 
-// Removes from the ring the dead member whose name `successor` took, once the successor's first ping is over.
+// If `successor` is a member's new address, removes the old address that keep_places() kept in the ring.
 void Node::give_up_place(std::string_view successor, Outbox& out) {
   const std::string name = unverified_.take_place(successor);
   if (!name.empty() && members_.give_up_places(name)) out.notices.emplace_back(RingInputChanged{});

@@ -103,7 +103,7 @@ void Node::consider_damping(Now now, Outbox& out) {
       std::ranges::count_if(members_.rows(), [](const auto& row) { return damped(row.member); }));
   if (!may_damp(members_.living_count() + 1, others, members_.pingable_count(),
                 config_.damping.max_share.value))
-    return;  // damping is considered again at this node's next return to the ring
+    return;  // the ring cannot spare this node; the check is repeated when this node next flaps
   own_.damped = true;
   own_.damped_until = std::max(own_.score.falls_to(config_.damping.reuse), now.steady + Millis(1));
   out.notices.emplace_back(
@@ -133,7 +133,7 @@ void Node::check_own_reach(Now now, Outbox& out) {
 
 void Node::on_reach_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
   HelperSays says = take_help(now, call, answer, out);
-  // A failure proves nothing if this process was paused meanwhile, so it is ignored.
+  // A helper's failure to reach this node is ignored if this process was paused during the check.
   if (pauses_.paused_since(call.sent) && says != HelperSays::reachable) says = HelperSays::nothing;
   const auto verdict = own_.reach.on_helper(now.steady, call.number, says);
   if (!verdict) return;
@@ -162,7 +162,7 @@ void Node::move(Now now, const std::string& address, Outbox& out) {
   members_.move_self(address, incarnation);
   own_.reach.moved(now.steady);
   out.notices.emplace_back(RingInputChanged{});
-  if (!ready_) {  // no member knows the old address
+  if (!ready_) {  // this node has not joined yet, so it need not announce that the old address is dead
     members_.evict(old);
     dissemination_.forget(old);
     dissemination_.record(change_of(self(), me()));
@@ -202,13 +202,13 @@ void Node::meet_namesake(Now now, const std::string& address, Outbox& out) {
   if (!is_new && last->second >= incarnation) return;  // this incarnation has been handled already
   last->second = incarnation;
 
-  // is_past: the row predates this process. It uses own_.born, as refutations raise the current incarnation.
+  // A row older than this process (own_.born) is probably left over from this member's previous run.
   const bool is_past = std::tie(incarnation, address) < std::tie(own_.born, self());
   const bool other_is_later = std::tie(incarnation, address) > std::tie(me().incarnation, self());
   if (is_new && is_past) return declare(now, address, ringpop::Status::faulty, incarnation, out);
   out.notices.emplace_back(NameConflict{config_.name, self(), address});
   if (!other_is_later) return;  // the other member will leave the ring
-  if (is_new) {                 // the other member takes this node for dead; a refutation makes it leave
+  if (is_new) {                 // take a higher incarnation than the other member, so that it leaves
     set_self(now, me().status, incarnation, out);
   } else {
     own_.yielded = true;

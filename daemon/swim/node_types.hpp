@@ -85,7 +85,7 @@ struct MemberRow {
   bool damped = false;       // out of the ring for a while: flap damping
   bool unreachable = false;  // out of the ring: it reports that no member can connect to it
   bool unverified = false;   // not in this node's ring yet: known by gossip only
-  bool holds_place = false;  // dead, but in the ring while a new member with its name is pinged
+  bool holds_place = false;  // dead, but kept in the ring until its new address has been pinged
   int weight = 1;            // multiplies the member's number of ring points
   friend bool operator==(const MemberRow&, const MemberRow&) = default;
 };

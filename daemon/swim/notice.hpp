@@ -42,7 +42,7 @@ struct DeathProved {  // the host at `address` refused connections from this nod
 };
 struct Refuted {  // this node has refuted wrong gossip about itself; `incarnation` is its new incarnation
   std::int64_t incarnation = 0;
-  bool was_alive = false;  // gossip said `alive` at an unknown incarnation: another process has this address
+  bool was_alive = false;  // the gossip said `alive`, which suggests that another process used this address
 };
 struct FullSync {
   std::string peer;
@@ -57,7 +57,7 @@ struct DampingEnded {};
 struct NameConflict {  // two live members use one name
   std::string name, address, other_address;
 };
-// Whether other members can connect to the advertised address: the first result, and each change.
+// Reports whether other members can connect to this node. Issued for the first result and for each change.
 struct OwnAddressJudged {
   std::string address;
   bool reachable = false;

@@ -40,7 +40,7 @@ class OwnReach {
     abort_check();
     unreachable_ = false;
   }
-  // Call when this node's own ping times out. Helpers' timeouts may share its cause, so their count is reset.
+  // Call when a ping from this node times out. The network may be at fault, so helpers' timeouts are dropped.
   void own_ping_failed() { silences_ = 0; }
   [[nodiscard]] Instant next_deadline() const { return next_; }
 

@@ -32,7 +32,7 @@ enum class Verdict : std::uint8_t {
 // Decides what to do with an incoming change. `known` is null for a member that is not in the list.
 [[nodiscard]] inline Verdict judge(const Standing* known, const Standing& incoming, bool about_self) {
   if (known == nullptr) {
-    // A tombstone creates no member: else a full sync would bring removed members back (spec C.5).
+    // A tombstone for an unknown member is ignored, or full syncs would bring removed rows back (spec C.5).
     return incoming.status == ringpop::Status::tombstone ? Verdict::ignore : Verdict::apply;
   }
   if (!overrides(incoming, *known)) return Verdict::ignore;

@@ -107,7 +107,7 @@ enum class HelperSays : std::uint8_t {
   refused,      // the target's host refused the helper's connection
   unreachable,  // the target did not answer the helper
   gone,         // the helper itself refuses connections
-  nothing,      // the helper failed otherwise
+  nothing,      // the helper gave no usable answer, for example because it timed out
 };
 
 class Prober {
@@ -115,7 +115,7 @@ class Prober {
   enum class Outcome : std::uint8_t { reachable, unreachable, inconclusive };
   struct Target {
     std::string address;
-    std::int64_t incarnation = 0;  // the target's incarnation when the probe began; a later refutation wins
+    std::int64_t incarnation = 0;  // the verdict applies only to this incarnation of the target
   };
 
   explicit Prober(Millis least_period);
@@ -139,8 +139,8 @@ class Prober {
   // Records a helper's report, and returns the verdict as soon as it is certain. If no helper has reported on
   // the target, the probe is inconclusive, because the network may have lost the helpers' answers.
   std::optional<Outcome> on_helper(Instant now, const std::string& helper, HelperSays says);
-  // Whether a helper has failed to reach the target, and the other helpers have had twice as long to answer.
-  // Those helpers may be down too, so they are no longer awaited and the target counts as unreachable.
+  // Whether to stop waiting for the remaining helpers, which may be down too. Once one helper reports the
+  // target unreachable, the others get as much time again as that helper took, and at least least_period_.
   [[nodiscard]] bool overdue(Instant now) const { return phase_ == Phase::asking && now >= hurry_until_; }
   void stop_waiting() { silent_helpers_ += static_cast<int>(helpers_left_); }
   [[nodiscard]] const Target& target() const { return target_; }
@@ -150,7 +150,7 @@ class Prober {
   // Ends the period. The next one starts after delay(), but no sooner than `stretch` minimum periods.
   // `reached`: the target is alive. Only then does the period's duration count as a latency sample.
   void end(Instant now, bool reached, int stretch = 1);
-  // Replaces end() while this node is cut off: the next period starts soon, and no duration is recorded.
+  // Call instead of end() while this node is cut off. The next period starts after only least_period_.
   void end_unheard(Instant now);
   [[nodiscard]] std::span<const Duration> times() const { return took_; }  // durations of recent periods
   // Median duration of the recent periods in took_; the minimum period until three have been recorded.

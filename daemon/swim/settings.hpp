@@ -45,7 +45,7 @@ struct Settings {
   struct {
     Millis period{30'000};
     Millis lonely_period{1000};  // initial heal period once most peers are faulty; 0: no faster checks
-    Millis doubt{10'000};        // for this long, deaths reported by a returned member only cause suspicion
+    Millis doubt{10'000};        // how long a member's death reports are distrusted after it has returned
   } heal;
   bool catch_up = true;        // after the join, fetch whole member lists until the checksums agree
   int death_fanout = 5;        // number of members that are told of a join or a death immediately

@@ -22,8 +22,8 @@
 
 namespace ringside::swim {
 
-// The timeout of a suspect with `confirmations` out of `wanted`: between suspect_factor * least and least.
-// The first confirmation has the largest effect.
+// Returns how long a member stays suspect. The time is suspect_factor * least without confirmations, and
+// falls logarithmically to `least` as `confirmations` approaches `wanted`.
 [[nodiscard]] Duration suspicion_time(Duration least, int suspect_factor, int confirmations, int wanted);
 
 // The members that accuse a suspect. Each counts once, up to `wanted` confirmations.
@@ -60,7 +60,7 @@ class Transitions {
   void cancel(std::string_view address);
   // Records another member's accusation. Returns true if it is a new confirmation.
   bool confirm(std::string_view address, std::int64_t incarnation, std::string_view accuser);
-  // Shortens the timeout as if all wanted confirmations had come.
+  // Shortens the suspicion to suspect_timeout, its minimum, without waiting for confirmations.
   void confirm_all(std::string_view address, std::int64_t incarnation);
   // Called after this process was paused for `late`. Extends each suspect's timer by `late`, and to at least
   // `grace` from now, since the suspect's refutation may still be unread.

@@ -25,7 +25,7 @@ namespace {
 constexpr std::uint64_t key_seed = 1;  // fixed, so that every run uses the same keys
 constexpr auto progress_period = std::chrono::seconds(1);
 constexpr int progress_lines = 10;  // progress lines per run if the output is no terminal
-constexpr int dials_at_once = 32;   // concurrent connects; each briefly takes three more descriptors
+constexpr int dials_at_once = 32;   // limits concurrent connects, which need extra file descriptors
 
 struct Load {
   Endpoint at;

@@ -59,7 +59,7 @@ struct Sample {
   struct Member {
     std::string status, app;
     double share = 0;        // the member's share of the ring, 0 to 1
-    bool from_self = false;  // only the member itself has reported this row; it never suspects itself
+    bool from_self = false;  // the member reported this row itself; another node's report replaces it
   };
   std::map<int, std::uint64_t>
       requests;  // by responding node: the requests that its app got since the daemon started
@@ -99,7 +99,7 @@ Sample take_sample(const Nodes& nodes) {
         if (known.status.empty() || (known.from_self && !self))
           known = {member.at("status"), member.at("app"), member.at("share"), self};
       }
-    } catch (const std::exception&) {  // the node is down, or another program has responded
+    } catch (const std::exception&) {  // skip a node that is down or whose response cannot be parsed
     }
   }
   return sample;
@@ -407,7 +407,7 @@ class Dev {
       one.requests = requests;
       one.ready = true;
     }
-    // Nodes that started after the partition must also be assigned to a side.
+    // Sends the partition again if a node has started since it was last sent.
     for (const auto& [number, requests] : sample_.requests)
       if (!cluster_.partition().empty() && !hosts_.at(number).partitioned) partition_changed_ = true;
     load_shown_ = load_.take_count();
@@ -508,7 +508,7 @@ void refuse_per_node_options(const config::Loaded& loaded) {
 
 void dev(const Context& given) {
   Context cli = given;
-  // The container image sets this variable for a single daemon. `dev` runs several, which store nothing.
+  // The container image sets one data directory, which several nodes cannot share, so it is ignored.
   std::erase_if(cli.environment,
                 [](const auto& variable) { return variable.first == "RINGSIDE_NODE_DATA_DIR"; });
   const config::Loaded loaded = load_settings(cli, cli.rest);

@@ -150,7 +150,7 @@ void DevCluster::drain(Instant now, int node, DevOutbox& out) {
   out.emplace_back(SignalChild{node, one.has(Child::daemon) ? Child::daemon : Child::app, SIGTERM});
 }
 
-// All nodes are told to end at once, since nothing in the cluster needs to survive. A second call kills them.
+// Sends SIGTERM to all nodes at once, since no keys need to be handed over. A second call sends SIGKILL.
 void DevCluster::quit(Instant now, DevOutbox& out) {
   const bool again = std::exchange(quitting_, true);
   quit_deadline_ = again ? never : now + limits::dev_quit_time;
@@ -181,7 +181,7 @@ void DevCluster::on_ended(Instant now, int node, Child child, run::End end, DevO
     out.emplace_back(SignalChild{node, Child::app, SIGTERM});
     one.deadline = now + drain_timeout_;
   } else if (child == Child::daemon && one.has(Child::app)) {
-    out.emplace_back(SignalChild{node, Child::app, SIGKILL});  // simulates the failure of the whole host
+    out.emplace_back(SignalChild{node, Child::app, SIGKILL});  // the app dies with its daemon, as in a crash
   }
 }
 

@@ -37,7 +37,7 @@ class Latencies {
   static constexpr std::uint64_t steps = 128;       // slots between two consecutive powers of two
   static constexpr std::size_t slots = 32 * steps;  // covers three days; the last slot takes longer times
 
-  // Below twice `steps` each number has its own slot; above, the leading bits select the slot.
+  // Returns the index in counts_. Values from 2 * steps upwards share a slot if only their low bits differ.
   static std::size_t slot_of(std::uint64_t micros) {
     if (micros < 2 * steps) return micros;
     const auto dropped = static_cast<std::size_t>(std::bit_width(micros) - std::bit_width(2 * steps - 1));

@@ -129,14 +129,14 @@ struct Worker::State {
   void set_view(api::ViewPtr view) {
     if (view->ring != context.view->ring && context.view->has_joined)
       context.past_rings.note(Clock::now(), context.view->ring);
-    // This node serves its former keys for members with an older ring, but not if it lacks the app or state.
+    // past_rings lets this node serve keys that it owned recently. That needs the app and the right store.
     if (view->store_differs || (view->app.required && view->app.state != api::AppState::up))
       context.past_rings.forget();
     const bool new_routes = view->routes != context.view->routes;
     const bool app_moved = view->app_at != context.view->app_at;
     const bool self_moved = view->address != context.view->address;
     const bool ring_moved = view->ring != context.view->ring || view->phase != context.view->phase;
-    // Keys also move with no ring change: a draining node loses its held keys if it loses its app or store.
+    // A draining node that loses its app or store stops serving its keys, although the ring is unchanged.
     const bool keys_moved = ring_moved || api::can_hold_keys(*context.view) != api::can_hold_keys(*view);
     const bool holders_known = view->holder_rings != context.view->holder_rings;
     const bool may_stand_in = view->drain.leaving && view->ring->servers().empty();
@@ -146,8 +146,8 @@ struct Worker::State {
     upstream_heads.release_views();
     if (new_routes) context.take_routes();
     if (app_moved) relay.leave_app();  // requests in flight finish at the app's old address
-    // Connections to an app on another host use this node's former address, so its HTTP connections are
-    // replaced. Its TChannel connections stay, because the app may send its own calls over them.
+    // If this node's address has changed, HTTP connections to a remote app are replaced: they use the old
+    // address. TChannel connections to the app stay, because the app may send its own calls over them.
     if (app_moved || self_moved) connections.leave_app();
     connections.on_view();
     relay.on_view();
@@ -157,7 +157,7 @@ struct Worker::State {
     load.forget_absent(*context.view);
     if (ring_moved || holders_known || may_stand_in) context.ring_waiters.wake();
     if (ring_moved) leases.ring_changed();
-    // A leaving node ends tunnels and streams after a delay, so that members first stop routing clients here.
+    // A leaving node delays end_moved(), so that clients that reconnect are not routed back to this node.
     if (keys_moved && context.view->drain.state == api::DrainState::announcing)
       after_announcement.after(limits::announced_time);
     else if (keys_moved)
@@ -188,7 +188,7 @@ struct Worker::State {
 
   void end_moved() { end_open_ended(&OpenEndedStage::end_if_moved); }
 
-  // Calls `end` on each tunnel and stream. The loop runs backwards, as a removal moves the list's last item.
+  // Calls `end` on each tunnel and stream. The loop runs backwards because `end` may remove the list entry.
   void end_open_ended(void (OpenEndedStage::*end)()) {
     if (context.config.forward.upgrade_on_move != config::UpgradeOnMove::close) return;
     const auto& all = context.open_ended;
@@ -214,8 +214,8 @@ struct Worker::State {
     if (scheduler) scheduler->cut(what);
   }
 
-  // Calls on_drained once no connection or request is left. That includes peers' links, which close only
-  // after their responses and the GOAWAY are written: a peer must know which requests were executed.
+  // Calls on_drained once no connection or request is left. The drain also waits for the links from peers,
+  // because a peer needs the last responses and the GOAWAY to know which of its requests were executed.
   void finish_draining() {
     if (on_drained && clients.empty() && http2_clients.empty() && peers.empty() && proxied.idle() &&
         detached.idle() && (!scheduler || scheduler->idle()) && relay.drained())

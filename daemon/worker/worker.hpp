@@ -39,7 +39,7 @@ struct Shared {
   std::shared_ptr<AppRoom> room;
   keys::KeyService key_service;
   std::optional<keys::StoreThreads> store;  // nullopt without state.store
-  // Makes a worker's part of the adapter; null: no adapter. `is_first`: worker 0, which delivers all timers.
+  // Creates one worker's Adapter; null if there is no adapter. The worker with `is_first` delivers timers.
   std::function<std::unique_ptr<Adapter>(Context&, bool is_first)> make_adapter;
 };
 
@@ -60,10 +60,10 @@ class Worker {
   // The functions below may be called from any thread.
   void set_view(api::ViewPtr);
   void adopt_http2(int fd, std::string first_bytes);     // serves a peer's HTTP/2 connection; owns `fd`
-  void adopt_tchannel(int fd, std::string first_bytes);  // the same for a peer's TChannel connection
+  void adopt_tchannel(int fd, std::string first_bytes);  // serves a peer's TChannel connection; owns `fd`
   void adopt_tls(int fd, std::string first_bytes, std::string remote);  // TlsAcceptor detects the protocol
-  // Set before start(), and whenever keys, certificates or tokens change. `clients` is for the TLS listeners.
-  // Null `tokens`: clients need no token. Null `app_token`: no token is sent to the app.
+  // Pass to set_security() before start() and after each change. `clients` configures the TLS listeners.
+  // If `tokens` is null, clients need no token. If `app_token` is null, no token is sent to the app.
   struct Security {
     security::PeerSecurity peers{};
     security::TlsPtr clients{};

@@ -7,7 +7,7 @@
 namespace ringside::http {
 namespace {
 
-// Returns the names in Connection (usually none), except "close", Host, `kept` and known hop-by-hop fields.
+// Returns the extra field names that Connection declares hop-by-hop. Host and names in `kept` are left out.
 std::vector<std::string_view> nominated(const std::vector<Field>& fields, std::string_view kept) {
   std::vector<std::string_view> names;
   for (const Field& field : fields) {

@@ -46,7 +46,7 @@ class OwnedTrailers {
   Trailers fields_;
 };
 
-// chunked: the length is unknown. The last chunk (HTTP/1) or END_STREAM (HTTP/2) marks the end.
+// How a body's end is found. `chunked` also covers an HTTP/2 body of unknown length, which END_STREAM ends.
 enum class BodyKind : std::uint8_t { none, length, chunked, until_close };
 inline constexpr std::uint64_t length_unknown = ~std::uint64_t{0};
 struct Framing {
@@ -99,14 +99,14 @@ struct ResponseHead {
 
 // Removes hop-by-hop fields (RFC 9110 7.6.1): Connection and the fields it names, Keep-Alive,
 // Proxy-Connection, TE, Trailer, Transfer-Encoding, Upgrade, HTTP2-Settings, Proxy-Authenticate,
-// Proxy-Authorization, Expect, and Content-Length, which is written anew. Naming Host, a framing field or a
-// field of the comma list `kept` in Connection has no effect.
+// Proxy-Authorization and Expect. Content-Length is removed too, since the writers generate it. Host and the
+// fields in the comma list `kept` are not removed merely because Connection names them.
 void remove_hop_by_hop(std::vector<Field>&, std::string_view kept = {});
 
-// Fields that are not allowed as trailers (RFC 9110 6.5.1): those that decide framing, routing, access or how
-// the content is read, and those of ringsides and proxies (Ringside-*, X-Forwarded-*). A recipient that
-// merges trailers into the head could be attacked with them. TrailersOf::app allows Ringside-* trailers,
-// because the app addresses them to this node. The caller must not forward Ringside-* trailers.
+// is_forbidden_trailer() is true for fields that decide framing, routing, access or how the content is read
+// (RFC 9110 6.5.1), and for Ringside-* and X-Forwarded-*. Such trailers could deceive a recipient that merges
+// trailers into the head. With TrailersOf::app, Ringside-* trailers are allowed, because the app addresses
+// them to this node. The caller must not forward Ringside-* trailers.
 enum class TrailersOf : bool { anybody, app };
 [[nodiscard]] bool is_forbidden_trailer(const Field&, TrailersOf = TrailersOf::anybody) noexcept;
 // Like imitates_reserved_name() in names.hpp, but skips the check for fields with a known name.

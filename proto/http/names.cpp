@@ -184,7 +184,7 @@ bool imitates_reserved_name(std::string_view name) noexcept {
   const auto equals = [&](std::string_view reserved) {
     return name.size() == reserved.size() && resembles(reserved);
   };
-  // The slow is_other_sign scan comes last: most names already fail here, by their length or first byte.
+  // The names are compared before the slower is_other_sign scan, because most differ in length or first byte.
   const bool reserved = resembles("ringside-") || resembles("x-forwarded-") || equals("x-request-id") ||
                         equals("content-length") || equals("transfer-encoding") || equals("keep-alive") ||
                         equals("proxy-connection") || equals("proxy-authenticate") ||

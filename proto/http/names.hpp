@@ -80,9 +80,9 @@ enum class Name : std::uint8_t {
 // Returns the name in lower case; empty for `other`, x_forwarded and ringside, which stand for many names.
 [[nodiscard]] std::string_view text_of(Name) noexcept;
 
-// Hop-by-hop fields (RFC 9110 7.6.1), and Content-Length, which is regenerated from the framing.
+// Whether a proxy removes the field: it is hop-by-hop (RFC 9110 7.6.1), or Content-Length, which is rebuilt.
 [[nodiscard]] bool is_of_one_connection(Name) noexcept;
-// Forbidden in HTTP/2, or replaced by a pseudo-field (RFC 9113 8.2.2, 8.3.1).
+// Whether the field is left out when a head is copied to HTTP/2 (RFC 9113 8.2.2, 8.3.1).
 [[nodiscard]] bool is_not_for_http2(Name) noexcept;
 // Whether the field must not be sent as a trailer (RFC 9110 6.5.1).
 [[nodiscard]] bool is_forbidden_in_trailers(Name) noexcept;
@@ -97,8 +97,8 @@ enum class Name : std::uint8_t {
   return name == Name::forwarded || name == Name::x_forwarded;
 }
 
-// Whether `name` is a name reserved for proxies but with another symbol for a hyphen, like "Content_Length".
-// Such fields are dropped: an app that gets fields as CGI variables (RFC 3875 4.1.18) may merge both forms.
+// Whether `name` is a reserved name with another symbol in place of a hyphen, like "Content_Length". Such
+// fields are dropped, because a CGI-style app (RFC 3875 4.1.18) could mistake them for the reserved field.
 [[nodiscard]] bool imitates_reserved_name(std::string_view name) noexcept;
 
 }  // namespace ringside::http

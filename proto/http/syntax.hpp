@@ -13,7 +13,7 @@ enum ByteClass : std::uint8_t {
   value_byte = 2,   // HTAB, SP, VCHAR, obs-text: RFC 9110 5.5
   target_byte = 4,  // visible ASCII except '#'. This is wider than RFC 3986, because clients send { | }
                     // unescaped and the app may need them
-  host_byte = 8,    // unreserved and sub-delims without ',': a comma list of hosts must not pass as one name
+  host_byte = 8,    // allowed in a host name (RFC 3986 3.2.2), except ',', so that a list is refused
   digit_byte = 16,
   hex_byte = 32,
 };

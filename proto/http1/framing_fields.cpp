@@ -23,7 +23,7 @@ void FramingFields::content_length(std::string_view value) noexcept {
 
 void FramingFields::transfer_encoding(std::string_view value) noexcept {
   coded_ = true;
-  if (value.ends_with(',')) malformed_ = true;  // the last element is empty, but must be "chunked"
+  if (value.ends_with(',')) malformed_ = true;  // the loop below would miss an empty last element
   do {
     const auto coding = http::next_element(value);
     if (coding.empty() || chunked_) malformed_ = true;  // chunked must be last and appear once

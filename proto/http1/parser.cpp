@@ -15,7 +15,7 @@ using Verdict = FramingFields::Verdict;
 
 constexpr int bad_gateway = 502;
 
-// Fields that must reach the app or decide the framing: Connection must not name them.
+// Whether the Connection field must not list `name`: a proxy would then remove the host or the body's length.
 bool is_protected(std::string_view name) noexcept {
   return equals_ignore_case(name, "host") || equals_ignore_case(name, "content-length") ||
          equals_ignore_case(name, "transfer-encoding");
@@ -85,7 +85,7 @@ struct Facts {
   }
 };
 
-// Sets `framing` from the fields; BodyKind::none if they are absent. ResponseParser turns a refusal into 502.
+// Sets `framing` from Content-Length or Transfer-Encoding; to BodyKind::none if the head has neither.
 std::optional<Refusal> judge_framing(const FramingFields& fields, bool http10, http::Framing& framing) {
   if (http10 && fields.has_transfer_encoding())
     return Refusal{400, "Transfer-Encoding in HTTP/1.0"};  // RFC 9112 6.1
@@ -142,7 +142,7 @@ std::optional<Refusal> RequestParser::judge(std::string_view bytes) {
   return std::nullopt;
 }
 
-// RFC 9112 3.2: origin form, absolute form (http only; its authority wins over Host), or "*" for OPTIONS.
+// Accepts a path, an http:// URL, or "*" for OPTIONS (RFC 9112 3.2). A URL's host overrides the Host field.
 std::optional<Refusal> RequestParser::judge_target() {
   if (head_.target.starts_with('/')) return std::nullopt;
   if (head_.target == "*") {
@@ -166,8 +166,8 @@ std::optional<Refusal> RequestParser::judge_target() {
   return std::nullopt;
 }
 
-// Response parser for the app: the same stages as for requests. Every refusal is the app's fault, so its
-// status is 502.
+// Parses the head of a response from the app. A malformed head is the app's fault and not the client's, so
+// every Refusal has the status 502.
 HeadStep<http::ResponseHead> ResponseParser::next(std::string_view buffered, bool to_head) {
   if (auto refusal = scanner_.scan(buffered)) return Refusal{bad_gateway, refusal->reason};
   if (!scanner_.complete()) return NeedMore{};

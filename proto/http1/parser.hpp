@@ -21,7 +21,7 @@ namespace ringside::http1 {
 struct NeedMore {};
 template <class Head>
 struct Complete {
-  const Head* head;    // valid until the next call of the parser, while the buffered bytes stay in place
+  const Head* head;    // valid until the parser is called again or the buffered bytes move
   std::size_t length;  // bytes of the head in the buffer, including the empty line
 };
 template <class Head>
@@ -74,13 +74,13 @@ class BodyReader {
 
   BodyReader() = default;
   explicit BodyReader(http::Framing framing, const Limits& = {}) noexcept;
-  // Consumes input up to the end of the next piece of data. {"", 0, false}: more bytes are needed. Call again
-  // while consumed > 0 and not finished.
+  // Consumes input up to the end of the next piece of data. Call again until the Piece is `finished`. If the
+  // Piece's `consumed` is 0, wait for more bytes first.
   Step next(std::string_view buffered);
-  // Call when the connection has ended. True: the body is complete (until_close, or already finished).
+  // Call when the connection has ended. Returns true if the body is complete, and false if it is cut short.
   [[nodiscard]] bool at_eof() noexcept;
   [[nodiscard]] bool finished() const noexcept { return state_ == State::done; }
-  // Body bytes that must follow: the rest of the current chunk, or of a body with Content-Length.
+  // Returns how many bytes remain of the current chunk or of a body with Content-Length; otherwise 0.
   [[nodiscard]] std::uint64_t announced() const noexcept {
     return state_ == State::data || state_ == State::length ? left_ : 0;
   }
@@ -114,7 +114,7 @@ class BodyReader {
     last_lf,
     done,
   };
-  std::nullopt_t enter(State next) noexcept {  // accepts the current byte: returns "no refusal"
+  std::nullopt_t enter(State next) noexcept {  // returns nullopt, which callers return as "no Refusal"
     state_ = next;
     return std::nullopt;
   }

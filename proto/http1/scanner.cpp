@@ -56,7 +56,7 @@ bool HeadScanner::whole_line(std::string_view bytes) {
   return true;
 }
 
-// Fast path like whole_line(), for the version at the end of a request line.
+// Fast path that reads "HTTP/1.x" and the CRLF of a request line at once. Consumes nothing if it fails.
 bool HeadScanner::whole_version(std::string_view bytes) {
   constexpr std::string_view begin = "HTTP/1.";
   const auto rest = bytes.substr(at_, begin.size() + 3);
@@ -72,7 +72,7 @@ bool HeadScanner::whole_version(std::string_view bytes) {
   return true;
 }
 
-// Fast path like whole_line(), for a complete status line.
+// Fast path that reads a complete, valid status line at once. Otherwise returns false and consumes nothing.
 bool HeadScanner::whole_status(std::string_view bytes) {
   constexpr std::string_view begin = "HTTP/1.";
   constexpr std::size_t reason_at = 13;  // offset of the reason phrase, after "HTTP/1.1 200 "
@@ -103,7 +103,7 @@ void HeadScanner::run(std::string_view bytes, http::ByteClass byte_class) noexce
 
 // Returns a refusal if a limit is exceeded. `seen`: the head's size so far, with the byte about to be read.
 std::optional<Refusal> HeadScanner::over_limit(std::size_t seen) const {
-  // If two limits are exceeded, the one reached first applies, however many bytes were scanned at once.
+  // A line's limit counts only if it was reached before limits_.head, as it would in a byte-by-byte scan.
   const auto passed = [this](std::size_t limit) {
     return at_ - line_ > limit && line_ + limit <= limits_.head;
   };
@@ -239,7 +239,7 @@ std::optional<Refusal> HeadScanner::line_feed(char c, State next) {
   return advance(next);
 }
 
-// Steps over the byte that ends a part. The next part begins behind it.
+// Skips a delimiter, such as a space or CR, and starts the next part of the head in the state `next`.
 std::nullopt_t HeadScanner::advance(State next) noexcept {
   part_ = ++at_;
   state_ = next;

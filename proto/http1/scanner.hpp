@@ -42,8 +42,8 @@ class HeadScanner {
 
   HeadScanner(Kind kind, const Limits& limits) : limits_(limits), kind_(kind) {}
 
-  // `bytes` must begin at the first byte of the head; only new bytes are scanned. A refusal is final. After
-  // nullopt the head is complete(), or more bytes are needed.
+  // Scans the bytes added since the last call; `bytes` must still begin at the head's first byte. A Refusal
+  // is final. If this returns nullopt, complete() tells whether the head has ended or needs more bytes.
   std::optional<Refusal> scan(std::string_view bytes);
   [[nodiscard]] bool complete() const noexcept { return state_ == State::complete; }
   [[nodiscard]] bool begun() const noexcept { return state_ != State::start && state_ != State::start_lf; }
@@ -61,7 +61,7 @@ class HeadScanner {
   void fields(std::string_view bytes, std::vector<http::Field>& out) const;  // replaces what is in `out`
 
  private:
-  // A range of offsets within Limits::head. 32 bits save memory: an idle connection keeps `lines_` allocated.
+  // A byte range in the head. The offsets have only 32 bits because idle connections keep `lines_` allocated.
   struct Part {
     Part() : Part(0, 0) {}
     Part(std::size_t from, std::size_t to)

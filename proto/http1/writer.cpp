@@ -20,8 +20,8 @@ void append_field(std::string& out, std::string_view name, std::string_view valu
   out.append(name).append(": ").append(value).append("\r\n");
 }
 
-// Collects field lines in a stack buffer first: the extra copy costs less than four appends to `out` for each
-// line.
+// Appends the field lines to `out`. They are collected in a stack buffer first, because that is faster than
+// four calls of std::string::append for each line.
 void append_fields(std::string& out, const std::vector<http::Field>& fields) {
   std::array<char, 1024> lines;
   std::size_t size = 0;

@@ -13,8 +13,8 @@ namespace ringside::http1 {
 // "Connection: close" from `keep_alive`, and "Connection: upgrade" and Upgrade from `upgrade`. head.fields
 // must not contain any of the generated fields.
 void write(std::string& out, const http::RequestHead& head);
-// `to_http10`: the client speaks HTTP/1.0, so the response is never chunked. A status without a body (1xx,
-// 204, 304) gets no framing.
+// Writes a response head. If `to_http10` is set, the client speaks HTTP/1.0, so the body is never chunked.
+// A status without a body (1xx, 204, 304) gets neither Content-Length nor Transfer-Encoding.
 void write(std::string& out, const http::ResponseHead& head, bool to_http10 = false);
 
 void write_chunk(std::string& out, std::string_view data);  // skips empty data, which would end the body

@@ -296,7 +296,7 @@ void PlainHead::assign(const http::ResponseHead& head) {
   }
   add_status(head.status);
   add_fields(head.fields);
-  // A response to HEAD has no body but keeps its Content-Length, unless that is 0, which END_STREAM implies.
+  // A response to HEAD has no body, but still announces the length that a GET would return, if above 0.
   const bool announced = head.framing.kind == http::BodyKind::none && head.framing.length > 0 &&
                          head.framing.length != http::length_unknown;
   if (head.framing.kind == http::BodyKind::length || announced) add_length(head.framing.length);

@@ -26,12 +26,12 @@ class HeadReader {
   // The RST_STREAM code if the block is over a limit or malformed (RFC 9113 8.1.1); else nullopt.
   [[nodiscard]] std::optional<Code> refused() const noexcept { return refused_; }
 
-  // The head of a finished block, or null if it is malformed. The views live until begin().
-  // `upgrades`: extended CONNECT is allowed (RFC 8441).
+  // Returns the request head made of the added fields, or null if it is malformed. The head is valid until
+  // the next begin(). `upgrades` allows extended CONNECT (RFC 8441).
   const http::RequestHead* request(bool end, bool upgrades);
-  // `connect`: this is the response to an extended CONNECT.
+  // Returns the response head, or null if it is malformed. `connect`: the request was an extended CONNECT.
   const http::ResponseHead* response(bool end, bool to_head, bool connect);
-  // Null if the block is malformed or larger than `bytes_max`.
+  // Returns the added fields as trailers, or null if they are malformed or larger than `bytes_max`.
   const http::Trailers* trailers(std::size_t bytes_max, http::TrailersOf);
 
  private:
@@ -70,12 +70,12 @@ class HeadReader {
 // heads in the order of sending, and a head that is dropped unsent must not change the tables.
 class PlainHead {
  public:
-  // The scheme is always http. :path, `Ringside-*` and other single-use fields stay out of the HPACK table.
-  // Host, Content-Length and hop-by-hop fields are omitted: :authority and the framing replace them.
+  // Copies a head, without the fields that HTTP/2 forbids. :authority and Content-Length are generated from
+  // `authority` and `framing`; :scheme is always http. :path and is_single_use() fields are never indexed.
   void assign(const http::RequestHead&);
   void assign(const http::ResponseHead&);
   void assign(const http::Trailers&);
-  void add_status(int status);  // on an empty head, this alone makes a complete interim response
+  void add_status(int status);  // adds :status, the only field that an interim response needs
 
   void encode(HpackEncoder&, std::string& out) const;
   [[nodiscard]] std::size_t bytes() const noexcept { return text_.size(); }

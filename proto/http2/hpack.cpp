@@ -142,7 +142,7 @@ std::uint32_t word(std::string_view text, std::size_t at) noexcept {
   return value;
 }
 
-// Hashes only the length, start, middle and end of both texts. find() resolves collisions by comparing.
+// Hashes a field. For speed it samples only parts of the name and value; find() compares them in full.
 std::uint32_t hash_of(std::string_view name, std::string_view value) noexcept {
   std::uint32_t hash = static_cast<std::uint32_t>(name.size() * 31 + value.size());
   const auto mix = [&hash](std::uint32_t more) {
@@ -292,7 +292,7 @@ bool HpackDecoder::literal(std::size_t name_index, bool keep, HpackField& field)
     good_name = is_name(field.name);
   } else {
     if (!indexed(name_index, field)) return false;
-    // A malformed table entry may have only a bad value, which is not used here. So check the name alone.
+    // Only the table entry's name is reused. That name may be valid even if the entry's value is malformed.
     if (!field.well_formed) good_name = is_name(field.name);
     if (keep && name_index > static_fields)
       field.name = name_.assign(field.name);  // copied: insert() may evict the entry that holds the name
@@ -351,8 +351,8 @@ void HpackEncoder::add(std::string& out, std::string_view name, std::string_view
   remember(name, value, hash);
 }
 
-// Returns the HPACK index of an equal dynamic entry; 0: not found. An entry has two possible hash slots. If a
-// newer entry has overwritten its slot, the entry is not found, and the field is sent in full again.
+// Returns the field's HPACK index if it is in the dynamic table, else 0. A hash collision in places_ can hide
+// an entry. That is harmless: the field is then sent in full again.
 std::size_t HpackEncoder::find(std::string_view name, std::string_view value,
                                std::uint32_t hash) const noexcept {
   if (places_.empty()) return 0;

@@ -100,7 +100,7 @@ class HpackEncoder {
   void begin(std::string& out);
   enum class Kind : std::uint8_t {
     common,      // likely to recur, so added to the dynamic table
-    single_use,  // never indexed, here and at later hops (RFC 7541 6.2.3)
+    single_use,  // must not enter the dynamic table, here or at any later proxy (RFC 7541 6.2.3)
     whole,       // both name and value are in the static table, at add()'s `index`
   };
   static constexpr std::uint8_t not_looked_up = 0xff;
@@ -119,9 +119,9 @@ class HpackEncoder {
   }
 
   DynamicTable table_;
-  std::vector<std::uint32_t> places_;  // hash table from a field to inserted_ as of its insertion
+  std::vector<std::uint32_t> places_;  // maps a field's hash to its insertion number (see is_kept())
   std::uint32_t inserted_ = 0;
-  std::size_t least_limit_ = table_bytes;  // lowest limit since begin(), to be announced (RFC 7541 4.2)
+  std::size_t least_limit_ = table_bytes;  // lowest limit since the last head; begin() announces it
   bool limit_changed_ = false;
 };
 

@@ -77,7 +77,7 @@ bool decode_huffman(std::string_view code, std::string& out) {
       held += 8;
     }
     if (held == 0) return true;
-    const auto ahead = [&](unsigned count) {  // peeks at `count` bits; ones fill in past the input's end
+    const auto ahead = [&](unsigned count) {  // peeks at `count` bits, padded with 1-bits past the end
       if (held >= count) return static_cast<std::uint32_t>(bits >> (held - count) & ((1ULL << count) - 1));
       const std::uint64_t rest = bits & ((1ULL << held) - 1);
       return static_cast<std::uint32_t>(rest << (count - held) | ((1ULL << (count - held)) - 1));
@@ -99,7 +99,7 @@ bool decode_huffman(std::string_view code, std::string& out) {
       held -= length;
       found = true;
     }
-    // The remaining bits are not a code, so they must be padding: fewer than eight ones.
+    // The remaining bits match no code. They are valid only as final padding: at most seven bits, all 1.
     if (!found) return held < 8 && ahead(held) == (1U << held) - 1;
   }
 }

@@ -7,7 +7,7 @@
 
 namespace ringside::http2 {
 
-// Decodes into `out`, replacing it. False: `code` is incomplete, has EOS, or its padding is not 0 to 7 ones.
+// Replaces `out` with the decoded text. Returns false if `code` is not a valid Huffman string (RFC 7541 5.2).
 [[nodiscard]] bool decode_huffman(std::string_view code, std::string& out);
 
 }  // namespace ringside::http2

@@ -161,7 +161,7 @@ void Session::reset(Stream& stream, Code code) {
   resets_queued_.emplace_back(stream.id, code);
 }
 
-// Credits `bytes` to the receive window. To save frames, WINDOW_UPDATE waits until half a window is consumed.
+// Lets the other side send `bytes` more. To save frames, WINDOW_UPDATE is sent only once per half window.
 void Session::return_window(Stream& stream, std::size_t bytes) {
   stream.consumed += static_cast<std::int64_t>(bytes);
   if (2 * stream.consumed < static_cast<std::int64_t>(settings_.stream_window)) return;

@@ -2,10 +2,10 @@
 // submitted is collected until take_output(), so that one write carries all streams of a loop iteration.
 //
 // Flow control: the connection's window is reopened on receipt, so that one slow stream does not stall the
-// others. A stream's window is reopened when the owner calls consume() after passing the bytes on.
+// others. A stream's window is reopened when the session's user has passed the bytes on and calls consume().
 //
-// Reentrancy: receive() and take_output() call the Events. A handler may submit, but must not call these two
-// functions or destroy the session. The destructor calls no on_close for open streams.
+// Reentrancy: receive() and take_output() call the Events. A handler may queue output, but must not call
+// receive() or take_output(), or destroy the session. The destructor calls no on_close for open streams.
 //
 // Bodies: a head's Framing is {length, n} with Content-Length, chunked without it, and none when the head
 // ends the stream. A response to HEAD has {none, announced length or length_unknown}. Trailers arrive with
@@ -37,11 +37,11 @@ namespace ringside::http2 {
 
 enum class Role : std::uint8_t { client, server };
 
-// Hashes that tell to which cluster one end of a connection between ringsides belongs. 0: not sent.
+// Hashes by which two connected ringsides check that they are in the same cluster. A hash is 0 if not sent.
 struct ClusterMark {
   std::uint32_t cluster = 0;
   std::uint32_t app = 0;
-  std::uint32_t member = 0;  // hash of the server's member name; a client hashes the name that it expects
+  std::uint32_t member = 0;  // hash of the accepting member's name; the dialler sends the one it expects
   friend bool operator==(const ClusterMark&, const ClusterMark&) = default;
 };
 
@@ -59,7 +59,7 @@ struct Settings {
   bool upgrades = false;                                     // server: SETTINGS_ENABLE_CONNECT_PROTOCOL
   // Server: rate limit for stream resets, per connection. Cancelling a stream is cheap for the client, but
   // the server has already begun the request (CVE-2023-44487). Malformed and refused requests count as well.
-  // The burst lets a peer that has just lost its clients cancel all its open streams.
+  // resets_burst is large enough for a peer that has lost its clients to cancel all its streams at once.
   std::uint32_t resets_burst = 8192;
   std::uint32_t resets_per_second = 1024;
   ClusterMark mark{};  // identifies this side's cluster; its non-zero hashes are sent in SETTINGS
@@ -73,14 +73,14 @@ class Events {
   // Client: a response head. Interim heads (1xx) come through the same call, with end = false.
   virtual void on_response(StreamId, const http::ResponseHead&, bool end) = 0;
   virtual void on_data(StreamId, std::string_view data) = 0;
-  // The other side has ended its half, after its last data. The views live for this call. Not called if the
-  // head had end = true.
+  // Called when the other side has finished sending on the stream, unless its head already had end = true.
+  // The trailers are valid only during this call.
   virtual void on_end(StreamId, const http::Trailers&) = 0;
-  // The stream is closed. `code` is no_error if both halves ended normally. Called once for each stream that
-  // was submitted or reported; its id is then invalid. `unprocessed`: certainly no application saw the
-  // request (REFUSED_STREAM, an id above the one in GOAWAY, or never sent).
+  // Called once when a stream from submit_request() or on_request() closes; its id is then invalid. `code` is
+  // no_error after a normal end. If `unprocessed` is set, no application saw the request, so a retry is safe
+  // (REFUSED_STREAM, an id above the one in GOAWAY, or never sent).
   virtual void on_close(StreamId, Code code, bool unprocessed) = 0;
-  // The send queue of a stream has dropped below its low mark: send_data() may go on.
+  // Called when the stream's send queue has dropped below low_mark, so the sender can resume send_data().
   virtual void on_writable(StreamId) = 0;
   virtual void on_goaway() = 0;  // the other side accepts no new streams; called once
   virtual void on_settings() {}  // called for each SETTINGS frame of the other side, except ACKs
@@ -105,20 +105,20 @@ class Session {
  public:
   Session(Role, const Settings&, Events&);
 
-  // Processes received bytes. False: a protocol error; send take_output(), which has the GOAWAY, and close.
-  // `now` (any epoch) is used to count resets per second.
+  // Processes received bytes. Returns false on a protocol error; the caller must then write take_output() and
+  // close the connection. `now` may have any epoch; it is used only to count resets per second.
   [[nodiscard]] bool receive(std::string_view bytes, std::chrono::seconds now = {});
   // Appends pending output to `out`, at most about `limit` bytes. Call again once `out` has been written.
   void take_output(std::string& out, std::size_t limit = 256 * 1024);
   [[nodiscard]] bool wants_write() const;
   [[nodiscard]] bool failed() const { return failed_; }  // the other side violated the protocol
-  // Nothing is left to send or to receive: close the connection.
+  // Whether nothing is left to send or to receive. If so, the caller should close the connection.
   [[nodiscard]] bool finished() const;
 
   // Client: opens a stream and queues a copy of the head. Returns nullopt if no stream can be opened: after
   // GOAWAY or a failure, at the peer's stream limit, or when the ids are used up.
   std::optional<StreamId> submit_request(const http::RequestHead&, bool end);
-  // Whether submit_request can succeed, now or later: not after GOAWAY, a failure, or the last id.
+  // Whether submit_request() can still succeed. False after a GOAWAY or a failure, or once the ids run out.
   [[nodiscard]] bool takes_requests() const;
   // Client: whether the other side accepts requests with `upgrade`. nullopt: its SETTINGS have not arrived.
   [[nodiscard]] std::optional<bool> takes_upgrades() const;
@@ -127,17 +127,17 @@ class Session {
   void submit_response(StreamId, const http::ResponseHead&, bool end);
   void submit_continue(StreamId);                            // an interim response: 100
   void submit_interim(StreamId, const http::ResponseHead&);  // any other interim response except 101
-  // Queues a copy of body bytes; `end` ends the local half. Ignored for a closed stream.
+  // Queues a copy of body bytes; `end` marks them as the last. Does nothing if the stream is closed.
   void send_data(StreamId, std::string_view data, bool end);
   // Prepares to write `size` body bytes without a copy. Appends pending control frames and a DATA frame
-  // header to `out`, and returns how many body bytes the caller must write next. 0: no frame of a useful size
-  // can be sent now; use send_data().
+  // header to `out`, and returns how many body bytes the caller must write next. If this returns 0, nothing
+  // was appended, and the caller must use send_data() instead.
   [[nodiscard]] std::size_t open_frame(StreamId, std::size_t size, std::string& out);
   [[nodiscard]] std::size_t send_window(StreamId) const;  // bytes of a body that flow control allows now
   // From now on, on_writable() is also called whenever the stream's send queue has become empty.
   void report_empty_queue(StreamId);
-  void send_end(StreamId, const http::Trailers&);  // ends the local half after the queued bytes
-  void tell_client_ended(StreamId id) { clients_ended_.push_back(id); }  // client role; only to a ringside
+  void send_end(StreamId, const http::Trailers&);  // ends the outgoing body after the queued bytes
+  void tell_client_ended(StreamId id) { clients_ended_.push_back(id); }  // queues FrameType::client_ended
   // Bytes given to send_data and not yet handed out by take_output.
   [[nodiscard]] std::size_t queued(StreamId) const;
   void consume(StreamId, std::size_t bytes);  // reopens the window for received bytes that were passed on
@@ -259,7 +259,7 @@ class Session {
   ClusterMark peer_mark_{};
   std::int64_t peer_stream_window_ = window_initial;
   std::uint32_t peer_frame_bytes_ = frame_bytes_min;  // largest frame that this side sends
-  std::uint32_t peer_streams_max_;                    // the peer's stream limit; ours until its SETTINGS
+  std::uint32_t peer_streams_max_;                    // the peer's stream limit; ours is the initial guess
   bool peer_takes_upgrades_ = false;
 
   // What is to be sent.

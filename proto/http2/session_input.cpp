@@ -274,7 +274,7 @@ void Session::on_block(const FrameHeader& header, std::string_view fields) {
 
 void Session::on_request_block(const FrameHeader& header) {
   last_peer_stream_ = header.stream;
-  // A stream over the limit is refused. So is one after goaway(), since the GOAWAY names a lower last stream.
+  // Refuses a stream over the limit. After goaway(), every new stream is refused, as the GOAWAY announced.
   if (draining_ || streams_.size() >= settings_.streams_max) {
     append_reset(control_, header.stream, Code::refused_stream);
     return charge_reset();

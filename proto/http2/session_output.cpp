@@ -9,7 +9,7 @@ namespace ringside::http2 {
 namespace {
 
 constexpr std::size_t turn_bytes = 64 * 1024;  // most body bytes that a stream sends per round-robin turn
-constexpr std::size_t ready_slack = 1024;      // ready_ is compacted after this many served entries
+constexpr std::size_t ready_slack = 1024;      // ready_ drops its served entries once ready_at_ exceeds this
 
 void append_setting(std::string& out, Setting setting, std::uint32_t value) {
   append_number(out, static_cast<std::uint32_t>(setting), 2);
@@ -112,7 +112,7 @@ void Session::send_resets(std::string& out) {
   resets_queued_.clear();
 }
 
-// Sends the client_ended frames. It is called after the heads, so that the other side knows the streams.
+// Sends the queued client_ended frames. They must follow HEADERS: the peer ignores them on an unknown stream.
 void Session::send_clients_ended(std::string& out) {
   for (const StreamId id : std::exchange(clients_ended_, {})) {
     const Stream* stream = live(id);

@@ -10,7 +10,7 @@
 
 namespace ringside::http2 {
 
-inline constexpr std::size_t low_mark = 64 * 1024;  // a send queue that drains below this causes on_writable
+inline constexpr std::size_t low_mark = 64 * 1024;  // on_writable is called when a queue drops below this
 
 // Bytes to be sent on one stream.
 class SendQueue {
@@ -38,7 +38,7 @@ class SendQueue {
   }
 
  private:
-  static constexpr std::size_t kept_bytes = 32 * 1024;  // memory a pooled stream may hold on to
+  static constexpr std::size_t kept_bytes = 32 * 1024;  // release() frees a buffer that is larger than this
   std::string bytes_;
   std::size_t taken_ = 0;
 };
@@ -59,15 +59,15 @@ struct Stream {
   bool scheduled = false;
   bool head_ends = false;  // `head` is sent with END_STREAM: no body follows
   bool head_sent = false;
-  bool known = false;          // the session's owner has learnt of the stream, and so gets on_close
+  bool known = false;          // submitted or reported by on_request, so on_close must be called
   bool to_head = false;        // client: the request was HEAD
   bool connect = false;        // client: the request was an extended CONNECT
   bool tunnel = false;         // server: answered with 101
   bool answered = false;       // client: a head has arrived, interim or final
   bool final_head = false;     // client: the final head has arrived
-  bool ended = false;          // the last bytes of the local half are queued
-  bool local_closed = false;   // the last bytes of the local half have been sent
-  bool remote_closed = false;  // the last bytes of the other half have arrived
+  bool ended = false;          // this side has queued its last bytes
+  bool local_closed = false;   // this side has sent END_STREAM
+  bool remote_closed = false;  // the other side's END_STREAM has arrived
   bool reports_empty = false;  // on_writable is also called when the queue becomes empty
   bool above_mark = false;     // the queue has exceeded low_mark, so on_writable is due when it drains
 

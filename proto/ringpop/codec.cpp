@@ -62,8 +62,8 @@ constexpr Field<PingResponse> fields_of<PingResponse>[] = {
     {"checksum", &PingResponse::checksum},
     {"source", &PingResponse::source},
     {"sourceIncarnationNumber", &PingResponse::source_incarnation}};
-// Ringpop's own test suite allows only the first three fields. `refused` is a ringside extension that is
-// written only if true; Ringpop peers ignore it.
+// Ringpop's test suite rejects `refused`, a ringside extension, so that field is written only if it is true.
+// Real Ringpop peers ignore the field.
 template <>
 constexpr Field<PingReqResponse> fields_of<PingReqResponse>[] = {
     {"pingStatus", &PingReqResponse::ping_status},
@@ -421,7 +421,7 @@ Parsed<Request> decode_request(std::string_view endpoint, std::string_view body,
 
 Parsed<Response> decode_response(std::string_view endpoint, bool app_error, std::string_view body,
                                  const DecodeLimits& limits, std::size_t* left_out) {
-  if (app_error) {  // a refusal is valid with any body: ringpop-node may send {} or no JSON at all
+  if (app_error) {  // any body gives a Rejection, because ringpop-node may send {} or no JSON at all
     const auto rejection = decode<Rejection, Response>(body, limits, nullptr);
     return rejection ? *rejection : Rejection{};
   }

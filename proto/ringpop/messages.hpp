@@ -23,14 +23,14 @@ constexpr std::string_view to_string(Status status) noexcept {
   return names[static_cast<std::size_t>(status)];
 }
 
-// Only alive and suspect members are in the ring, and only they become suspect when they do not answer
-// (proto/spec/ringpop.md, F.6).
+// Whether a member with this status counts as running. Only such members can be on the ring, or be suspected
+// when they do not answer a ping (proto/spec/ringpop.md, F.6).
 [[nodiscard]] constexpr bool reachable(Status status) noexcept {
   return status == Status::alive || status == Status::suspect;
 }
 
-// A member's labels, sorted by key, with unique keys. The list is immutable and replaced as a whole. Every
-// gossip record about the member carries the labels, so copies share one list. That also speeds up comparing.
+// A member's labels: an immutable list, sorted by unique keys. Copies share the list, which makes copying and
+// comparing cheap. That matters because every gossip record about the member carries its labels.
 class Labels {
  public:
   using List = std::vector<std::pair<std::string, std::string>>;

@@ -30,7 +30,7 @@ std::string lower(std::string_view text) {
   return out;
 }
 
-// Writes each byte as the code point of the same number, in UTF-8.
+// Converts Latin-1 to UTF-8, so that a JSON string can carry any bytes of an HTTP field.
 std::string to_text(std::string_view bytes) {
   std::string out;
   out.reserve(bytes.size());
@@ -204,7 +204,7 @@ Parsed<ProxyRequest> decode_proxy_request(std::string_view text, const ProxyLimi
   request.checksum = head.number("ringpopChecksum", 0, 0xffffffff);
   request.keys = head.keys();
   if (request.method.empty() || !request.url.starts_with('/')) head.fail(WireErrc::bad_value);
-  // As in the HTTP readers: no CONNECT, no TRACE, and no name that an app may take for a reserved one.
+  // Like the HTTP parsers, this refuses CONNECT and TRACE, and drops look-alike fields like "Content_Length".
   if (request.method == "CONNECT" || request.method == "TRACE") head.fail(WireErrc::bad_value);
   std::erase_if(request.fields, [](const auto& field) { return http::imitates_reserved_name(field.first); });
   if (head.error()) return *head.error();

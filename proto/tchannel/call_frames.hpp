@@ -1,6 +1,6 @@
-// Works on call frames in place, so that a call can be relayed without assembling it. The functions read the
-// first frame's head and the flag for more frames, and replace the id or ttl. The checksum covers only the
-// arguments, so it stays valid. Views point into the frame.
+// Reads and patches single frames, so that a call can be relayed without assembling it. Replacing a frame's
+// id or ttl leaves its checksum valid, because the checksum covers only the call's arguments. Returned views
+// point into the frame.
 #pragma once
 
 #include <cstdint>

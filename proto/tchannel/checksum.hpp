@@ -8,8 +8,8 @@
 
 namespace ringside::tchannel {
 
-// A farmhash checksum is accepted unverified, because tchannel-go sends an empty one and tchannel-node a real
-// one. The response to such a call has the type none.
+// A farmhash checksum is accepted unverified, because tchannel-go and tchannel-node send different values.
+// The response to a call with farmhash uses ChecksumType::none.
 enum class ChecksumType : std::uint8_t { none = 0, crc32 = 1, farmhash = 2, crc32c = 3 };
 
 // Returns the CRC-32C (Castagnoli) extended by `bytes`. `before`: the CRC of the preceding bytes; 0 if none.
@@ -23,7 +23,7 @@ class RunningChecksum {
 
   void add(std::string_view bytes) noexcept;
   [[nodiscard]] std::uint32_t value() const noexcept { return value_; }
-  // Whether a frame with the checksum `value` is intact. Types that are not computed here are accepted.
+  // Whether a frame's checksum `value` matches the bytes added so far. Always true for none and farmhash.
   [[nodiscard]] bool accepts(std::uint32_t value) const noexcept {
     // farmhash is not verified: tchannel-go sends 0, and tchannel-node sends a hash without a seed.
     return type_ == ChecksumType::none || type_ == ChecksumType::farmhash || value == value_;

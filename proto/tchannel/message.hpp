@@ -28,7 +28,7 @@ inline constexpr std::uint8_t more_follow = 0x01;  // flag of a call frame: a co
 inline constexpr std::size_t frame_bytes_max = 65535;
 inline constexpr std::uint32_t no_message_id = 0xffffffff;
 inline constexpr std::uint16_t protocol_version = 2;
-inline constexpr std::size_t init_bytes_max = 4096;  // so an init frame never starts with 0x16, as TLS does
+inline constexpr std::size_t init_bytes_max = 4096;  // keeps the first size byte below 0x16, which means TLS
 inline constexpr std::size_t headers_max = 128;
 inline constexpr std::size_t header_key_bytes_max = 16;
 inline constexpr std::size_t arg1_bytes_max = 16 * 1024;  // limit for a request's arg1 (the endpoint)
@@ -118,8 +118,8 @@ struct Cancel {
   friend bool operator==(const Cancel&, const Cancel&) = default;
 };
 
-// Offsets in errors count from the start of the payload. Unknown versions and error codes are accepted; the
-// connection decides what they mean.
+// Each parse function reads one frame's payload; an error's offset is relative to that payload. Unknown
+// protocol versions and error codes are not rejected here, so the caller must check them.
 Parsed<Init> parse_init(std::span<const std::uint8_t> payload);
 Parsed<Error> parse_error(std::span<const std::uint8_t> payload);
 Parsed<Cancel> parse_cancel(std::span<const std::uint8_t> payload);
@@ -174,7 +174,7 @@ class Assembler {
     int args_begun = 0;
     std::size_t bytes = 0;  // total size of the arguments read so far
   };
-  // The incomplete and the ignored calls of either requests or responses, which have separate ids.
+  // The assembly state for one kind of message. Requests and responses each have one, as their ids may clash.
   template <class Call>
   struct Side {
     std::map<std::uint32_t, Half<Call>> half_built;

@@ -28,8 +28,8 @@ Tracing read_tracing(wire::Reader& in) {
   return t;
 }
 
-// Reads a call's transport headers: a count byte, then keys and values, each after a length byte. The
-// specification writes this as nh:1 (key~1 value~1){nh}. `add` returns false for a duplicate.
+// Reads a call's transport headers: a count byte, then keys and values, each after a length byte. Calls
+// add(key, value) for each header. `add` must return false for a duplicate key, which puts `in` in error.
 template <class Add>
 void read_call_headers(wire::Reader& in, Add add) {
   const std::size_t count = in.u8();
@@ -214,7 +214,7 @@ Parsed<bool> parse_more(std::span<const std::uint8_t> payload) {
 // When a call is dropped (wrong checksum, too large, cancelled), its later frames are still in flight. The
 // call's id goes into `ignored`, so that those frames are skipped.
 
-// Adds `id` to `ignored`. A full set evicts its lowest id, since the frame that removes an id may never come.
+// Makes take() skip the later frames of call `id`. The set is capped, as a call's last frame may never come.
 void Assembler::ignore(std::set<std::uint32_t>& ignored, std::uint32_t id) const {
   ignored.insert(id);
   if (ignored.size() > limits_.half_built) ignored.erase(ignored.begin());

@@ -63,7 +63,7 @@ class Fragments {
     open_args();
     for (std::size_t i = 0; i < args.size(); ++i) {
       for (auto rest = chunk(args[i]); !rest.empty(); rest = chunk(rest)) continue_in(continuation);
-      // If no byte of the next argument fits, an empty chunk in the next frame ends the current argument.
+      // The frame is full. The next frame's first chunk continues the finished argument, so it must be empty.
       if (i + 1 < args.size() && room() <= chunk_length_bytes) {
         continue_in(continuation);
         chunk({});

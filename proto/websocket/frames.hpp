@@ -10,7 +10,7 @@
 
 namespace ringside::websocket {
 
-// Tracks frame boundaries in one direction of a connection, also for masked, fragmented or compressed frames.
+// Tracks frame boundaries in one direction of a connection. Frames may be masked, fragmented or compressed.
 class FrameTracker {
  public:
   // Reads to the end of the current frame or of `bytes`. Returns the number of bytes read.

@@ -20,7 +20,7 @@ class Writer {
   void zeros(std::size_t count) { out_.append(count, '\0'); }
   void text(std::string_view v) { out_.append(v); }
 
-  // text8() and text16() write a 1- or 2-byte length, then the text, cut at `max` to keep the frame valid.
+  // text8() and text16() write a 1- or 2-byte length, then the text. A text over `max` bytes is truncated.
   void text8(std::string_view v, std::size_t max = 0xff) {
     v = v.substr(0, std::min<std::size_t>(max, 0xff));
     u8(static_cast<std::uint8_t>(v.size()));

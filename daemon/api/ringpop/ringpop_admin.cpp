@@ -16,7 +16,7 @@ namespace {
 using PlainJson = nlohmann::json;
 
 constexpr std::array<std::pair<std::string_view, RingpopCommand>, 20> command_names{{
-    {"/admin/gossip", RingpopCommand::gossip_start},  // always starts (idempotent); ringpop-go toggles
+    {"/admin/gossip", RingpopCommand::gossip_start},  // never stops gossip, unlike in ringpop-go
     {"/admin/gossip/start", RingpopCommand::gossip_start},
     {"/admin/gossip/stop", RingpopCommand::gossip_stop},
     {"/admin/gossip/status", RingpopCommand::gossip_status},
@@ -52,7 +52,7 @@ RingpopAnswer lookup(std::string_view body, const View& view) {
   const auto owner = view.ring->owner(request["key"].get_ref<const std::string&>());
   if (!owner) return refused("ringside.no-owner", "the ring is empty");
   PlainJson answer{{"dest", view.ring->server(*owner).address}};
-  if (request.contains("ring") && request["ring"] == true)  // only ringsides ask for this (cluster.cpp)
+  if (request.contains("ring") && request["ring"] == true)  // set by owners_question(), not by Ringpop
     answer["ring"] = {{"version", view.ring->version()}, {"checksum", hex32(view.ring->checksum())}};
   return {true, dump(answer)};
 }

@@ -64,10 +64,10 @@ enum class RingpopCommand : std::uint8_t {
 
 // Returns the command that an endpoint names, also by a deprecated name; nullopt if there is none.
 std::optional<RingpopCommand> ringpop_command(std::string_view endpoint);
-// False for read-only commands.
+// Whether the command may change this node or the cluster, as opposed to only reading.
 [[nodiscard]] bool changes_something(RingpopCommand) noexcept;
 
-// Command responses. ringpop-node may send bare words; ringside sends JSON, which Go and Node tools accept.
+// The functions below build the responses to commands. They use JSON even where ringpop-node sends bare text.
 [[nodiscard]] RingpopAnswer done(std::string_view status);  // {"status":"ok"}
 [[nodiscard]] RingpopAnswer refused(std::string_view type, std::string_view message);
 [[nodiscard]] RingpopAnswer ticked(std::uint32_t checksum);
@@ -79,8 +79,8 @@ std::optional<RingpopCommand> ringpop_command(std::string_view endpoint);
 [[nodiscard]] RingpopAnswer damp_scores(std::string_view body, const View& view);
 
 // /admin/config/get and /admin/config/set: the settings of this node under ringpop-node's names (spec B.2).
-// Pure; the control plane applies changes. A setting that cannot change at run time is rejected, and the
-// error names the option to restart with.
+// The functions below only parse and render; the control plane applies changes. A setting that cannot change
+// at run time is rejected. The error then names the ringside option to set instead, if there is one.
 
 // Default of TEST_KEY, a dummy setting that ringpop-node always has, so that tools can test changing a value.
 inline constexpr std::int64_t test_key_default = 100;
@@ -97,7 +97,7 @@ struct SettingsChange {
   std::optional<obs::Level> log_level;
   std::optional<std::int64_t> test_key;
 };
-// Parses the body of /admin/config/set. One invalid setting rejects it all; the error names that setting.
+// Parses the body of /admin/config/set. Fails at the first invalid setting, which the error names.
 [[nodiscard]] Result<SettingsChange, std::string> read_settings_change(std::string_view body);
 
 }  // namespace ringside::api

@@ -52,7 +52,7 @@ bool AppHealth::on_probe(Now now, const AppSigns& signs, Probed probed) {
       next_probe_ = now.steady + interval;
     }
     const bool not_reached = probed.at == Address{};
-    if (!refused && not_reached && well_though_late) return false;  // no failure: accept queue is just full
+    if (!refused && not_reached && well_though_late) return false;  // a busy app's full accept queue is OK
     return on_failure(now, std::move(probed.why));
   }
 
@@ -175,7 +175,7 @@ bool AppHealth::has_place() const {
 void AppHealth::enter(AppState state, Now now, std::string why) {
   const bool was_down = app_.state == AppState::restarting && state == AppState::down;
   app_.state = state;
-  if (!was_down) app_.since = now.wall;  // `down` keeps the start time of `restarting`
+  if (!was_down) app_.since = now.wall;  // `since` stays the start of the outage when the grace time ends
   app_.reason = std::move(why);
   ++app_.answers;
   failed_ = passed_ = 0;

@@ -52,7 +52,7 @@ struct AppSigns {
   std::uint64_t heard = 0;     // increases whenever data arrives from the app
   std::uint64_t timeouts = 0;  // requests that timed out
   std::int64_t open = 0;       // requests in flight at the app
-  bool untaken = false;        // the kernel shows all `open` requests as unaccepted or unread by the app
+  bool untaken = false;        // the app has not yet read any of the `open` requests from its sockets
 };
 
 class AppHealth {
@@ -66,8 +66,8 @@ class AppHealth {
   // on_probe() and on_time() return whether app() changed.
   [[nodiscard]] bool on_probe(Now, const AppSigns&, Probed);
   [[nodiscard]] bool on_time(Now, const AppSigns&);  // call it when next_deadline() is reached
-  // A request's connection was refused. The next probe is due at once, and its result is reported even if the
-  // app turns out to be up.
+  // Call when the app has refused a request's connection. A probe is then due at once. If it finds the
+  // app still up, on_probe() returns true anyway, so that the waiting request learns the result.
   void on_refused(Now);
 
   // The probe that is due, if any. A returned probe is in flight until on_probe().
@@ -107,14 +107,14 @@ class AppHealth {
     bool late = false;
   } probe_;
   bool asked_ = false;  // the app refused a request's connection; the request awaits a probe result
-  bool again_ = false;  // a request was refused during a probe, whose result may be stale: probe again
+  bool again_ = false;  // on_refused() was called during a probe, so another probe must follow at once
   Instant next_probe_ = never;
   Instant grace_ends_ = never;
 
   Tally tally_;
   AppSigns signs_;                      // the app's activity at the last check
   Instant heard_at_{};                  // when the app last responded, to a request or a probe
-  std::uint64_t timeouts_by_then_ = 0;  // AppSigns::timeouts at heard_at_
+  std::uint64_t timeouts_by_then_ = 0;  // the value that AppSigns::timeouts had at the time heard_at_
   bool serves_several_ = false;         // the app is known to serve several connections at once
   int probes_beside_ = 0;
 };

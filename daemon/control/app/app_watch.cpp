@@ -87,7 +87,7 @@ Address address_of(const config::AppSettings& settings) {
 class AppProbe {
  public:
   using OnDone = std::function<void(Probed)>;
-  // `token`: the token that the app requires; null: none. `on_done` follows the rules of AskOnce::OnDone.
+  // `token` is sent to the app unless null. `on_done` is called at most once, and must not destroy the probe.
   AppProbe(boost::asio::io_context& io, net::Timers& timers, std::vector<Address> app,
            const config::AppSettings& settings, ProbeKind kind, const security::AppTokenPtr& token,
            OnDone on_done)
@@ -116,8 +116,8 @@ class AppProbe {
     ask_.emplace(io_, timers_, std::move(question_), std::bind_front(&AppProbe::on_answer, this));
   }
 
-  // Whether the probe passes if the app closes the connection without a response. Some working apps fail on
-  // GET / or never respond to it, but a live app closes at the latest when the probe shuts down sending.
+  // Whether a connection that the app closes without a response counts as success. Some healthy apps never
+  // answer GET /. They still close the connection once the probe half-closes it, which a hung app does not.
   [[nodiscard]] bool passes_when_closed() const {
     return settings_.health.path.empty() && settings_.protocol == AppProtocol::http1;
   }
@@ -147,7 +147,7 @@ class AppProbe {
   // Opens the idle connection `silent_`. An app that responds meanwhile serves several connections at once.
   std::optional<net::Connector> beside_;
   std::optional<net::Socket> silent_;
-  // Closes `silent_`; a single-connection app cannot respond until then.
+  // Closes the idle connection after a delay, so that an app serving one connection at a time can respond.
   net::Timer silence_{timers_, [this] { silent_.reset(); }};
   std::optional<AskOnce> ask_;
 };
@@ -200,7 +200,7 @@ AppSigns AppWatch::signs() const {
 }
 
 // Returns an id of the app's process, derived from its listening socket; empty if the app is not on loopback.
-// A new id means that the app has lost its memory. life() keeps its id if a restart ends within app.grace.
+// A changed id means that the app has restarted. note() copies the id to process_ and life_.
 std::string AppWatch::find_life() const {
   const auto& at = host_.addresses();
   if (at.empty() || at.front().is_unix() || !at.front().is_loopback()) return {};
@@ -236,7 +236,7 @@ void AppWatch::note(AppState before) {
     process_ = find_life();
     if (before != AppState::restarting) life_ = process_;
   }
-  // An empty life() ends the app's sessions at once, even on a draining member, which never gossips `down`.
+  // Clearing life_ invalidates the app's session ids, even during a drain, when `down` is not gossiped.
   if (state == AppState::down && !has_place()) life_.clear();
   if (state != before) metrics_.control.app_changes.add();
   if (state != before && state == AppState::up) {

@@ -38,8 +38,8 @@ class AppWatch {
   [[nodiscard]] const std::vector<Address>& addresses() const { return host_.addresses(); }
   [[nodiscard]] const config::AppSettings& settings() const { return health_.settings(); }
   [[nodiscard]] bool has_place() const { return health_.has_place(); }
-  // An id that changes with each app restart that took longer than app.grace. It survives a restart of
-  // ringside. Empty: the app is down and out of the ring, or on another machine or network namespace.
+  // Identifies the app's current run, to which sessions are tied. Only an app restart longer than app.grace
+  // gives a new id. Empty if the app is down and out of the ring, or on another machine or network namespace.
   [[nodiscard]] const std::string& life() const { return life_; }
   // An id of the app's listening process. Empty: the app is on another machine or network namespace.
   [[nodiscard]] const std::string& process() const { return process_; }
@@ -65,7 +65,7 @@ class AppWatch {
   std::set<std::string> logged_causes_;         // the logged reasons why the app is not up yet
 };
 
-// Lets an adapter (such as daemon/dapr) query the app, for example for its actor types. Control thread.
+// Lets an adapter query the app, for example for its actor types. Control thread.
 class AppObserver {
  public:
   virtual ~AppObserver() = default;

@@ -44,9 +44,9 @@ bool is_loopback_host(const std::string& host) {
   return Address{host, 1, {}}.is_loopback();
 }
 
-// The source address of the default route, else of the first non-loopback interface. Prefers IPv6.
+// Returns this machine's IP on the default route, or else a non-loopback IP. Prefers IPv6 if `v6_too` is set.
 std::optional<std::string> usual_host(bool v6_too) {
-  // Any external address finds the default route. The two below are reserved for documentation.
+  // Any external address selects the default route. These are reserved example addresses; nothing is sent.
   std::vector<std::string> outside{"192.0.2.1:9"};
   if (v6_too) outside.insert(outside.begin(), "[2001:db8::1]:9");
   if (auto here = host_towards(outside)) return here;

@@ -28,9 +28,9 @@ namespace ringside::control {
 
 // Chooses the advertised address: what peers dial, and the key of this node in every member list. This is the
 // initial choice; AddressKeeper changes it while the daemon runs.
-// `configured` is the option `advertise`; if it is empty, the listening address is used. A wildcard becomes
-// the kernel's source address towards the first literal seed, else towards the default route, else the first
-// non-loopback interface. The result is always ip:port, because a name and its address would be two different
+// `configured` is the option `advertise`; if it is empty, `listening` is used. A wildcard is replaced by the
+// local IP that leads to the seeds, or else by that of the default route or of any non-loopback interface.
+// The result is always ip:port, because peers would take a host name and its IP address for two different
 // members. The error is one sentence with the remedy.
 [[nodiscard]] Result<Address, std::string> advertised_address(const std::string& configured,
                                                               const Address& listening,

@@ -44,7 +44,7 @@ struct MembersFile {
 
 [[nodiscard]] std::string write_members_file(const MembersFile&);  // returns the text; no file I/O
 // Parses the text. The error is a phrase that continues "the file", such as "is cut short".
-// Bounds: limits::members_file_bytes, limits::members.
+// A text with more than limits::members_file_bytes bytes or limits::members members is an error.
 [[nodiscard]] Result<MembersFile, std::string> read_members_file(std::string_view text);
 
 class MembersKeeper {
@@ -58,9 +58,9 @@ class MembersKeeper {
   // The members' addresses that the file held at startup.
   [[nodiscard]] const std::vector<std::string>& remembered() const { return remembered_.addresses; }
   [[nodiscard]] std::string remembered_name(const std::string& address) const;  // "" if the file had none
-  // Whether the file, at startup, held a named member with this name or with this address.
+  // Whether the file at startup listed `name` or `address`. Members saved without a name do not count.
   [[nodiscard]] bool remembers(std::string_view name, const std::string& address) const;
-  // Saves the other members' ordered addresses soon. An empty list is ignored: this node may not have joined.
+  // Schedules a write of the file. An empty list is ignored, so the file survives until this node has joined.
   void keep(std::vector<std::string> addresses, MemberNames = {});
 
  private:

@@ -20,7 +20,7 @@ class PeerKinds {
   // Records the peer's kind and version. Returns true if the table changed.
   bool learn(const net::TchannelIdentity&);
   [[nodiscard]] PeerKind of(std::string_view address) const;
-  [[nodiscard]] std::string version_of(std::string_view address) const;  // empty: not met, or no ringside
+  [[nodiscard]] std::string version_of(std::string_view address) const;  // empty: unknown, or not a ringside
   // Whether any known peer is a Ringpop node. Only then are members dialled just to learn their kind.
   [[nodiscard]] bool any_ringpop() const;
   // Returns up to `max` of `members` whose kind is unknown. Later calls do not return these addresses again.

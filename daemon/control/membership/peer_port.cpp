@@ -13,7 +13,7 @@ constexpr std::size_t first_bytes_max = 8 * 1024;  // enough bytes to detect the
 constexpr std::string_view plain_refusal =
     "this member speaks TLS only: give yours the same security.cluster_key_file";
 
-// Distinguishes relayed calls from gossip by the init message. The gossip code reports a malformed init.
+// Tells relayed calls from gossip by the init frame. A malformed frame counts as gossip and is refused later.
 PeerProtocol tell_tchannel(std::string_view bytes) {
   if (net::init_too_large(bytes)) return PeerProtocol::tchannel;
   const auto step = tchannel::next_frame({reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size()});
@@ -89,7 +89,7 @@ void PeerPort::decide(Undecided& connection) {
   const std::string_view bytes = connection.stream.buffered();
   const bool is_tls = bytes.starts_with(security::handshake_record);
   if (is_tls && !takes_tls_) return drop(connection, TurnedAway::tls);
-  if (!is_tls && !takes_plain_) {  // sends a TChannel error frame, which Ringpop and older ringsides log
+  if (!is_tls && !takes_plain_) {  // tells the peer why in a TChannel error frame, so the peer can log it
     tchannel::write(connection.stream.out(), tchannel::no_message_id,
                     tchannel::Error{tchannel::ErrorCode::fatal, {}, std::string(plain_refusal)});
     connection.stream.flush();

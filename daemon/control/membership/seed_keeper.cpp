@@ -51,8 +51,8 @@ void SeedKeeper::start() {
   found_({});
 }
 
-// Appends a random sample of the remembered members. After a full outage any member is as good as another,
-// and a node whose peers are long gone must not spend its startup contacting thousands.
+// Appends a random sample of the members that were saved before the restart. Any one of them is enough to
+// join, and contacting thousands that no longer exist would slow down the startup.
 void SeedKeeper::add_remembered(std::vector<std::string>& addresses) {
   rng_.shuffle(std::span(remembered_));
   const auto some = std::span(remembered_).first(std::min(remembered_.size(), limits::remembered_seeds));
@@ -69,7 +69,7 @@ void SeedKeeper::on_resolved(const net::Resolved& resolved) {
   addresses_ = resolved.addresses;
   auto found = others(resolved);
   add_remembered(found);
-  // Retries sooner if no seed resolved. Finding only this node is no failure: it may be the first member.
+  // If no seed resolved, retry with backoff instead of waiting for refresh_. This node's own address counts.
   timer_.after(resolved.addresses.empty() ? std::exchange(retry_, std::min(2 * retry_, refresh_)) : refresh_);
   if (std::exchange(looked_up_, true) && found.empty()) return;
   found_(found);
@@ -99,7 +99,7 @@ void SeedKeeper::ask(Found answer) {
   if (!answering_) answer_waiting();
 }
 
-// Runs one lookup for the waiting ask() calls. Later calls get a new lookup, as a seed file may have changed.
+// Answers all waiting ask() calls with one lookup. Calls made during that lookup wait for a fresh one.
 void SeedKeeper::answer_waiting() {
   answering_ = true;
   asked_resolver_.resolve(seeds_,

@@ -19,13 +19,13 @@ namespace ringside::control {
 
 // The peer at the other end of a connection.
 struct Speaker {
-  std::string address;             // the peer's listen address, as it announced it or as it was dialled
+  std::string address;             // the peer's listen address: dialled by this node, or sent by the peer
   std::vector<std::string> names;  // the names in its certificate; empty: no certificate, nothing is checked
 };
 // The name of the member at an address; empty: unknown.
 using NameOf = std::function<std::string(const std::string& address)>;
 
-// Returns why the message cannot come from the speaker, in one sentence; empty: the message is valid. With
+// Detects impersonation. Returns the reason to reject the message, or "" if the message is acceptable. With
 // certificates, a member may speak only for itself. A request must have the speaker as its source. In
 // requests and responses, the speaker's name must match its certificate. Gossip about other members is
 // trusted, as SWIM requires.
@@ -61,7 +61,7 @@ class SwimTransport {
   Events events_;
   bool silent_ = false;
   std::uint64_t next_reply_ = 1;
-  // Calls that await swim::Node's reply. Each gets a reply, so the connections' call limits bound this map.
+  // Incoming calls that await swim::Node's reply. The map needs no limit: each connection limits its calls.
   std::map<ReplyId, net::CallResponder> waiting_;
 };
 

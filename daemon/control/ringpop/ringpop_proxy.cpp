@@ -20,8 +20,8 @@ void answer(const net::CallResponder& responder, ProxyAnswer&& answer) {
 
 }  // namespace
 
-// Counts a request whose sender has another ring, or whose key this node does not own, and returns a refusal
-// if that check is enforced. This and receive() check in ringpop-node's order: head, ring, keys, capacity.
+// Checks that the sender has the same ring, and then that this node owns the keys, as ringpop-node does. A
+// mismatch is counted. It is refused only if ringpop.enforce_checksum or ringpop.enforce_keys demands it.
 std::optional<ProxyAnswer> RingpopProxy::refuse(const ringpop::ProxyRequest& head, const api::View& view) {
   if (head.checksum != view.ring->checksum()) {
     metrics_.proxy_checksums_differ.add();

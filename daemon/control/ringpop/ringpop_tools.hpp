@@ -17,10 +17,10 @@ namespace ringside::control {
 
 class ControlPlane;
 
-// The few subscribers to membership checksum changes, each with an expiry (proto/spec/ringpop.md, B.4). Pure.
+// Stores Ringpop tools' subscriptions to changes of the membership checksum (proto/spec/ringpop.md, B.4).
 class TraceStore {
  public:
-  // Adds a subscription, replacing any with the same sink. Returns false if the store is full.
+  // Adds a subscription, replacing any with the same destination. Returns false if the store is full.
   [[nodiscard]] bool add(WallTime now, const api::TraceOrder& order) {
     remove(order.sink);
     if (current(now).size() >= limits::traces) return false;
@@ -66,7 +66,7 @@ class RingpopTools {
   [[nodiscard]] api::RingpopAnswer remove_trace(std::string_view body);
 
   ControlPlane& plane_;
-  std::optional<obs::Level> quiet_level_;  // the log level before debugSet; nullopt: debugSet is off
+  std::optional<obs::Level> quiet_level_;  // the log level that set_debug(false) restores, if any
   std::int64_t test_key_ = api::test_key_default;
   TraceStore traces_;
   std::uint32_t checksum_ = 0;  // membership checksum of the previous view

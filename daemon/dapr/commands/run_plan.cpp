@@ -8,7 +8,7 @@ void amend_plan(const run::PlanInput& input, const run::Ports& ports, run::Plan&
   const config::Config& config = input.loaded.config;
   if (config.listen.dapr.empty()) return;
   std::string listener = config.listen.dapr.front();
-  // Unless the user sets a port, each instance gets its own: Dapr's default port or a following one.
+  // The default port is increased by the instance's slot, so that instances on one host do not collide.
   if (listener == config::dapr_address) {
     const int wanted = parse_address(listener)->port + input.slot - 1;
     listener = "127.0.0.1:" + std::to_string(plan.choose_port(ports, wanted));

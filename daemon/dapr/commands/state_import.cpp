@@ -38,7 +38,7 @@ class Redis {
     stream_.connect(at.host, std::to_string(at.port));
     if (!stream_)
       throw Stop(not_reachable, "no Redis at " + at.to_string() + ": " + stream_.error().message());
-    // With unitbuf, a command is sent in many writes, and Nagle's algorithm delays each command by 40 ms.
+    // Turns unitbuf off: it splits a command into many writes, which Nagle's algorithm delays by 40 ms.
     stream_.unsetf(std::ios::unitbuf);
     boost::system::error_code ignored;
     stream_.socket().set_option(boost::asio::ip::tcp::no_delay(true), ignored);
@@ -172,7 +172,7 @@ void read_redis_key(Redis& redis, const std::string& key, dapr::Import& import) 
   if (left.is_error || millis < gone || millis > longest)
     return import.add_problem(key, "Redis gives no usable time to live for it: " + left.text.value_or(""));
   if (millis == gone)
-    return import.add_row(key, {}, WallTime(Millis(1)));  // gone since SCAN; is only counted as expired
+    return import.add_row(key, {}, WallTime(Millis(1)));  // a past expiry makes add_row() skip the key
   if (!value.text) return import.add_problem(key, "it has no field 'data', in which Dapr keeps a value");
   import.add_row(key, std::move(*value.text),
                  millis == for_ever ? WallTime{} : net::wall_now() + Millis(millis));
@@ -258,7 +258,7 @@ void read_postgres(const std::string& url, const std::string& app, dapr::Import&
     }
 }
 
-// Imports a page of etcd keys. Returns the next page's `from`; empty: no next page; nullopt: invalid `body`.
+// Imports a page of etcd keys. Returns the key to continue from; empty: all are read; nullopt: bad `body`.
 std::optional<std::string> read_etcd_page(const std::string& body, const std::string& from,
                                           dapr::Import& import) try {
   const Json page = Json::parse(body);
@@ -380,7 +380,7 @@ void write_actors(store::Store& target, const dapr::Import& import, std::span<co
   try {
     for (const auto& [key, imported] : import.documents()) {
       dapr::Document document = imported;
-      // With a new stamp (document.hpp), an actor instance that read an earlier import can no longer save.
+      // A random stamp (document.hpp) keeps actors that cached an earlier import from overwriting this one.
       if (document.stamp != 0) document.stamp = rng.next() | 1;
       const dapr::Reminder* const next = document.next_reminder();
       const Millis lifetime = document.lifetime(now);

@@ -50,7 +50,7 @@ void ActorStorage::cancel() {
   if (std::exchange(saving_, false)) lose_actor();
 }
 
-// Deactivates the actor after a save that failed or may fail: the app's cached state already has the change.
+// Deactivates the actor when a save is not confirmed, so that the app drops the unsaved state from its cache.
 void ActorStorage::lose_actor() {
   sidecar_.service.use(key_, [this](Actors& actors) { actors.lose(key_, Clock::now()); });
 }
@@ -98,8 +98,8 @@ std::optional<keys::Change> ActorStorage::fail(std::string why) {
   return std::nullopt;
 }
 
-// Fails if the document exceeds state.value_max and has grown. A stored document may already be too large,
-// after an import or after the limit was lowered.
+// Returns the change that stores `document`, or fails if the document grows beyond state.value_max. A
+// document that is already too large, for example after an import, may still shrink or keep its size.
 std::optional<keys::Change> ActorStorage::change_within_limit(const Document& document,
                                                               const keys::Seen& seen) {
   auto change = change_to(document, seen, net::wall_now());
@@ -206,7 +206,7 @@ std::optional<keys::Change> ActorStorage::read_reminder(const keys::Seen& seen) 
 std::optional<keys::Change> ActorStorage::set_reminder(const keys::Seen& seen) {
   auto document = document_in(seen);
   if (!document) return fail(foreign_value(key_));
-  // An instance that has outlived the erasure of its state could copy erased data into the reminder.
+  // After an erasure, the app's actor instance may still cache erased data and put it into the reminder.
   if (sidecar_.service.use(key_, [this](Actors& actors) { return actors.has_erased_instance(key_); }))
     return fail("the actor's state was erased during a call; the actor is activated anew after that call");
   if (!overwrites_ && document->find_reminder(target_.name) != nullptr) {

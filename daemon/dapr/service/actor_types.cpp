@@ -13,7 +13,7 @@ ActorTypes::ActorTypes(boost::asio::io_context& io, const control::AppWatch& app
                        std::function<void(std::string types)> changed)
     : io_(io), app_(app), changed_(std::move(changed)), timers_(io), again_(timers_, [this] { ask(); }) {}
 
-// Records the app's process at once: an app restart must be known before workers resume queued requests.
+// Updates AppConfig::process before ask(), so workers learn of an app restart before they resume requests.
 // The previous actor types remain valid until the app responds to GET /dapr/config.
 void ActorTypes::on_app() {
   const bool up = app_.app().state == api::AppState::up;

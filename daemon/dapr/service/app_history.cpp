@@ -29,7 +29,7 @@ void AppHistory::write() {
   row_.start(
       std::string(key_prefix) + "/" + context_.view->name, RowEdit::Kind::change,
       [this](const keys::Seen& seen) {
-        // If the stored or current process is unknown, assume no app restart: old instances may remain.
+        // An unknown (empty) process counts as the same process, because it may still have actor instances.
         const bool is_same = seen.value != nullptr && (seen.value->bytes == *process_ ||
                                                        seen.value->bytes.empty() || process_->empty());
         if (history_ == History::unknown) history_ = is_same ? History::inherited : History::fresh;
@@ -40,7 +40,7 @@ void AppHistory::write() {
       [this](const RowEdit::End& end) { written(end); });
 }
 
-// Actor calls wait until the history row is stored. If the row is locked or rejected, they proceed anyway.
+// set_history() lets actor calls begin. It is called even if the store has found the row locked or invalid.
 void AppHistory::written(const RowEdit::End& end) {
   if (!end && end.error().code != api::Code::state_not_stored) return again_.after(limits::store_pause);
   service_.use_all([this](Actors& actors) { actors.set_history(history_); });

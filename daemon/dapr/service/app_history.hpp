@@ -1,6 +1,6 @@
-// Detects whether an earlier run of this member has served the same app process, which may then still have
+// Detects whether ringside has restarted while its app kept running. Such an app may still have old
 // actor instances (decisions/0082). The store's row dapr//MEMBER names the process that was served last. One
-// worker does this for the whole node.
+// worker runs this check for the whole node.
 #pragma once
 
 #include <optional>

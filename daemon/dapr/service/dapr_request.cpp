@@ -60,7 +60,7 @@ bool is_of_this_hop(const http::Field& field, bool is_rpc) {
                     field.known == http::Name::te || field.name.starts_with("grpc-"));
 }
 
-// Detects paths that only ringside may call: /actors/TYPE/ID/method/{remind,timer}/... Null: another path.
+// Returns non-null if `target` is /actors/TYPE/ID/method/{remind,timer}/..., which only ringside may call.
 const routes::Callback* callback_among_methods(std::string_view target) {
   static const routes::Callbacks callbacks{routes::Callback::below("listen.dapr", "/method/remind/"),
                                            routes::Callback::below("listen.dapr", "/method/timer/")};
@@ -116,7 +116,7 @@ void DaprRequest::serve(const http::RequestHead& head, bool end) {
     case What::metadata: return answer_page();
     case What::elsewhere: return fail(missing_part(target_.instead));
     case What::unknown:
-      // Invocation by the dapr-app-id header is unsupported. It gets 501: a 404 would seem to be the app's.
+      // Invocation by dapr-app-id is unsupported. It gets 501, as the caller would blame the app for a 404.
       if (http::find(head.fields, "dapr-app-id"))
         return fail(missing_part("instead of the header dapr-app-id, use /v1.0/invoke/APP/method/PATH"));
       return fail({.status = 404, .code = "ERR_NOT_FOUND", .message = "there is nothing at this path"});

@@ -83,7 +83,7 @@ class DaprRequest final : public AdapterRequest, Downstream {
   std::optional<Rpc> rpc_;
   std::string_view unsent_;  // the part of rpc_'s body that has not been passed to the exchange
 
-  // The state of a response that is buffered to be translated into Dapr's format.
+  // The following fields describe a response that is buffered (gathers_) for translation into Dapr's format.
   bool gathers_ = false;
   bool of_ringside_ = false, too_deep_ = false;  // the response has a Ringside-Error; that error is `loop`
   bool is_cut_ = false;                          // reply_ is truncated

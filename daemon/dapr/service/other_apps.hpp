@@ -1,5 +1,5 @@
-// One worker's HTTP/2 connections to listen.dapr of other apps' ringsides (dapr.apps), which know where their
-// app runs. All requests for an app share one connection as long as that connection accepts more streams.
+// One worker's HTTP/2 connections for calls to the apps in dapr.apps. Each leads to listen.dapr of a ringside
+// of that app. All requests for an app share one connection as long as that connection accepts more streams.
 #pragma once
 
 #include <map>

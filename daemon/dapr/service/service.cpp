@@ -23,7 +23,7 @@ void Service::scan(const std::function<void(Actors&, keys::Key&)>& visit) {
 
 void Service::on_view(const api::View& view) {
   if (!is_on_) return;
-  // Actor instances survive while the app is unhealthy, so they are forgotten only if its process is new.
+  // Only a new app process makes this node forget its actors. An app that was merely unhealthy keeps them.
   if (const AppConfig* const app = app_of(view); app != nullptr && !app->process.empty()) {
     const std::string former = std::exchange(process_, app->process);
     if (!former.empty() && former != process_) {

@@ -16,7 +16,7 @@ using namespace worker;  // the code in this folder runs in the workers and uses
 
 class Service {
  public:
-  // `is_on`: listen.dapr is set. Otherwise this node only knows where the actors of other members are.
+  // `is_on` is true if listen.dapr is set. If it is false, this node hosts no actors and only routes to them.
   Service(keys::KeyService&, bool is_on);
 
   [[nodiscard]] bool is_on() const { return is_on_; }

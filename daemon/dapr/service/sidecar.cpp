@@ -17,7 +17,7 @@ bool was_cancelled(const OwnResult& result) {
 
 }  // namespace
 
-// Without listen.dapr, overrides normal placement only if the actor's host differs from the key's owner.
+// Returns where an actor's key is served. nullopt tells the caller to place the key like any ordinary key.
 std::optional<keys::Place> Sidecar::place(std::string_view key) const {
   if (!is_actor(key)) return std::nullopt;
   const keys::Place place = place_of_actor(*context.view, key);
@@ -73,7 +73,7 @@ void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
   const OwnRequest request{
       .method = due.timer || due.activates ? "PUT" : "DELETE", .timer = due.number, .pinned = true};
   call_actor(delivery, request, path, [this, &delivery, &due, path](const OwnResult& result) {
-    // Not logged: an activation, whose method no actor has, and an undelivered request, which is retried.
+    // Two failures need no warning: RingsideActivate is no real method, and an undelivered call is retried.
     if (!due.activates && !result.was_not_run) warn_of(path, result);
     using End = Actors::End;
     const End end = result.was_not_run      ? End::undelivered
@@ -109,7 +109,7 @@ void Sidecar::send_reminder(Delivery& delivery, const Reminder& reminder) {
   const OwnRequest request{
       .method = "PUT",
       .alarm = delivery.due.alarm,
-      // The timeout equals an actor's longest turn. A shorter one would repeat a slow but successful call.
+      // Waits as long as an actor's turn may last. An earlier timeout would repeat a call that is only slow.
       .timeout = turn_factor * context.config.forward.timeout};
   call_actor(delivery, request, path, [this, &delivery, reminder, path](const OwnResult& result) {
     warn_of(path, result);

@@ -63,7 +63,7 @@ class DestinationStage final : public Stage {
     return Next::stop;
   }
 
-  // Calls of one chain have the same Dapr-Reentrancy-Id, which replaces the tickets of Ringside-Call-Chain.
+  // Configures the turn of an actor call. Dapr-Reentrancy-Id, not Ringside-Call-Chain, identifies its chain.
   // Only calls through listen.dapr and this node's own requests have that id. Any other request comes from
   // an ordinary client that has chosen an actor's key, and is refused.
   Next join_chain() {
@@ -88,7 +88,7 @@ class DestinationStage final : public Stage {
   ActorStorage call_;
 };
 
-// Runs in the actor's turn. It reports each call to Actors, and keeps calls away from an outdated instance.
+// Runs in the actor's turn. Reports each call to Actors, and holds it back if the app caches outdated state.
 class InstanceStage final : public Stage {
  public:
   InstanceStage(HttpExchange& exchange, Service& service, GateStage& gate)
@@ -118,7 +118,7 @@ class InstanceStage final : public Stage {
       case Actors::Entry::outdated:
       case Actors::Entry::too_early: break;
     }
-    if (context_.draining)  // a retry is useless, because no deactivation starts during a drain
+    if (context_.draining)  // a retry would need a deactivation, and none starts during a drain
       return answer({Code::draining, "this member leaves, and cannot activate the actor anew"});
     gate_.release();
     exchange_.failed(forward::Outcome::not_executed,

@@ -146,7 +146,7 @@ void Watch::end() {
       leave();
       return downstream_.send_reply_end({});
     case api::Later::no:
-    case api::Later::stats: return;  // the response follows as soon as the statistics are collected
+    case api::Later::stats: return;  // gather() sends the response once the statistics are collected
   }
 }
 

@@ -26,7 +26,7 @@ class ApiRequest {
   // begin() and add() return false if the body is, or will be, larger than limits::api_body_bytes.
   [[nodiscard]] bool begin(const http::RequestHead&, const Client&);
   [[nodiscard]] bool add(std::string_view body);
-  // What has happened since a response was deferred: the long poll has waited, or statistics have arrived.
+  // Tells answer() what a deferred request has already waited for, so that it is not deferred again.
   struct Since {
     bool waited = false;
     const api::Stats* stats = nullptr;
@@ -43,7 +43,7 @@ class ApiRequest {
   const Client* client_ = nullptr;  // owned by the connection, which outlives its requests
 };
 
-// Whether the response is a stream. The caller must exclude HEAD, whose response has no body to stream.
+// Whether `later` stands for an endless stream of events or log lines. Callers handle HEAD separately.
 [[nodiscard]] inline bool has_no_end(api::Later later) {
   return later == api::Later::stream || later == api::Later::logs;
 }
@@ -96,7 +96,7 @@ class Watch {
   bool quiet_ = true;            // nothing was written to the stream since look_after_stream() last ran
   std::size_t backlog_ = 0;      // bytes of unread output when look_after_stream() last ran
   Instant stuck_since_ = never;  // since when the reader has made no progress
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // reset by leave(), to skip posted callbacks
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // posted callbacks run only while this is set
   net::Timer timer_;
 };
 

@@ -76,7 +76,7 @@ void ClientRequest::refuse_unread(const Client& client, const api::Problem& prob
 
 // --- the body
 
-// Starts the body's timeout. A gRPC stream has none, because the resources that it holds are bounded.
+// Starts the timeout for the request's body. gRPC calls are exempt, since a stream may be idle for long.
 void ClientRequest::await_body() {
   if (grpc_) return;
   body_since_ = body_moved_ = Clock::now();
@@ -127,8 +127,8 @@ void ClientRequest::check_body() {
   const bool app_is_slow =
       body_room() == 0 || (exchange()->active() && exchange()->forwarding().awaits_continue());
   const Instant now = Clock::now();
-  // Time in which the client has to wait is no pause of the body. HTTP/2 returns the window in large steps,
-  // so with any backlog the client may have to wait although there is some room.
+  // The idle timeout restarts while the app is what holds the body up. Any backlog counts as such, because an
+  // HTTP/2 client may be blocked by flow control even while body_room() is above zero.
   if (app_is_slow || exchange()->attempt().body_backlog() > 0) body_moved_ = now;
   if (const Millis most = context_.config.forward.idle_timeout; now - body_moved_ >= most)
     return fail(

@@ -48,25 +48,25 @@ class ClientRequest {
   ClientRequest(Context&, Downstream& connection);
 
   // --- from the connection
-  // Begins the next request. `end`: it has no body. The head's strings must stay valid only during the call.
+  // Begins the next request. `end`: it has no body. The head's strings may be freed after the call.
   void begin(const http::RequestHead&, const Client&, bool end);
   void begin_for_peer(const http::RequestHead&, bool end);  // begins a request from another member
   // Answers a request whose head could not be read. It is also written to the access log.
   void refuse_unread(const Client&, const api::Problem&, bool to_head);
 
-  // Counts a piece of the body before it is given to body(); `announced`: bytes that are sure to follow.
-  // False: the body is too large, and the request has been refused. A tunnel has no limit.
+  // Call before body() to check the size limit. `announced` is the number of bytes that are known to follow.
+  // Returns false if the body is too large; the request has then been refused. A tunnel has no limit.
   [[nodiscard]] bool count_body(std::size_t bytes, std::uint64_t announced = 0);
   [[nodiscard]] std::size_t body_room() const;  // bytes that body() takes now
   void body(std::string_view);
   void body_end(const http::Trailers&);
-  // Fails a request whose body is invalid, too large or too slow, so the app cannot take it for complete.
+  // Fails a request whose body is invalid, too large or too slow. The app never sees that body as complete.
   void fail(api::Problem);
 
   void drained();  // the connection has room for more of the response
   // The client has ended its half of the connection. Returns false if the response is no longer needed.
   [[nodiscard]] bool client_ended();
-  void client_ended_and_waits();  // answers 408: no response came within limits::half_closed_time
+  void client_ended_and_waits();  // answers 408 to a half-closed client after limits::half_closed_time
   void cancel();                  // the client is gone
   void cut(Cut what) {
     if (kind_ == Kind::exchange) exchange_->cut(what);
@@ -125,7 +125,7 @@ class ClientRequest {
   bool tunnel_ = false;  // the connection has been upgraded
   std::uint64_t body_bytes_ = 0;
   Instant body_since_{};             // when the body began to be awaited
-  Instant body_moved_{};             // when body bytes last arrived, or the app last held the client up
+  Instant body_moved_{};             // when body bytes last arrived, or the client last waited for the app
   std::unique_ptr<ApiRequest> api_;  // only for a request for the API; usually null
   PendingCommand command_;
   std::unique_ptr<Watch> watch_;             // kept until the next request begins

@@ -125,7 +125,7 @@ bool ClientSession::read_proxy_header() {
   stream_.consume(header.length);
   const bool secured = client_.secured;
   const auto number = client_.number;
-  // A proxied client does not inherit the balancer's trust. A client without an address is untrusted.
+  // Trust now depends on the client's address, not the balancer's. A client without an address is untrusted.
   if (header.from != From::balancer)
     client_ = client_of_ingress(context_.config, header.from == From::client ? header.source : "unknown");
   client_.secured = secured;
@@ -174,12 +174,12 @@ bool ClientSession::read_head() {
   timer_.cancel();
   head_timed_ = false;
   context_.metrics.bytes_in.add(complete.length);
-  stream_.consume(complete.length);  // moves no bytes: the head's views stay valid while the request begins
+  stream_.consume(complete.length);  // leaves the bytes in place, so the head's string_views stay valid
   begin(*complete.head);
   return true;
 }
 
-// Returns true once the buffered bytes rule out the HTTP/2 preface; consumes none. HTTP/2 goes to on_http2_.
+// Returns true once the client is known to speak HTTP/1. An HTTP/2 connection is handed to on_http2_.
 bool ClientSession::is_http1() {
   if (!on_http2_) return true;
   switch (http2::tell_preface(stream_.buffered())) {
@@ -195,8 +195,8 @@ bool ClientSession::is_http1() {
 void ClientSession::begin(const http::RequestHead& head) {
   state_ = State::request;
   asked_ = true;
-  // A leaving member closes its clients' connections one by one, while it can still serve clients that
-  // reconnect at once.
+  // A leaving member turns keep-alive off. Its connections thus close gradually, at a time when it can still
+  // serve a client that reconnects at once.
   keep_alive_ = head.keep_alive && !head.http10 && !context_.draining && !context_.view->drain.leaving;
   http10_ = head.http10;
   expects_continue_ = head.expect_continue;
@@ -311,7 +311,7 @@ void ClientSession::reply_body_sent(std::size_t bytes) {
 }
 
 void ClientSession::send_reply_end(const http::Trailers& trailers) {
-  if (upgraded_ && request_.is_exchange()) return stream_.end_output();  // the client may still send
+  if (upgraded_ && request_.is_exchange()) return stream_.end_output();  // half-closes the tunnel
   if (chunked_reply_) http1::write_last_chunk(stream_.out(), trailers);
   context_.batch.flush(*this);
   response_finished();
@@ -339,8 +339,8 @@ void ClientSession::response_finished() {
   context_.batch.flush(*this);
 }
 
-// No more output follows. The output so far must still be written, and the client needs time to read it:
-// closing with unread input would make the kernel discard what the client has not received.
+// Prepares to close: writes the remaining output and discards input for a while. Closing with unread input
+// would reset the connection, and the client could lose the end of the response.
 void ClientSession::linger() {
   state_ = State::lingering;
   discarded_ = 0;
@@ -430,8 +430,8 @@ void ClientSession::on_reset() {
 
 // --- a client that has ended its half of the connection
 
-// A FIN does not tell whether the client has gone or still reads (`nc -N`, old scripts). So the app gets a
-// moment longer to answer. A command of the API is executed in any case.
+// A FIN does not tell whether the client has gone or still reads (`nc -N`, old scripts). So the app gets
+// limits::half_closed_time to answer. An API command is awaited without this time limit.
 void ClientSession::await_response() {
   if (request_.is_command()) return;
   if (!request_.client_ended()) return close();
@@ -478,8 +478,8 @@ void ClientSession::close() {
   on_closed_(*this);
 }
 
-// Never waits for the client. Reads what the client has already sent: closing with unread bytes
-// causes a reset, which can overtake the response.
+// Refuses a connection above the worker's limit, without blocking. The client's input is read first, because
+// closing with unread bytes causes a reset, which can overtake the error response.
 void turn_away(Context& context, net::Socket socket, const Client& client) {
   context.metrics.clients_refused.add();
   tell(context, "client_refused", client.address, context.client_limits.connections, client_remedy);

@@ -26,7 +26,7 @@ class ClientSession final : public Downstream,
   ~ClientSession() override;
 
   void drain();   // answer the current request, then close
-  void cut(Cut);  // end the current request, if the Cut selects it
+  void cut(Cut);  // aborts the current request if it is of the given kind
   [[nodiscard]] bool idle() const {
     return state_ == State::greeting || (state_ == State::head && !parser_.mid_head());
   }

@@ -152,8 +152,8 @@ std::size_t ServedStream::reply_backlog() const {
   return gone_ ? 0 : link_.session_.queued(id_);
 }
 
-// Returns how many reply bytes are accepted now. A spliced body waits in its source socket, because queuing
-// costs three copies. So only one short piece may be queued, and nothing is accepted until it is sent.
+// Returns how many reply bytes this stream accepts now. Queuing a spliced body costs three copies, so at most
+// one short piece is queued. The rest stays in the source socket until that piece has been sent.
 std::size_t ServedStream::reply_room() const {
   if (!spliced_ || gone_) return Downstream::reply_room();
   if (reply_backlog() > 0) return 0;
@@ -249,9 +249,9 @@ void Http2Server::on_view() {
   watch_.set_liveness(member_.empty() ? Liveness::alive : liveness_of(api::member_at(view, member_address_)));
 }
 
-// Input on a connection that counts as dead or stale may come from a new member at a former member's address,
-// so the sender is identified again. A connection to this node's former address stays stale: that address may
-// work for a while, and then be removed.
+// If the peer does not count as alive, the input may come from a new member at the same address, so the
+// sender is identified again. Input does not revive a connection to this node's former address, because that
+// address may stop working at any time.
 void Http2Server::on_heard() {
   watch_.heard();
   if (watch_.liveness() == Liveness::alive) return;
@@ -295,7 +295,7 @@ void Http2Server::on_bytes() {
     flush();
     return close();
   }
-  if (!closed_) on_heard();  // must follow receive(): PeerWatch starts only if a stream is open
+  if (!closed_) on_heard();  // after receive(), which opens the streams that PeerWatch looks for
   wants_flush();
 }
 
@@ -384,9 +384,9 @@ void Http2Server::on_client_ended(http2::StreamId id) {
   if (stream != nullptr) stream->client_ended();
 }
 
-// The SETTINGS of a peer come before its first request. A peer of another cluster mistakes this node for the
-// member that had its address before. The peer's requests are not executed, and it learns this node's cluster
-// from the SETTINGS.
+// Refuses a peer of another cluster, which mistakes this node for an earlier member at the same address. The
+// peer's SETTINGS precede its first request, so none of its requests run. The peer learns of its mistake from
+// this node's SETTINGS.
 void Http2Server::on_settings() {
   if (sender_ == Sender::client || !context_.is_of_other_cluster(session_.peer_mark(), context_.view->name))
     return;

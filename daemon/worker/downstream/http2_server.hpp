@@ -66,7 +66,7 @@ class ServedStream final : public Downstream {
   bool body_ended_ = false;       // the sender has sent the whole body
   bool gone_ = false;
   bool spliced_ = false;        // the reply body is spliced from its source socket to a peer's socket
-  bool wants_continue_ = true;  // 100 Continue is still owed; peers always expect it, as a sign of acceptance
+  bool wants_continue_ = true;  // 100 Continue is still to be sent; it tells a peer "request accepted"
 
   ClientRequest request_;
 };
@@ -134,7 +134,7 @@ class Http2Server final : public net::StreamEvents,
   http2::Session session_;
   net::Stream stream_;
   boost::unordered_flat_map<http2::StreamId, std::unique_ptr<ServedStream>> streams_;
-  std::vector<std::unique_ptr<ServedStream>> closed_streams_;  // kept until flush(): a method may be running
+  std::vector<std::unique_ptr<ServedStream>> closed_streams_;  // may be on the call stack until flush()
   std::vector<std::unique_ptr<ServedStream>> spent_;           // ended streams, kept for reuse
   net::Timer timer_;                                           // closes a client's idle connection
   bool moved_ = false;  // bytes were received or sent since the timer was set
@@ -142,7 +142,7 @@ class Http2Server final : public net::StreamEvents,
 
   std::string_view origin_ = context_.self_address;  // this node's address when it accepted the connection
   std::string remote_host_ = sender_ == Sender::peer ? stream_.remote_host() : std::string();
-  std::string member_address_, member_;  // the peer's address and name; empty: its IP did not identify it
+  std::string member_address_, member_;  // the peer's address and name; empty if the peer is unidentified
   PeerWatch watch_{context_.timers, *this};
 };
 

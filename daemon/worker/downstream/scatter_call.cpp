@@ -19,7 +19,7 @@ class ScatterCall::Part final : public Downstream {
   enum class State : unsigned char {
     idle,
     asked,
-    refused,  // a ringside refused the request; the problem body is still arriving
+    refused,  // a ringside has sent an error, whose body is still arriving
     answers,  // the response head has arrived
     whole,
     broken,  // the response was truncated
@@ -248,7 +248,7 @@ void ScatterCall::cut(Cut what) {
   if (what == Cut::all) timer_.after({});  // expires the deadline now, so that no further app is called
 }
 
-// --- the head
+// --- the response head for the client
 
 std::size_t ScatterCall::answering() const {
   return answered_ + static_cast<std::size_t>(std::ranges::count_if(parts_, [](const auto& part) {
@@ -285,7 +285,7 @@ void ScatterCall::refuse() {
   send_whole(client_, api::render({.code = api::Code::low_coverage, .detail = detail}), false);
 }
 
-// --- the lines
+// --- the response body: one line for each target
 
 void ScatterCall::write() {
   while (room() > 0 && (writing_ != nullptr || choose()) && write_some()) {

@@ -61,7 +61,7 @@ void TlsAcceptor::enter(net::Socket socket, std::string_view first_bytes, std::s
       number, std::make_unique<Handshake>(*this, number, std::move(socket), first_bytes, std::move(remote)));
 }
 
-// The caller may be a callback of `handshake`, so that object lives until the event loop iteration ends.
+// Removes the handshake. Its destruction is deferred, because the caller may be one of its callbacks.
 void TlsAcceptor::leave(Handshake& handshake) {
   handshake.stop();
   auto node = handshakes_.extract(handshake.number());
@@ -79,7 +79,7 @@ void TlsAcceptor::finish(Handshake& handshake) {
 }
 
 void TlsAcceptor::refuse(Handshake& handshake, boost::system::error_code error) {
-  if (error == security::TlsErrc::oneself) return leave(handshake);  // normal if this node is a seed
+  if (error == security::TlsErrc::oneself) return leave(handshake);  // this node dialled itself as a seed
   context_.metrics.tls_refused.add();
   if (refused_.due(Clock::now())) {
     const auto* tls = handshake.stream().tls();

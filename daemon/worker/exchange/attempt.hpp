@@ -29,7 +29,7 @@ class Upstream {
   Upstream() = default;
   virtual ~Upstream() { release(); }
 
-  void attach(Attempt&);  // both ends must be unlinked
+  void attach(Attempt&);  // links to the Attempt; neither object may be linked already
   // Ends the attempt. Returns the exchange, so that the caller can report the response's end or a failure.
   [[nodiscard]] HttpExchange& detach();
   void release();  // ends the attempt, if any, without notifying the request
@@ -42,7 +42,7 @@ class Upstream {
   [[nodiscard]] virtual bool sent() const = 0;  // some of the request may have left this process
   virtual void more_reply() = 0;                // the client can take more of the response (reply_room())
   virtual void cancel() = 0;      // the request has ended the attempt; exchange() is null already
-  virtual void client_ended() {}  // the client has half-closed; a stream to a peer passes that on
+  virtual void client_ended() {}  // the client has half-closed; a peer stream tells its peer
   // Tells the app that the rest of the body will not come, and keeps waiting for its response. Returns false
   // if the protocol cannot signal that without ending the attempt.
   [[nodiscard]] virtual bool break_off_body() { return false; }
@@ -51,7 +51,7 @@ class Upstream {
   Attempt* attempt_ = nullptr;
 };
 
-// A request's link to its Upstream. Any function may be called at any time; it is a no-op if there is none.
+// A request's link to its Upstream. While no Upstream is attached, the member functions do nothing.
 class Attempt {
  public:
   explicit Attempt(HttpExchange& exchange) : exchange_(exchange) {}
@@ -88,7 +88,7 @@ class Attempt {
 
   // The Dispatcher sets the next two fields for each attempt that is sent to another member.
   std::string address;     // the member that the attempt is sent to
-  bool is_detour = false;  // that member relays the request, because this node cannot reach the owner
+  bool is_detour = false;  // the member at `address` only relays; this node cannot reach the owner
 
  private:
   friend class Upstream;
@@ -103,7 +103,7 @@ class Dispatcher {
   virtual void to_app(HttpExchange&, bool is_resent) = 0;
   virtual void to_member(HttpExchange&, std::string_view owner_address) = 0;
   virtual void after_delay(HttpExchange&, bool lost) = 0;  // a delay injected by /v1/faults is over
-  virtual void answered(HttpExchange&) = 0;                // called as the response head is passed on
+  virtual void answered(HttpExchange&) = 0;                // the response head is about to go to the client
   [[nodiscard]] virtual bool is_oldest_at_app(const HttpExchange&) const = 0;
 
  protected:

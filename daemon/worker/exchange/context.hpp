@@ -68,8 +68,8 @@ inline constexpr http2::Settings client_settings{.streams_max = limits::client_s
                                                  .resets_burst = limits::client_resets_burst,
                                                  .resets_per_second = limits::client_resets_per_second};
 
-// Settings of a connection to an HTTP/2 app. Until the app announces its stream limit, this node opens at
-// most the minimum that RFC 9113 5.1.2 recommends.
+// Settings of a connection to an HTTP/2 app. Until the app announces its stream limit, this node assumes 100,
+// the lowest limit that RFC 9113 recommends.
 inline constexpr http2::Settings app_settings{.streams_max = 100,
                                               .stream_window = limits::stream_window_bytes,
                                               .trailer_bytes_max = limits::h2_trailer_bytes,
@@ -105,7 +105,7 @@ struct Parts {
   Relay* relay = nullptr;                 // TChannel: connections and calls
   RestartQueue* restart_queue = nullptr;  // holds requests while the app restarts
   Watches* watches = nullptr;             // API requests that wait for a change
-  DetachedRequests* detached = nullptr;   // requests without a client
+  DetachedRequests* detached = nullptr;   // requests that continue after their client has left
   UpstreamHeads* upstream_heads = nullptr;
   Load* load = nullptr;  // request counts by owner and by key
   keys::KeyService* key_service = nullptr;
@@ -142,8 +142,8 @@ struct Waiting {
 
   WaitingLimit waiting_limit;  // limits the requests that wait for an owner or for the app
   RingWaiters ring_waiters;
-  Instant owner_until = Clock::now() + limits::owner_expected;  // deadline for awaiting the first owner
-  // Tunnels, event streams and long polls, which end when their key moves. Each knows its index in this list.
+  Instant owner_until = Clock::now() + limits::owner_expected;  // until then, requests wait for a first owner
+  // The stages of all tunnels, event streams and long polls. These requests are ended when their key moves.
   std::vector<OpenEndedStage*> open_ended;
   forward::PastRings past_rings;  // recent rings, to tell whether this node owned a key
 };
@@ -184,14 +184,14 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
     self_address = *own_addresses.insert(view->address).first;
   }
 
-  // Identifies this member's cluster on a connection that the member named `server` accepts.
+  // Returns the hashes by which two peers check that they share a cluster. `server` names the accepting peer.
   [[nodiscard]] http2::ClusterMark cluster_mark(const std::string& server) const {
     const auto hash = [](const std::string& text) { return text.empty() ? 0 : ring::fingerprint32(text); };
     return {hash(view->cluster), hash(view->cluster_app), hash(server)};
   }
   [[nodiscard]] http2::Settings peer_settings(const std::string& server) const {
     http2::Settings settings = link_settings;
-    // One link carries all requests of a remote worker to this member.
+    // A remote worker sends all its requests over one link, so the link must allow the sum of both limits.
     settings.streams_max = static_cast<std::uint32_t>(config.forward.streams + config.forward.in_flight);
     settings.mark = cluster_mark(server);
     return settings;
@@ -228,7 +228,7 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
   forward::RetryBudget retry_budget;
   api::ViewPtr view;                    // latest membership and ring; replaced only between handlers
   std::string_view self_address;        // this node's address in the ring, as of `view`
-  std::set<std::string> own_addresses;  // all addresses this node has had; backs string_views of them
+  std::set<std::string> own_addresses;  // this node's past and present addresses; string_views point here
   bool draining = false;
 };
 

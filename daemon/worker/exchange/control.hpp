@@ -21,7 +21,7 @@ class Control {
   virtual void receive(net::IncomingCall) = 0;  // handles a TChannel call to this node itself
   // Transfers ownership of a peer's gossip connection to the control thread, after the TLS handshake.
   virtual void adopt_gossip(net::Stream::Released, std::string remote) = 0;
-  virtual void app_refused() = 0;                          // nothing listens at the app's address
+  virtual void app_refused() = 0;                          // reports that the app refused a connection
   virtual void peer_lost(const std::string& address) = 0;  // a connection to that member broke or was refused
   // Sums the load of all workers (Worker::add_stats). `answer` may run on any worker's thread.
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)> answer) = 0;

@@ -9,8 +9,8 @@
 
 namespace ringside::worker {
 
-// Returns the free bytes of a hop's buffer that holds `backlog` bytes. A nearly full buffer counts as full,
-// because each small piece would cost a frame or a chunk.
+// Returns the free space of a stream buffer that holds `backlog` bytes. Less than 16 KiB is reported as 0, so
+// that a body is not split into many small frames or chunks.
 inline std::size_t room_beside(std::size_t backlog) {
   constexpr std::size_t least = 16 * 1024;
   const std::size_t room = limits::stream_window_bytes - std::min(limits::stream_window_bytes, backlog);

@@ -19,7 +19,7 @@ class ExchangeHandle {
   ExchangeHandle& operator=(const ExchangeHandle&) = delete;
 
   HttpExchange* operator->() const { return exchange_.get(); }  // never null
-  void leave();  // the Downstream wants no response, and gets no more calls for this request
+  void leave();  // abandons the request; the Downstream gets no more calls for it
   // For a body that is in memory: sends and removes as much of `rest` as the exchange accepts, and ends the
   // body once `rest` is empty. Call this function again from Downstream::more_body().
   void send_body(std::string_view& rest);
@@ -39,7 +39,7 @@ class DetachedRequests final : public Downstream {
   // `on_idle` is called when the last request has ended.
   DetachedRequests(Context& context, std::function<void()> on_idle)
       : context_(context), on_idle_(std::move(on_idle)) {}
-  ~DetachedRequests() { std::exchange(all_, {}).clear(); }  // each exchange's destructor calls ended()
+  ~DetachedRequests() { std::exchange(all_, {}).clear(); }  // empties all_ first, for calls of ended()
 
   void take(std::unique_ptr<HttpExchange> exchange) { all_.emplace(exchange.get(), std::move(exchange)); }
   void ended(HttpExchange&);  // destroys the exchange at the end of the event loop's iteration

@@ -218,7 +218,7 @@ bool HttpExchange::may_run_twice() const {
 
 // --- the response
 
-// RFC 9110 15.2: interim responses are passed on if there is room; a 100 only if the client waits for one.
+// Passes on an interim response (RFC 9110 15.2). 100 Continue goes only to a client that waits for it.
 void HttpExchange::interim(http::ResponseHead& head) {
   if (stages_->on_interim(head) == Next::stop) return;
   if (head.status == 100 && forwarding_.awaits_continue()) return carry_out(forward::AllowBody{});
@@ -354,8 +354,8 @@ void HttpExchange::cut(Cut what) {
     context_.metrics.drain_cut.add();
     return act(forwarding_.cut());
   }
-  // The oldest request is not aborted: a single-threaded app may still be working on it, and the next owner
-  // would have to start it again.
+  // Cut::hanging spares the oldest request at the app. A single-threaded app may still be working on that
+  // request, and the next owner would have to start it again.
   if (!attempt_.active() || context_.dispatcher->is_oldest_at_app(*this)) return;
   if (const auto outcome = forwarding_.leaves_hung_app(facts(), request_.is_read(), attempt_.sent()))
     failed(*outcome, "the app does not answer any more");
@@ -369,7 +369,7 @@ void HttpExchange::finish() {
   stages_->on_end();
   body_.free_memory();
   if (!has_client()) context_.detached->ended(*this);
-  // The response may still point into the upstream head. A pooled head stays valid until it is reused.
+  // The response may still point into upstream_head_. That is safe until another request reuses the head.
   context_.upstream_heads->give_back(std::move(upstream_head_));
 }
 

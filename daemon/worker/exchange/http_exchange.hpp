@@ -23,8 +23,8 @@ class HttpExchange final : public net::Deletable {
 
   // --- from the Downstream
 
-  // Starts a request. `route` is not of kind api or refused. `end`: no body follows. The head's views are
-  // needed only during the call.
+  // Starts a request. `route.kind` must not be api or refused. `end` means that no body follows. The head is
+  // copied, so it need not outlive the call.
   void start_from_client(const http::RequestHead&, const Route& route, const Client&, bool end);
   void start_from_peer(const http::RequestHead&, bool end);
   // Starts a request from the ringpop-node at `from`, to be served by this node's app. `key` may be empty.
@@ -32,14 +32,14 @@ class HttpExchange final : public net::Deletable {
                           bool end);
   void start_from_node(const OwnRequest&);
   [[nodiscard]] std::size_t body_room() const;  // bytes that body() accepts now
-  void body(std::string_view);                  // at most body_room() bytes
+  void body(std::string_view);                  // takes a piece of the body, at most body_room() bytes
   void body_end(const http::Trailers&);
   void reply_drained();  // the Downstream has room for more of the response
   // Called by ExchangeHandle::leave(). Returns true if the request continues with `nobody` as its Downstream,
   // and false if the request has ended.
   [[nodiscard]] bool outlive_client(Downstream& nobody);
-  // The client has half-closed its connection and may be gone. Returns false if it was waiting for events (a
-  // long poll, an event stream); the response is then no longer needed.
+  // Call when the client has half-closed its connection. Returns false for a long poll or an event stream,
+  // whose client is then presumed to be gone and needs no response.
   [[nodiscard]] bool client_ended();
   void cut(Cut);  // ends or reroutes the request if it is of the kind that the Cut selects
 
@@ -63,12 +63,12 @@ class HttpExchange final : public net::Deletable {
   void reply_end(const http::Trailers&);
   void reply_broken();                                  // the response body was truncated
   void body_drained();                                  // the upstream has room for more of the request body
-  void failed(forward::Outcome, std::string_view why);  // no response head arrived
+  void failed(forward::Outcome, std::string_view why);  // the attempt ended without a response head
   // Connecting to the app has failed. `nobody_listens`: the connection was refused; the app is not running.
   void app_unreachable(const std::string& why, bool nobody_listens);
   void refused_by_app(std::string_view why);  // the app has certainly not run the request
-  // A reused connection to the app was closed instead of responding, or had stray bytes from an earlier
-  // response. Called only if may_use_kept_connection().
+  // Reports that the app closed a reused connection without responding, or that the connection had stray
+  // bytes from an earlier response. Call only if may_use_kept_connection() is true.
   void kept_connection_lost(std::string_view why);
   [[nodiscard]] bool may_use_kept_connection() const;
 
@@ -80,7 +80,7 @@ class HttpExchange final : public net::Deletable {
   void send_continue();                        // tells the client to send its body
   void renew_routing();  // restarts the routing after request() has been directed to another member
   void note_failure(std::string_view why) { last_failure_ = why; }  // quoted in the final error
-  // A limit has stopped the attempt. The request is refused, unless it may wait for another attempt.
+  // Reports that a queue was too full for the attempt. Calls refuse(), unless the request may be retried.
   void limit_reached(api::Code, obs::Counter& limit, std::string why);
   void refuse(api::Code, obs::Counter& limit, std::string why);  // increments `limit`, then calls answer()
   void answer(api::Problem);  // ends the request with this error, after adding the key and routing details

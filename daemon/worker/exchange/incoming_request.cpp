@@ -52,7 +52,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   take_metadata(request, false, metadata, !replaces, client.listener == Listener::api ? &overrides : nullptr);
   metadata.check = overrides.check.value_or(context.config.forward.check);
   if (wanted.authorization_is_ours) remove_fields(request, http::Name::authorization);
-  // Only calls of actors may have this field: it lets a request skip the wait for the actor's turn.
+  // The actor_chain field lets a request skip the wait for an actor's turn, so only actor calls may keep it.
   if (!wanted.calls_actor) remove_fields(request, http::Name::actor_chain);
   append_forwarded(request, client, forwarded_);
   if (replaces) metadata.client = client.address;
@@ -119,7 +119,7 @@ void IncomingRequest::from_ringpop(Context& context, const http::RequestHead& fr
   metadata.timeout = std::clamp(left, Millis(1), std::max(most, Millis(1)));
 }
 
-// An alarm is safe to retry, because only one of its runs can change the state.
+// An alarm is marked as repeatable, because only one of its runs can change the state.
 void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   clear();
   is_own_ = true;
@@ -154,8 +154,8 @@ Millis IncomingRequest::response_time(const Context& context) const {
                                                      : Millis(limits::timeout_max);
 }
 
-// Returns the number of retries allowed after attempts that may have run. A peer sends the remaining number,
-// which already reflects the caller's limit and the limit of the route or configuration.
+// Returns how often the request may be retried after an attempt that may have run. A peer's number is not
+// limited by this node's configuration, because the entry node has already applied its own limit.
 int IncomingRequest::retries(const Context& context) const {
   if (from_member && metadata.retries >= 0) return std::min(metadata.retries, limits::retries);
   const bool own = route != nullptr && route->rule.retry;
@@ -228,7 +228,7 @@ forward::Place IncomingRequest::place(const Context& context) const {
 
 // --- members that the request names
 
-// The address is looked up once. Only a session's request follows the member to a new address (SessionStage).
+// The member's address is fixed here for all attempts. Only SessionStage looks it up again, for sessions.
 void IncomingRequest::find_node(const api::View& view, const std::string& name) {
   const api::MemberView* member = api::find_member(view, name);
   here_only = name == view.name || (member != nullptr && member->self);
@@ -270,13 +270,13 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
 const routes::Callback* IncomingRequest::forbidden_callback(const api::View& view) const {
   if (is_own_ || metadata.of_state || !other_app.empty()) return nullptr;
   const routes::Callback* callback = routes::find_callback(view.callbacks, http());
-  // actor_chain proves an actor call: the adapter adds it, and the entry strips it from other requests.
+  // Actor calls may use the actors' path. Only they have actor_chain, which the entry strips from all others.
   const bool calls_actor = callback != nullptr && callback->path() == routes::actors_folder &&
                            http::find(http().fields, http::Name::actor_chain);
   return calls_actor ? nullptr : callback;
 }
 
-// Returns why the named member's app cannot serve the request, as far as this node knows.
+// Returns the error to send if the view shows that the member `node` cannot serve the request.
 std::optional<api::Problem> IncomingRequest::node_trouble(const api::View& view) const {
   using api::Code;
   if (view.phase == api::Phase::joining) return problem_of(Code::not_joined, view.phase_reason);

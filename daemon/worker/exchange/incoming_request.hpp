@@ -29,7 +29,7 @@ struct OwnRequest {
 };
 
 struct IncomingRequest {
-  // Each from_*() function loads a new request. The head's views are needed only during the call.
+  // Each from_*() function loads a new request. The head is copied, so it need not outlive the call.
   void from_client(Context&, const http::RequestHead&, const Route&, const Client&);
   void from_peer(const api::View&, const http::RequestHead&);
   // Loads a request that the ringpop-node at `sender` has forwarded for a client. `key_text` may be empty.
@@ -41,19 +41,19 @@ struct IncomingRequest {
   [[nodiscard]] Millis response_time(const Context&) const;
   // Whether the caller has set a timeout. That timeout counts from the start of the request.
   [[nodiscard]] bool is_limited() const { return metadata.timeout > Millis::zero(); }
-  // Whether this is a long poll, an event stream or a read without a timeout. A retry could lose events.
+  // Whether this is a long poll, an event stream or a read without a timeout. These are not repeatable.
   [[nodiscard]] bool waits_for_events(const Context&) const;
   [[nodiscard]] bool is_event_stream() const;  // the client requests an event stream
   // Whether the request is for the current owner of its key rather than for a specific member.
   [[nodiscard]] bool follows_ring() const { return !here_only && node.empty(); }
-  // Whether Via names this node so often that the request must be looping, as when an app forwards it to its
-  // own key. This needs an app that passes Via on. A few passes are allowed, for calls to other keys.
+  // Whether Via names this node so often that the request must be looping. A few occurrences are normal when
+  // an app calls other keys. A loop through the app is detected only if the app passes Via on.
   [[nodiscard]] bool runs_in_circle(std::string_view own_name) const;
   // Renews `forwarding` with the limits and the destination of this request.
   void prepare(forward::Request& forwarding, const Context&, Instant started, bool awaits_continue) const;
-  // Whether the key stays at its holder. A session's key (its id) does so only if the session's host is gone.
+  // Whether `stay` applies to the key. For a session it applies only after the session's host is gone.
   [[nodiscard]] bool stays() const { return metadata.stays && follows_ring(); }
-  [[nodiscard]] bool has_key() const { return !key.empty() && !metadata.keyless; }  // false if generated
+  [[nodiscard]] bool has_key() const { return !key.empty() && !metadata.keyless; }  // ignores generated keys
   [[nodiscard]] bool keeps_state(const Context& context) const {
     return has_key() && !context.config.state.store.empty();
   }
@@ -72,7 +72,7 @@ struct IncomingRequest {
   [[nodiscard]] bool is_of_session_here() const {
     return metadata.session && (!session_host.empty() || !metadata.node.empty());
   }
-  // Called when the host no longer serves the session. From then on the session's id is the key.
+  // Stops routing to session_host, which no longer serves the session. The ring then places the request.
   void leave_session_host();
   // Repeats the lookup of the session's host, if this node had just started and did not know the other
   // members when the request arrived. Returns true if a host was found.
@@ -93,8 +93,8 @@ struct IncomingRequest {
   std::string path_prefix;               // prefix of the client's path that the app does not see
   std::optional<WallTime> alarm;         // if the request is an alarm: its due time
   std::uint64_t timer = 0;               // the adapter's id of the timer that is due; 0: none
-  std::string session_host, session_id;  // set at the entry; empty host: a new session, or host not found
-  // At the entry node: the session settings of all routes, and the client's ids (views into `head`).
+  std::string session_host, session_id;  // set at the entry; session_host is the member that has the session
+  // Set at the entry: the session settings of all routes, and the session ids that the client has sent.
   std::span<const routes::Session> sessions;
   std::vector<routes::MarkedId> sent_ids;
 
@@ -104,9 +104,9 @@ struct IncomingRequest {
   void follow_detour(const api::View&);
   void find_session(Context&, const Client&);
   void hide_marks(const routes::Table&);
-  // Directs the request to the first host named by these ids that still serves its sessions. False: none.
+  // Directs the request to the first member that an id's mark names and that still serves. False if none.
   [[nodiscard]] bool find_session_host(const api::View&, std::span<const routes::MarkedId>);
-  // Returns the callback (an app path reserved for ringside) that the request calls but may not, or nullptr.
+  // Returns the reserved app path that this request is not allowed to call; nullptr if it is allowed.
   [[nodiscard]] const routes::Callback* forbidden_callback(const api::View&) const;
   [[nodiscard]] bool is_held() const;
   [[nodiscard]] int retries(const Context&) const;

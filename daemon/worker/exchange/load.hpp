@@ -19,7 +19,7 @@ namespace ringside::worker {
 struct Load {
   explicit Load(std::uint64_t seed) : rng(seed) {}
 
-  // Counts an attempt at the app or the ringside of the member at `address`. `key` is empty if there is none.
+  // Counts one attempt for the member at `address`. `key` is empty if the request has no key.
   // Keys are sampled at random, because a fixed interval would always miss some keys of a periodic pattern.
   void count(std::string_view address, std::string_view key);
   void forget_absent(const api::View&);

@@ -42,8 +42,8 @@ void add_routing_fields(std::vector<http::Field>& fields, const api::View& view,
 void send_problem(Downstream& client, api::Problem problem, Context& context, const IncomingRequest& request,
                   const forward::Routing& routing) {
   const api::View& view = *context.view;
-  // If an earlier attempt may have run, `executed: no` would be wrong, whatever stopped the later attempts. A
-  // stale alarm is exempt: this node's scheduler has sent it, and recognises it by the error code.
+  // If an earlier attempt may have run, an error that says `executed: no` is replaced by app_error. An
+  // outdated alarm keeps state_differs, because the Scheduler recognises it by that code.
   const bool is_stale_alarm = request.alarm && problem.code == Code::state_differs;
   if (routing.executed_maybe() && !api::row(problem.code).executed_maybe && !is_stale_alarm) {
     problem.code = Code::app_error;

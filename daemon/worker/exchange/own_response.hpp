@@ -17,7 +17,7 @@ void send_whole(Downstream&, const api::Response&, bool to_head, std::span<const
 void add_routing_fields(std::vector<http::Field>&, const api::View&, const IncomingRequest&,
                         const forward::Routing&, std::string& attempts);
 
-// The error for a request that routing has given up. `last_failure`: why its last attempt failed, if one did.
+// Builds the error for a request that routing has given up. `last_failure` says why its last attempt failed.
 [[nodiscard]] api::Problem describe(const forward::GiveUp&, const api::View&, const IncomingRequest&,
                                     const forward::Routing&, const std::string& last_failure);
 // Names the member that the last attempt was for, as in "the owner b".

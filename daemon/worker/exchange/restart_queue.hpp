@@ -45,7 +45,7 @@ class RestartQueue {
   [[nodiscard]] bool must_wait(const AppWaiter& waiter) const {
     return holding_ && waiter.restart_place.where_ != RestartPlace::Where::released;
   }
-  // Called when the app is unreachable. Returns whether waiting can help; if not, the app is down.
+  // Call when connecting to the app has failed. Returns true if the request should wait for a restart.
   [[nodiscard]] bool may_wait(const AppWaiter&, bool nobody_listens);
   // Returns false if the queue is full. `bytes`: the memory that the waiter holds.
   [[nodiscard]] bool enter(AppWaiter&, std::size_t bytes);
@@ -68,7 +68,7 @@ class RestartQueue {
   std::uint64_t last_ticket_ = 0;
   bool holding_ = false;
   bool releasing_ = false;
-  std::uint64_t answers_seen_ = 0;  // AppView::answers when holding began; releasing starts once it changes
+  std::uint64_t answers_seen_ = 0;  // AppView::answers when holding began; a change means the app is back
   std::size_t out_ = 0, out_max_ = 0;
   net::Timer next_;  // defers releases to the next loop iteration, when a connection may be free
 };

@@ -55,7 +55,7 @@ class RingWaiters {
  public:
   RingWaiters(WaitingLimit& limit, obs::WorkerMetrics& metrics) : limit_(limit), metrics_(metrics) {}
 
-  // `bytes`: the most memory that the waiter holds. Returns false if too many are waiting already.
+  // Adds a waiter that holds at most `bytes` of memory. Returns false if the WaitingLimit is reached.
   [[nodiscard]] bool enter(RingWaiter& waiter, std::size_t bytes) {
     assert(!contains(waiter));
     if (!limit_.take(bytes)) {

@@ -18,8 +18,8 @@ enum class Next : bool { go, stop };
 // A response head on its way to the client. Values of added fields must live until it has been sent.
 struct Response {
   http::ResponseHead& head;
-  bool end;            // no body follows
-  ReplyNotes notes{};  // values of received fields, which ReportStage reads before it removes Ringside-*
+  bool end;                      // no body follows
+  ReplyNotes notes{};            // the received Ringside-* values, which ReportStage removes from `head`
   std::string_view served_by{};  // the member whose app has responded; set by ReportStage
   std::string_view repeat{};     // the Ringside-Repeat value that this node adds; empty: none
   bool is_endless = false;       // an event stream or gRPC, which may be silent indefinitely
@@ -49,7 +49,7 @@ class Stage {
   virtual void on_half_close() {}  // the client has closed its half of the connection, and may be gone
   // The client is gone. A stage may set `until` to let the attempt continue up to that time.
   virtual void on_client_left(std::optional<Instant>& /*until*/) {}
-  virtual void on_failure(forward::Failure, api::Problem&) {}  // may improve the error that the client gets
+  virtual void on_failure(forward::Failure, api::Problem&) {}  // may rewrite the error for the client
 
   // --- hooks that are called in reverse order
   virtual Next on_action(const forward::Action&) { return Next::go; }  // before the action is carried out
@@ -75,7 +75,7 @@ class Stage {
   forward::Request& forwarding_;
 };
 
-// Owns the stages of one HttpExchange. It overrides the first two groups of hooks to call the stages.
+// Owns the stages of one HttpExchange, and passes each hook on to them, except the hooks for divert().
 class Pipeline : public Stage {
  public:
   using Stage::Stage;

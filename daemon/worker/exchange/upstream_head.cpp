@@ -79,8 +79,8 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
   }
   const bool to_holder = state.routing().to_holder() && !detour;  // a relaying member is not the holder
   if (request.stays()) add("Ringside-Stay", to_holder ? "held" : "1");
-  // A visit (keys::StayUse::visit) is marked by a separate field. An older ringside ignores that field and
-  // serves the visit as a request with `stay`, instead of refusing it.
+  // This request is a visit: it goes to the holder without prolonging the stay. Ringside-Visit is a separate
+  // field, so that an older ringside ignores it and still serves the request.
   if (!request.stays() && to_holder) {
     add("Ringside-Stay", "held");
     add("Ringside-Visit", "1");
@@ -94,7 +94,7 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
     add("Ringside-Node", request.node);
   } else {
     if (request.goes_to_host) add("Ringside-Node", state.routing().owner());
-    // Forces the ownership check, so that a relaying member or a former holder does not serve the request.
+    // `none` is raised to `key` here, or else a relaying member or a former holder would serve the request.
     const bool unchecked = metadata.check == config::ForwardCheck::none;
     const auto check =
         (detour || state.routing().to_holder()) && unchecked ? config::ForwardCheck::key : metadata.check;
@@ -143,13 +143,13 @@ void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
     if (std::exchange(printed_since_, since) != since) since_ = std::to_string(since);
     add("Ringside-Owner-Since", since_);
   }
-  // Without a caller's timeout, time counts from the last piece of the body, so there is no deadline until
-  // the body is complete. There is also none if the route has disabled its timeout.
+  // Ringside-Deadline is sent only if the deadline is final. Unless the caller has set a timeout, each piece
+  // of the body moves the deadline. A route that has disabled its timeout has no deadline.
   if (request.is_limited() || (body_ended && request.response_time(context) < limits::timeout_max)) {
     deadline_ = context.deadlines.at(state.deadline());
     add("Ringside-Deadline", deadline_);
   }
-  // The app needs this member's mark (routes/session.hpp) to append to session ids in bodies and URLs.
+  // The mark identifies this member. The app appends it to the session ids that it puts in bodies and URLs.
   if (request.metadata.session)
     if (const auto mark = api::session_mark_of(view, view.name); !mark.empty())
       add("Ringside-Session-Mark", mark);

@@ -20,7 +20,7 @@ class UpstreamHead {
  public:
   enum class Towards : unsigned char { app, ringside, ringpop_node };
 
-  // Starts a new request. Its key and Via are the same for all attempts.
+  // Computes the values that all attempts of a new request share: the encoded key and Via.
   void begin(const Context&, const IncomingRequest&);
   // Replaces the previous attempt's head. `detour`: the attempt goes to a member that relays it to the owner.
   void compose(Towards, Context&, const IncomingRequest&, const forward::Request&, bool body_ended,

@@ -31,8 +31,8 @@ class ApiAccess {
   explicit ApiAccess(const Address& listener) : local_(listener.is_loopback() || listener.is_unix()) {}
   void set_tokens(security::TokensPtr tokens) { tokens_ = std::move(tokens); }
 
-  // The origin of a connection, which does not depend on the tokens. For a unix socket, caller() asks the
-  // kernel which user is at the other end.
+  // Where a connection comes from. For a unix socket, caller() asks the kernel which user is at the other
+  // end.
   struct Caller {
     bool is_local = true;     // the listener is on the loopback interface or a unix socket
     bool is_operator = true;  // root or the daemon's user, through a unix socket
@@ -41,7 +41,7 @@ class ApiAccess {
 
   struct Verdict {
     Role role = Role::ops;
-    bool by_token = false;       // the request has a valid token, so no foreign web page sent it
+    bool by_token = false;       // the request has a valid token, so WebGuard does not check it
     bool wrong_token = false;    // the request has an invalid token in Ringside-Token
     bool authorization = false;  // the token is in Authorization, so that field is not passed to the app
   };

@@ -44,7 +44,7 @@ void DateField::add_to(http::ResponseHead& head) {
   head.fields.push_back({"Date", text_, http::Name::date});
 }
 
-// The steady clock's offset to the system clock is remeasured for each new second, to follow clock steps.
+// The system clock is read again whenever `moment` is in another second, because that clock may be adjusted.
 std::string_view Times::at(Instant moment) {
   using namespace std::chrono;
   constexpr std::size_t to_millis = 20;  // the length of "2025-01-02T03:04:05."

@@ -16,7 +16,7 @@
 namespace ringside::worker {
 namespace {
 
-// The only field that is not removed when Connection names it, because routing depends on it.
+// Fields that Connection lists are normally removed. This one is kept, because routing depends on it.
 constexpr std::string_view kept = "ringside-key";
 
 constexpr std::string_view nobody = "-";  // in Ringside-Passport: no client address
@@ -51,7 +51,7 @@ bool take_max_forwards(std::string_view value, Metadata& metadata) {
   return left.has_value();
 }
 
-// A value that is not a number is treated as 0, the safe choice: nothing is retried.
+// Parses Ringside-Retry. A value that is not a number gives 0, because not retrying is the safe choice.
 int parse_retries(std::string_view value) noexcept {
   std::uint16_t number = 0;
   const auto parsed = std::from_chars(value.data(), value.data() + value.size(), number);
@@ -78,7 +78,7 @@ constexpr std::array<Word<config::ForwardCheck>, 3> checks = {{{"key", config::F
                                                                {"view", config::ForwardCheck::view},
                                                                {"none", config::ForwardCheck::none}}};
 
-// Reads a field whose value is one of `words`. If repeated or invalid, `fault` names the field and the words.
+// Sets `value` from the entry of `words` that matches `text`. An invalid or repeated field sets `fault`.
 template <class Words, class Value>
 void take_word(std::string_view field, std::string_view text, const Words& words, std::optional<Value>& value,
                std::string& fault) {
@@ -152,7 +152,7 @@ std::string_view scheme(bool secured) {
   return secured ? "https" : "http";
 }
 
-// Removes all fields of this name and joins their values, in order (RFC 9110 5.3). False: there was none.
+// Removes all fields called `name` and joins their values in `into` (RFC 9110 5.3). Returns false if none.
 bool gather(http::RequestHead& head, std::string_view name, std::string& into) {
   into.clear();
   for (const auto& field : head.fields)
@@ -339,7 +339,7 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
         if (from_peer || overrides != nullptr) metadata.alarm = value;
         return true;
       case http::Name::ringside:
-        // Ringside-Call-Chain is not accepted on listen.ingress, because the tickets in it are not secret.
+        // Ringside-Call-Chain is ignored on listen.ingress: a client could use another request's ticket.
         if ((from_peer || overrides != nullptr) && http::equals_ignore_case(name, "ringside-call-chain"))
           metadata.callers = value;
         if (from_peer) take_from_entry(name, value, metadata);
@@ -350,7 +350,7 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
                (!keep_forwarding && !from_peer && http::is_forwarding(known));
     }
   });
-  // The entry node omits a Via that would name only itself, so that Via is reconstructed here.
+  // The entry node sends no Via if it would be the only node listed. This node adds that element instead.
   if (metadata.hops == 1 && metadata.via.empty() && !version.empty())
     append_via(metadata.via, version, metadata.from);
   if (grpc_timeout && metadata.timeout == Millis::zero())

@@ -44,7 +44,7 @@ struct Metadata {
   bool repeatable = false;   // idempotent method or Idempotency-Key
   std::string max_forwards;  // Max-Forwards of a client's OPTIONS, decremented for the next hop
   // Settings of the entry node's route, where they differ from this node's defaults.
-  std::optional<Millis> response_timeout;  // from the request's end to the response head; 0: no limit
+  std::optional<Millis> response_timeout;  // how long to wait for the response head; 0: no limit
   bool keyless = false;                    // the key only serves to choose a node; hidden from the app
   // Instructions of the entry node that override this node's usual behaviour.
   config::ForwardCheck check = config::ForwardCheck::key;
@@ -116,11 +116,11 @@ struct ReplyNotes {
   bool is_unchecked = false;  // the response has Ringside-State-Unchecked
 };
 
-// Parses Ringside-Alarm of a response or a PUT of state: a duration from now (parse_time_left), an RFC 3339
-// time, or "off", which is the epoch. A time in the past is due at once. The error is one sentence.
+// Parses Ringside-Alarm: a duration from now (parse_time_left), an RFC 3339 time, or "off". "off" is returned
+// as WallTime{}. An alarm in the past is due at once. On failure, returns a message for the user.
 [[nodiscard]] Result<WallTime, std::string> parse_alarm(std::string_view, WallTime now);
-// Parses Ringside-State-TTL: a duration (parse_time_left). Zero means "never expires", so a negative one
-// gives 1 ms. The error is one sentence.
+// Parses Ringside-State-TTL, a duration (parse_time_left). A negative duration gives 1 ms rather than zero,
+// because zero means "never expires". On failure, returns a message for the user.
 [[nodiscard]] Result<Millis, std::string> parse_ttl(std::string_view);
 
 // A response head that owns its bytes, for a response that has to wait.
@@ -160,8 +160,8 @@ struct ForwardedStore {
 // With ForwardedFields::append, adds this client to X-Forwarded-* and Forwarded. Otherwise changes nothing.
 void append_forwarded(http::RequestHead&, const Client&, ForwardedStore& store);
 
-// Adds new X-Forwarded-* fields for ForwardedFields::replace, where take_metadata() has dropped the received
-// ones. The client's address and use of TLS travel between ringsides in Metadata until this call.
+// Adds X-Forwarded-* fields that describe only this client (ForwardedFields::replace). The last ringside on
+// the request's path calls this, with `address` and `secured` from Metadata.
 void put_forwarded(http::RequestHead&, std::string_view address, bool secured);
 
 // Whether the first proxy reports that its client used TLS, in X-Forwarded-Proto or in `proto` of the first

@@ -129,7 +129,7 @@ std::optional<Millis> parse_grpc_timeout(std::string_view text) noexcept {
     case 'm': return at_least_1ms(Millis(number));
     case 'u': return at_least_1ms(std::chrono::duration_cast<Millis>(std::chrono::microseconds(number)));
     case 'n': return at_least_1ms(std::chrono::duration_cast<Millis>(std::chrono::nanoseconds(number)));
-    default: return std::nullopt;  // an unknown unit, which is possible because it is external input
+    default: return std::nullopt;  // the client has sent an unknown unit
   }
 }
 

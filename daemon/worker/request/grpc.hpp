@@ -35,7 +35,7 @@ enum class GrpcStatus : std::uint8_t {
 [[nodiscard]] std::string_view grpc_status_of(const http::ResponseHead&, const http::Trailers&) noexcept;
 // A message has a prefix of five bytes: a flag, and its length (gRPC over HTTP2, "Length-Prefixed-Message").
 inline constexpr std::string_view empty_grpc_message{"\0\0\0\0\0", 5};
-[[nodiscard]] bool has_grpc_message(std::string_view body) noexcept;  // the first message is complete
+[[nodiscard]] bool has_grpc_message(std::string_view body) noexcept;  // whether a whole message has arrived
 // Whether the path is /SERVICE/METHOD, with a dotted or capitalised service: /shop.Cart/Alarm, /Cart/Alarm.
 [[nodiscard]] bool is_grpc_method(std::string_view path) noexcept;
 [[nodiscard]] std::optional<Millis> parse_grpc_timeout(std::string_view) noexcept;

@@ -10,7 +10,7 @@
 namespace ringside::worker {
 namespace {
 
-// A reference (RFC 3986 4.2) that does not depend on the path of the page that contains it.
+// A URL or an absolute path (RFC 3986 4.2). Relative paths such as "../a" are not represented.
 struct Link {
   std::string_view scheme;     // "http:" or "https:"; empty: same as the containing page
   std::string_view authority;  // host and port; empty: same as the containing page
@@ -53,7 +53,7 @@ bool has_prefix(std::string_view path) {
   return std::ranges::any_of(prefixes, [path](auto prefix) { return path.starts_with(prefix); });
 }
 
-// Returns the rewritten link in `text`. nullopt: there is no link, or `change` returns nullopt to keep it.
+// Applies `change` to the link in `text`. Returns nullopt if `text` is to stay as it is.
 template <class Change>
 std::optional<std::string> changed(std::string_view text, const Change& change) {
   const auto link = read_link(text);

@@ -17,13 +17,13 @@ namespace ringside::worker {
 // Holds rewritten field values, and must outlive the head that uses them. An empty store allocates nothing.
 using LinkStore = std::forward_list<std::string>;
 
-// Runs on the app's node. Reduces an absolute URL to its path if it has the address at which ringside calls
-// the app (`app`, as in app.address). The client may be unable to reach that address, and would bypass the
-// owner.
+// Reduces each URL that points at `app` (the value of app.address) to its path. A client that followed the
+// full URL would bypass ringside, or might not reach the app at all. This function is called on the app's
+// node.
 void hide_app_address(http::ResponseHead&, std::string_view app, LinkStore&);
 
-// Runs on the entry node. Prepends `prefix`, such as "/v1/route/user:42", to the paths of links to
-// `authority`, the Host of the request to the app. A cookie for all paths is not changed.
+// Prepends `prefix`, such as "/v1/route/user:42", to cookie paths and to links that lead to `authority`, the
+// request's Host. A cookie with Path=/ is not changed. This function is called on the entry node.
 void add_path_prefix(http::ResponseHead&, std::string_view prefix, std::string_view authority, LinkStore&);
 
 }  // namespace ringside::worker

@@ -39,7 +39,7 @@ class RequestBody {
     ended_ = true;
     if (!trailers.empty()) trailers_.assign(trailers);
   }
-  // Reopens the body, unbuffered, after an upgrade: the following bytes belong to another protocol.
+  // Call after an upgrade. The tunnel's bytes then count as more of the body, but are not buffered.
   void become_tunnel() {
     ended_ = false;
     drop();

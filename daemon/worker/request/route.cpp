@@ -27,14 +27,14 @@ void refuse(Route& out, api::Code code, std::string detail) {
   out.problem = {.code = code, .detail = std::move(detail)};
 }
 
-// Requires out.key to be set and decoded.
+// Routes by out.key, which must already be decoded. Refuses the request if the key is invalid.
 void check_key(Route& out) {
   out.kind = Route::Kind::key;
   if (auto fault = routes::key_fault(out.key); !fault.empty())
     refuse(out, api::Code::bad_key, std::move(fault));
 }
 
-// `rest` is the end of `target`, after the key, a node name or "/v1/local". "" and "?q" mean the app's root.
+// Splits `target` into ringside's prefix and its suffix `rest`, which the app gets with a leading "/".
 void set_app_target(std::string_view target, std::string_view rest, Route& out) {
   out.target.assign(rest.starts_with('/') ? "" : "/").append(rest);
   out.prefix = target.substr(0, target.size() - rest.size());
@@ -151,8 +151,8 @@ bool is_loopback(std::string_view host) {
   return host == "[::1]" || in_network(loopback, host);
 }
 
-// Whether `host` is an IP address, which is safe because DNS rebinding needs a name. The unspecified address
-// is excluded: only attackers use it.
+// Whether `host` is an IP address. Such a Host is safe, because DNS rebinding needs a name. Returns false for
+// 0.0.0.0 and [::], which only attackers use.
 bool is_address(std::string_view host) {
   static const Network all = *Network::parse("0.0.0.0/0");
   if (host.starts_with('[')) return host != "[::]";
@@ -217,7 +217,7 @@ std::optional<api::Problem> WebGuard::refusal(const http::RequestHead& head) con
     }
   }
   const bool is_link =
-      head.method == "GET" && head.target == "/ui";  // safe to link to: has no data, cannot be framed
+      head.method == "GET" && head.target == "/ui";  // other sites may link to /ui, which has no data
   if (!other_site || invited || is_link) return std::nullopt;
   return api::Problem{.code = api::Code::wrong_origin,
                       .detail =

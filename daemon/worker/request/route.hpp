@@ -22,10 +22,10 @@ namespace ringside::worker {
 // sites. The first is detected by a Host that is not one of this node's names, the second by what browsers
 // say about the page: Origin and Sec-Fetch-Site. Other programs only need a correct Host.
 
-// The rules of one listener; immutable. An accepted request allocates no memory.
+// Checks the Host and Origin of one listener's requests. It is immutable, and allocates only to refuse.
 class WebGuard {
  public:
-  // `listener` has the actual port; `advertised` is the address that peers dial.
+  // `listener` must have the port that was actually bound. `advertised` is the address that peers dial.
   WebGuard(const config::Config&, const Address& listener, const std::string& advertised);
 
   // The reason to refuse this request, if there is one.
@@ -66,7 +66,7 @@ struct Route {
   std::string other_app;                 // id of another app that the adapter calls; only for Kind::local
   std::string target;                    // path and query as the app sees them
   std::string prefix;                    // path prefix that the app does not see; usually empty
-  const routes::Entry* entry = nullptr;  // matched entry of `routes`, with its limits; null: general limits
+  const routes::Entry* entry = nullptr;  // the entry of `routes` that matched; null if none did
   Upgrades upgrades = Upgrades::websocket;
   bool of_state = false;               // a call for the key's state, not for the app
   bool calls_actor = false;            // the adapter calls a method of an actor

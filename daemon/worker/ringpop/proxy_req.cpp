@@ -152,7 +152,7 @@ void RingpopClient::start(HttpExchange& exchange, std::string_view address, bool
     });
   } else if (end) {
     stream->post_call();
-  } else {  // asks for the body, because head and body are sent together in one call
+  } else {  // the call needs the whole body, and accepted() lets the client send it
     later(id, [](RingpopClientStream& waiting) { waiting.exchange()->accepted(); });
   }
 }
@@ -250,7 +250,7 @@ void RingpopServerRequest::send_reply_body(std::string_view data) {
     reply_body_.append(data);
     return;
   }
-  over_cap_ = true;  // ending is deferred: the exchange must not end inside its own callback
+  over_cap_ = true;  // leave() is posted, because the exchange must not end inside its own callback
   boost::asio::post(server_.context_.io, [&server = server_, id = id_] {
     const auto found = server.open_.find(id);
     if (found == server.open_.end()) return;
@@ -263,8 +263,8 @@ void RingpopServerRequest::send_reply_end(const http::Trailers&) {  // /proxy/re
   if (over_cap_)
     return fail_executed("towards a ringpop-node a reply has at most " +
                          std::to_string(limits::proxy_body_bytes) + " bytes");
-  // The response may be ringside's own error instead of the app's response. ringpop-node retries every call
-  // that returns TChannel code 1, whatever its method. So 1 is sent only if surely no app got the request.
+  // A refusal (TChannel code 1) makes ringpop-node retry the call, whatever its method. So an error of
+  // ringside becomes a refusal only if no app can have run the request. All else is sent with code `ok`.
   const auto* row = refused_.empty() ? nullptr : api::find_row(refused_);
   if (row == nullptr || row->executed_maybe)
     return answer({ok, ringpop::encode(reply_), std::move(reply_body_)});

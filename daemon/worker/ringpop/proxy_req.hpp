@@ -62,8 +62,8 @@ class RingpopClient {
 
  private:
   friend class RingpopClientStream;
-  // Posts `what` to the event loop, where it runs if the stream still exists. An HttpExchange must not be
-  // answered while it hands over its body.
+  // Runs `what` from the event loop, if the stream `id` still exists then. The delay is needed because an
+  // HttpExchange must not be answered from inside its own call of send_body().
   void later(std::uint64_t id, void (*what)(RingpopClientStream&));
   void discard(RingpopClientStream&);
 

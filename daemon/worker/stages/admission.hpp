@@ -86,7 +86,7 @@ class AdmissionStage final : public Stage, RingWaiter {
     return true;
   }
 
-  // Counts a long response as a stream. A request made by this node has no client, and ends at its deadline.
+  // Counts a long response as a stream. This node's own requests are instead aborted at their deadline.
   Next lasts_long() {
     const Instant now = Clock::now();
     if (request_.is_own() && now >= forwarding_.deadline()) return act(forward::Abort{});

@@ -13,8 +13,8 @@ class AffinityStage final : public Stage {
  public:
   explicit AffinityStage(HttpExchange& exchange) : Stage(exchange), stay_(*context_.key_service) {}
 
-  // Whether the request began here while this node held the key, and the stay has ended: another member has
-  // won the key, or this node's app is out of service. `placed` is the address that serves the key now.
+  // Whether this node has stopped holding the key during the request. That happens if another member wins
+  // the key, or if this node's app goes out of service. `placed` is the address that serves the key now.
   [[nodiscard]] bool has_lost_key(std::string_view placed) const {
     return stay_.use() == keys::StayUse::request && (placed != context_.view->address || !is_held_here());
   }
@@ -23,7 +23,7 @@ class AffinityStage final : public Stage {
     if (request_.from_member && request_.here_only) ignore_name_of_host();
     if (!request_.metadata.to_holder || forwarding_.routing().is_ours(exchange_.facts().cluster))
       return Next::go;
-    if (is_held_here()) use_stay(&keys::Stay::forget);  // forgets the holder only if that is this node
+    if (is_held_here()) use_stay(&keys::Stay::forget);  // this node stops regarding itself as the holder
     return answer({api::Code::not_owner, "the key is not in use at " + context_.view->name + " any more"});
   }
 
@@ -32,7 +32,7 @@ class AffinityStage final : public Stage {
     const bool app_is_up = context_.view->app.state == api::AppState::up;
     const PlaceWish wish{.is_exclusive = request_.stays() || request_.keeps_state(context_),
                          .by_holder = stay_use(),
-                         .may_stand_in = !metadata.to_holder,  // an empty ring does not make this node holder
+                         .may_stand_in = !metadata.to_holder,  // a stand-in cannot replace the key's holder
                          .is_of_handler = metadata.of_state || (!metadata.callers.empty() && app_is_up)};
     const keys::Place place =
         place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);
@@ -44,8 +44,8 @@ class AffinityStage final : public Stage {
     if (!forwarding_.at_app()) {
       on_end();
     } else if (!stay_.use() && !forwarding_.has_response()) {
-      // A visit (keys::StayUse) keeps the key here until its response ends, so that no tunnel or stream is
-      // left at a former holder. A read of /v1/state changes nothing, so the stay may end during the read.
+      // stay_ keeps the key at this node until the response ends, so that no tunnel or stream is left at a
+      // former holder. A read of /v1/state does not acquire stay_, because it changes nothing.
       const auto use = stay_use();
       if (use && !(request_.metadata.of_state && request_.is_read())) stay_.acquire(request_.key, *use);
       count_as_session();
@@ -100,8 +100,8 @@ class AffinityStage final : public Stage {
       context_.all_metrics.sessions.touch(forwarding_.routing().key_hash(), Clock::now());
   }
 
-  // Ignores a Ringside-Node that the sender added only for older ringsides (IncomingRequest::goes_to_host).
-  // This node repeats the placement, because it may have handed the key over since the request was sent.
+  // Routes an adapter's key by the key again, because this node may have handed it over in the meantime. The
+  // sender has named this node only for the sake of older ringsides (IncomingRequest::goes_to_host).
   void ignore_name_of_host() {
     if (request_.metadata.session || context_.adapter == nullptr || !context_.adapter->place(request_.key))
       return;
@@ -119,13 +119,13 @@ class AffinityStage final : public Stage {
       exchange_.failed(outcome, refusal.name);
       return Next::stop;
     };
-    // The member does not serve the key. All these codes mean `executed: no`.
+    // These codes say that the responding member does not serve the key and has not run the request.
     const bool is_not_owner = code == Code::not_owner || code == Code::not_joined || code == Code::draining;
-    // The member no longer serves its sessions or held keys. A member that is only overloaded keeps them.
+    // These codes say that the responding member no longer serves its sessions or the keys that it held.
     const bool has_stopped = is_not_owner || code == Code::app_down || code == Code::unknown_node;
 
-    // These refusals by the relaying member of a detour say nothing about the session's host, so the request
-    // is retried. The relaying member's other refusals, such as `overloaded`, go to the client.
+    // The error comes from the member that was to relay the request, not from the session's host. The host
+    // may still serve the session, so the request is retried.
     if (is_detour && of_session && served_by != request_.session_host &&
         (has_stopped || code == Code::peer_unreachable || code == Code::circuit_open))
       return retry(forward::Outcome::not_executed);
@@ -136,7 +136,7 @@ class AffinityStage final : public Stage {
     const bool too_many = code == Code::key_queue_full || code == Code::overloaded;
     if (too_many && routing.has_waited() && exchange_.request_body().replayable())
       return retry(forward::Outcome::not_executed);
-    // If an earlier attempt may have run, "executed: no" is wrong, so another error replaces the refusal.
+    // The refusal says "executed: no". If an earlier attempt may have run, answer() sends app_error instead.
     if (refusal.executed_maybe || !routing.executed_maybe()) return Next::go;
     return answer({code, "an earlier try was lost in flight, and " + routing.owner() +
                              " answered the last one with " + std::string(refusal.name)});

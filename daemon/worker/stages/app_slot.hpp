@@ -67,8 +67,8 @@ class AppStage final : public Stage, AppWaiter {
   void on_end() override { context_.restart_queue->leave(*this); }
 
  private:
-  // A timeout counts against the app only if the app had its full time. A caller with a shorter timeout or a
-  // slow upload says nothing about the app.
+  // Whether the failure counts in the metric app_timeouts. It does not count if the caller's timeout was
+  // shorter than forward.timeout or the upload was incomplete, because the app may not be at fault.
   [[nodiscard]] bool is_apps_timeout(forward::Failure why) const {
     return why == forward::Failure::no_answer && forwarding_.routing().local() && exchange_.body_finished() &&
            (!request_.is_limited() || request_.metadata.timeout >= context_.config.forward.timeout);
@@ -123,7 +123,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     return Next::stop;
   }
 
-  // A retry keeps its app slot, unless it may wait for its key's turn: the request ahead may need that slot.
+  // A retry that needs the key's turn releases its slot, because the request that has the turn may need it.
   Next on_action(const forward::Action& action) override {
     const bool needs_turn = std::holds_alternative<forward::SendToApp>(action) && request_.has_key() &&
                             context_.key_service->gives_turns();

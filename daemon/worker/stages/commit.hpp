@@ -12,7 +12,7 @@ namespace ringside::worker {
 
 class CommitStage final : public Stage {
  public:
-  // Builds the response to store for an Idempotency-Key. If it cannot be replayed, Replayable tells why.
+  // Builds the response to store for an Idempotency-Key. It may change the Replayable argument from `yes`.
   using Record = std::function<keys::StoredResponsePtr(WholeResponse&, Replayable&)>;
 
   CommitStage(HttpExchange& exchange, GateStage& gate, StateStage& state, Record record)
@@ -57,7 +57,7 @@ class CommitStage final : public Stage {
     auto most = static_cast<std::size_t>(context_.config.state.answer_max);
     if (is_grpc(pending_->head.get().fields)) {
       most = limits::rpc_message_bytes + empty_grpc_message.size();
-      const Instant latest = Clock::now() + limits::answer_gather_time;  // the first message has begun
+      const Instant latest = Clock::now() + limits::answer_gather_time;  // data came: shorten the wait
       if (timer_.pending() && timer_.due() > latest) timer_.at(latest);
     }
     if (pending_->body.size() > most) end_gathering(Replayable::too_large);
@@ -124,7 +124,7 @@ class CommitStage final : public Stage {
     return std::move(pending_);
   }
 
-  // --- responses that are committed as a whole
+  // --- gathering: the whole response is buffered before the commit
 
   Next gather(const http::ResponseHead& head, bool end) {
     keep_pending({OwnedReply(head)}, end);
@@ -138,8 +138,8 @@ class CommitStage final : public Stage {
     return time_gathering();
   }
 
-  // Sets the time at which buffering stops and the response counts as a stream. An alarm's response has no
-  // limit, because only its final gRPC status says whether the alarm has succeeded and ends.
+  // Sets the time at which buffering stops and the response counts as a stream. No time is set for an alarm,
+  // because only the final gRPC status tells whether the app has handled the alarm.
   Next time_gathering() {
     if (request_.alarm) return Next::stop;
     const Instant now = Clock::now();
@@ -152,9 +152,9 @@ class CommitStage final : public Stage {
     return Next::stop;
   }
 
-  // HTTP/2 may end the request stream in a separate frame. The app can respond before that frame, once it has
-  // a unary call's message or all Content-Length bytes. A repeat is recognised by the whole request body, so
-  // the commit waits for the end of that body.
+  // Called when the whole response is buffered. Over HTTP/2 the app may respond before the frame that ends
+  // the request body has arrived. With an Idempotency-Key the commit waits for that frame, because a repeat
+  // is recognised by the digest of the complete body.
   Next gathered_all() {
     const auto& framing = request_.http().framing;
     const bool has_all =
@@ -168,7 +168,7 @@ class CommitStage final : public Stage {
     gate_.turn.lasts_for_body = false;
     timer_.cancel();
     http::ResponseHead& head = pending_->head.get();
-    // Only gRPC may have state in its trailers, even if a response was gathered for an Idempotency-Key.
+    // State fields in trailers count only for gRPC. Other responses must have them in the head.
     const bool takes_trailers = pending_->trailers && is_grpc(head.fields);
     http::Trailers trailers = takes_trailers ? pending_->trailers->get() : http::Trailers();
     const bool failed = is_failure(head, replayable == Replayable::yes ? &trailers : nullptr);
@@ -191,12 +191,12 @@ class CommitStage final : public Stage {
 
   // --- the commit result
 
-  // Commits the change. Unless the result is `stored` or `waits`, the request has been retried or failed.
+  // Commits the change. On a conflict this function retries or fails the request, so the caller must stop.
   keys::Committed commit(const std::optional<keys::Change>& change) {
     const keys::Committed committed =
         gate_.commit(change, [this](const keys::Settled& settled) { on_settled(settled); });
     if (committed == keys::Committed::changed) run_again();
-    // A conflict with a call made by the request's own handler is not retried: it would probably recur.
+    // The app has changed the value by a call during this request. A retry would probably conflict again.
     if (committed == keys::Committed::changed_by_own_call)
       answer({.code = api::Code::state_changed,
               .detail = "the response sets the value, which a call of the same request has changed",
@@ -210,7 +210,7 @@ class CommitStage final : public Stage {
 
   void on_settled(const keys::Settled& settled) {
     using Result = keys::CommitResult;
-    // With an Idempotency-Key an `unsure` commit is safe to retry: if stored, its response is replayed.
+    // An Idempotency-Key makes `unsure` safe to retry: if the commit did succeed, the retry is a replay.
     if (settled.result == Result::refused || (settled.result == Result::unsure && gate_.turn.repeat))
       return run_again();
     if (settled.result != Result::stored)

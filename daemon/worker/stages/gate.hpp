@@ -35,7 +35,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
   Turn turn;
   [[nodiscard]] const keys::Lease& lease() const { return lease_; }
 
-  // Ends the turn. If this returns `waits`, `on_settled` gets the result later, unless the request has ended.
+  // Ends the turn. If this returns Committed::waits, `on_settled` is called later unless the request ends.
   [[nodiscard]] keys::Committed commit(const std::optional<keys::Change>& change,
                                        std::function<void(const keys::Settled&)> on_settled) {
     waits_.stop_watching();
@@ -54,9 +54,9 @@ class GateStage final : public Stage, keys::Lease::Listener {
            is_grpc(request_.http().fields);
   }
 
-  // Returns when the turn would end if the client left now. Its length is forward.timeout, or the route's
-  // timeout if that is longer, counted from sending. A later deadline of the request extends the turn, but to
-  // no more than that length from now.
+  // Returns when the turn would end if the client left now. The turn starts at sent_at_ and normally lasts
+  // `length`, the longer of forward.timeout and the route's timeout. If the request's deadline is later, the
+  // turn lasts until that deadline, but at most until now + `length`.
   [[nodiscard]] Instant end_of_turn(Instant now) const {
     const Millis usual = context_.config.forward.timeout, own = request_.response_time(context_);
     const Millis length = own < limits::timeout_max ? std::max(own, usual) : usual;
@@ -79,7 +79,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
     if (!chain_.empty()) chain_ += ' ';
     append_hex(chain_, ticket_, 16);
     head.add("Ringside-Call-Chain", chain_);
-    // With grpc-timeout the app's server would end the stream, and so the turn, while the handler still runs.
+    // The app's server would obey grpc-timeout by ending the stream, and so the turn, while the handler runs.
     head.remove(http::Name::grpc_timeout);
     // The response timeout counts from the last piece of the body, and a caller may set a long one. Without a limit
     // for the upload a client could hold its key indefinitely.
@@ -87,7 +87,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
       timer_.after(std::max(request_.response_time(context_), context_.config.forward.timeout));
   }
 
-  // The timer ends the wait for the body, because the Downstream must not be asked for more during this call.
+  // Calls stop_awaiting_body() through timer_, because the Downstream must not be re-entered from here.
   Next on_body(std::string_view) override {
     if (!forwarding_.is<forward::AwaitingBody>() || !body_is_ready(Clock::now())) return Next::go;
     if (exchange_.request_body().room() == 0)
@@ -103,7 +103,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
 
   Next on_timeout(const forward::Facts& facts) override {
     if (forwarding_.is<forward::AwaitingBody>() && body_is_ready(facts.now)) return stop_awaiting_body();
-    // If only the client's deadline has passed, the client gets an error and the turn continues.
+    // If the client's deadline has passed but not the turn's, the client gets an error and the turn goes on.
     const bool is_uploading = exchange_.body_room() > 0 && !request_.is_limited();
     if (!exchange_.has_client() || is_uploading || facts.now < forwarding_.deadline() || !is_running() ||
         end_of_turn(facts.now) <= facts.now + limits::wait_margin)
@@ -123,7 +123,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
     return Next::go;
   }
 
-  // The turn is over, and a request without a client has nothing more to do.
+  // If the client has left, the response is dropped here. CommitStage has already handled its change.
   Next on_response(Response&) override {
     if (exchange_.has_client()) return Next::go;
     exchange_.finish();
@@ -167,7 +167,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
     return Next::stop;
   }
 
-  // Deadlock checks continue in the turn, unless the whole chain shares one ticket: they add nothing then.
+  // Deadlock checks continue during the turn. They are not needed if all calls of the chain share one ticket.
   void begin_turn(keys::Seen&& seen) {
     if (context_.store != nullptr) turn.seen = std::move(seen);
     if (turn.chain_ticket != 0) return waits_.stop_watching();
@@ -193,9 +193,9 @@ class GateStage final : public Stage, keys::Lease::Listener {
     act(forwarding_.key_free(facts));
   }
 
-  // Whether the turn can begin although the body is incomplete. A large body is awaited only until the buffer
-  // is full, and not at all with Expect, so that the app can refuse it unsent. The client of a gRPC stream
-  // may wait for the response after its first message, or even before sending one.
+  // Whether the turn can begin although the body is incomplete. It can once the buffer is full. A large body
+  // with Expect is not awaited, so that the app can refuse it before it is sent. For gRPC at most one message
+  // is awaited, because a streaming client may wait for the response before it sends more.
   [[nodiscard]] bool body_is_ready(Instant now) const {
     const RequestBody& body = exchange_.request_body();
     if (request_.metadata.held || body.room() == 0) return true;

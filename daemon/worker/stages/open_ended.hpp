@@ -31,14 +31,14 @@ class OpenEndedStage final : public Stage {
     if (forwarding_.is<forward::Tunnel>())
       return has_owner ? tunnel_.close(TunnelStage::Why::moved) : close_tunnel();
     if (forwarding_.has_response()) return exchange_.act(forwarding_.cut());
-    if (!forwarding_.is<forward::Attempting>()) return;  // rerouted by forwarding_ after its wait
+    if (!forwarding_.is<forward::Attempting>()) return;  // a waiting request is rerouted when it wakes
     exchange_.attempt().cancel();
-    if (!has_owner)  // key_moved, because `draining` would promise that no app has got the request
+    if (!has_owner)  // the code `draining` would wrongly promise that no app has got the request
       return exchange_.answer({.code = api::Code::key_moved,
                                .detail = context_.view->name + " is the last member, and it leaves",
                                .remedy = "Send it again when a member has returned."});
-    // A browser never reconnects an event stream after an error response. This stream has sent nothing yet, so
-    // it can start again.
+    // An event stream is restarted at the new owner, because a browser never reconnects after an error
+    // response. The restart is safe, as the client has received nothing yet.
     if (request_.is_event_stream() && facts.replayable) return exchange_.act(forwarding_.begin_anew(facts));
     exchange_.answer({api::Code::key_moved,
                       "the key has moved to " + std::string(has_lost_key ? "another member" : owner.name)});

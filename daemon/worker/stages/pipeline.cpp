@@ -47,8 +47,8 @@ class Stages {
         request.metadata.session || !request.sessions.empty() ? &sessions_ : nullptr,
         &report_,
         &waits_,
-        // The rest act at the serving member. Every member adds them, because the request is not routed yet.
-        // Only the adapter's first stage also acts elsewhere. It refuses a call if no member hosts the actor.
+        // The stages below act only at the serving member, but that member is not known yet.
+        // The exception is before_turn: at any member, it refuses a call if no member hosts the actor.
         is_adapters ? adapter_stages().before_turn.get() : nullptr,
         request.metadata.of_state ? &state_api() : nullptr,
         is_for_app ? &app_ : nullptr,
@@ -95,7 +95,7 @@ class Stages {
 
 #define HOOK(call) [&](auto& stage) { return stage.call; }
 
-// Calls each stage by its own type, so a hook that a stage does not override costs nothing (decisions/0086).
+// Calls hooks through each stage's final type, so that the compiler drops empty hooks (decisions/0086).
 class TypedPipeline final : public Pipeline {
  public:
   using Pipeline::Pipeline;

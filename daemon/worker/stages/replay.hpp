@@ -42,7 +42,7 @@ class ReplayStage final : public Stage, Upstream {
                              net::wall_now() + context_.config.state.answer_ttl});
   }
 
-  // The fingerprint begins with the buffered body: before the first attempt, that is all that has arrived.
+  // Replays the stored response, if any. The fingerprint gets the buffered body here, the rest in on_body().
   Next on_app() override {
     if (!gate_.turn.repeat) return Next::go;
     if (!fingerprint_) {
@@ -62,9 +62,9 @@ class ReplayStage final : public Stage, Upstream {
   void on_end() override { fingerprint_.reset(); }
 
  private:
-  // Sends the stored response or a refusal, normally after the request body has ended: many clients read
-  // nothing until then. A gRPC stream without a stored body digest is served at once, because its client may
-  // wait for the response before it ends the body.
+  // Sends the stored response or a refusal. It first waits for the end of the request body, because many
+  // clients read nothing until then. A gRPC call is answered at once if no body digest is stored, because a
+  // streaming client may wait for the response before it ends the body.
   void replay() {
     auto response = parse_response(gate_.turn.seen->response->response);
     const bool has_digest = response && http::find(response->head.get().fields, Fingerprint::body_field);

@@ -12,7 +12,7 @@ namespace ringside::worker {
 // Logs a field of the app's response that has no effect. The key is not logged: it may be a session's secret.
 inline void warn_of_field(HttpExchange& exchange, std::string_view name, std::string_view cause) {
   const std::hash<std::string_view> hash;
-  const auto kind = cause.substr(0, cause.find(':'));  // omits sizes and times, which defeat the rate limit
+  const auto kind = cause.substr(0, cause.find(':'));  // details after ':' vary, defeating the rate limit
   auto& paces = exchange.context().response_fields;
   if (!paces[(hash(name) ^ hash(kind)) % paces.size()].due(Clock::now())) return;
   obs::log(obs::Level::warn, "response_field_ignored",
@@ -86,8 +86,8 @@ class ReportStage final : public Stage {
   void add_fields(Response& response, bool at_app) {
     auto& fields = response.head.fields;
     const ReplyNotes& notes = response.notes;
-    // Without Ringside-Served-By and -Hops, a forwarding ringside assumes that this node served the request,
-    // at the hop count in the request. The two fields are omitted when that assumption is right.
+    // A response of this node's app to a peer omits Ringside-Served-By and Ringside-Hops. The peer then
+    // assumes that this node has served the request, and computes both values itself.
     if (!request_.from_member || !at_app) {
       hops_ = std::to_string(request_.metadata.hops + (at_app ? 0 : 1));
       fields.push_back({"Ringside-Served-By", response.served_by, http::Name::ringside_served_by});

@@ -31,7 +31,7 @@ class SessionStage final : public Stage {
   }
 
  private:
-  // Counts the session, so that a drain waits for it, once a response sets its id or a request has that id.
+  // Updates this node's set of active sessions, which a drain waits for. A successful DELETE ends a session.
   void count(const http::ResponseHead& head) const {
     const auto& sessions = context_.all_metrics.sessions;
     const std::uint32_t key_hash = forwarding_.routing().key_hash();
@@ -49,7 +49,7 @@ class SessionStage final : public Stage {
     const std::string_view host = response.served_by, mark = api::session_mark_of(*context_.view, host);
     if (mark.empty()) return;
     const auto& of_route = request_.route->rule.session;
-    // Marks other routes' session ids. An id that the client sent keeps its mark: routing did not use it.
+    // The response may also set session ids of other routes. An id that the client sent keeps its old mark.
     for (const routes::Session& other : request_.sessions)
       if (!of_route || !routes::share_ids(other, *of_route))
         routes::add_marks(response.head, other, mark, response.values, request_.sent_ids);

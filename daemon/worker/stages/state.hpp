@@ -82,7 +82,7 @@ class StateStage final : public Stage {
       problem.detail += note_on_size(false);
   }
 
-  // Trailers that arrive after the commit cannot set state. The gRPC call is failed, so its client knows.
+  // State fields in trailers come too late after the commit. A gRPC success is then changed to an error.
   void on_trailers(http::Trailers& trailers) override {
     if (!has_state() || std::ranges::none_of(trailers, is_state_field, &http::Field::known)) return;
     remove_state_fields(exchange_, trailers, "it is a trailer, and the key's turn had ended before");
@@ -120,9 +120,9 @@ class StateStage final : public Stage {
     return std::nullopt;
   }
 
-  // Returns a note for a failure that the key's value may have caused by making the head too large for the
-  // app's server. The note is empty unless the value pushes the head over a usual limit. `was_named`: the app
-  // has reported that the head is too large, so a value of an eighth of the head is also enough.
+  // Returns text for an error message if Ringside-State has pushed the request head over one of
+  // usual_head_limits; otherwise an empty string. `was_named` means that the app has responded with 431. The
+  // text is then also returned if the value makes up at least an eighth of the head.
   [[nodiscard]] std::string note_on_size(bool was_named) const {
     if (!has_state()) return {};
     const http::RequestHead& head = exchange_.upstream_head().get();

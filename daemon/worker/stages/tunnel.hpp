@@ -100,7 +100,7 @@ class TunnelStage final : public Stage {
       exchange_.downstream().send_reply_end({});
   }
 
-  // Once the current frame is complete, sends Close (unless the sender has done so) and ends the direction.
+  // Sends a Close frame, unless one has passed already, and ends the direction. Does nothing in mid-frame.
   void send_close(Direction& direction) {
     if (direction.ended || !(direction.frames.open() || direction.frames.closed())) return;
     const auto reason =

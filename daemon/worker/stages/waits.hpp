@@ -77,7 +77,7 @@ class WaitsStage final : public Stage {
     const auto paths = waits ? service.waits_for(request_.key) : service.waits_of(call_->ticket);
     if (waits && refuse_if_deadlocked(paths) == Next::stop) return;
     report(write_waits(paths));
-    // report() sends only limits::deadlock_changes updates per call. After half of them, checks slow down.
+    // report() stops after limits::deadlock_changes updates, so checks slow down once half of those are used.
     const bool saves = call_->changes > limits::deadlock_changes / 2;
     call_->pause = std::min<Duration>(
         2 * call_->pause, saves ? Duration(limits::deadlock_check_longest) : limits::deadlock_check_usual);

@@ -38,7 +38,7 @@ class Adapter {
  public:
   virtual ~Adapter() = default;
 
-  // Whether the adapter owns the key. Such a key has no holder or state fields; the adapter sends its timers.
+  // Whether the key is one of the adapter's. `stay` and the Ringside-State fields do not apply to such a key.
   [[nodiscard]] virtual bool owns(std::string_view key) const = 0;
   // Returns where the adapter's rules place the key; nullopt: it has no rule for this key.
   [[nodiscard]] virtual std::optional<keys::Place> place(std::string_view key) const = 0;
@@ -46,7 +46,7 @@ class Adapter {
   [[nodiscard]] virtual std::unique_ptr<AdapterRequest> make_request(Downstream& client) = 0;
   [[nodiscard]] virtual AdapterStages make_stages(HttpExchange&, GateStage&) = 0;
   virtual void deliver(Delivery&) = 0;              // a timer of one of the adapter's keys is due
-  virtual void on_erase(std::string_view key) = 0;  // called before a key's state is erased, for every key
+  virtual void on_erase(std::string_view key) = 0;  // called before any key is erased, even if not owns(key)
   virtual void on_view() = 0;
 };
 

@@ -22,7 +22,7 @@ class KeyCall : public Upstream {
  protected:
   explicit KeyCall(HttpExchange& owner) : context_(owner.context()), owner_(owner) {}
 
-  // `end`: the request has no body.
+  // Called by serve() to begin handling the request. `end` means that the request has no body.
   virtual void start(const IncomingRequest&, bool end) = 0;
 
   [[nodiscard]] bool is_active() const { return exchange() != nullptr; }

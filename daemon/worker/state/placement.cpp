@@ -71,7 +71,7 @@ forward::Cluster cluster_of(const Context& context, const keys::Place& place, in
                            .is_holder = place.rule == keys::Place::Rule::holder,
                            .awaits_handover = place.awaits_handover,
                            .stands_in = place.rule == keys::Place::Rule::stand_in};
-  // A joining node does not know the members yet, so its clients wait for an owner whatever its app's state.
+  // While this node joins, it cannot tell whether an owner exists, so its own clients always wait for one.
   const bool entry_joins = !cluster.joined && hops == 0;
   if (entry_joins || ((!cluster.joined || view.ring->servers().empty()) && expects_owner(view)))
     cluster.owner_until = context.owner_until;

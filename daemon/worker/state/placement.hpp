@@ -17,13 +17,13 @@ struct PlaceWish {
   bool is_of_handler = false;  // the request may come from a handler of the local app, which a drain awaits
 };
 
-// `hash` is ring::fingerprint32(key).
+// Returns where a request with these options is served. `hash` must be ring::fingerprint32(key).
 [[nodiscard]] keys::Place place_of(const Context&, std::string_view key, std::uint32_t hash, const PlaceWish&,
                                    Instant now);
 // Returns where the key is served now, including the adapter's rules. Used for timers, erasures and lookups.
 [[nodiscard]] keys::Place place_of(const Context&, std::string_view key);
 
-// What the routing of a request needs to know. `hops`: members that have forwarded it; 0 at the entry.
+// Builds the input of forward::Routing. `hops` is the number of members that have forwarded the request.
 [[nodiscard]] forward::Cluster cluster_of(const Context&, const keys::Place&, int hops);
 
 }  // namespace ringside::worker

@@ -23,8 +23,8 @@ void RowEdit::run(bool reread) {
   }
 }
 
-// The store checks the version only on a write. An edit that changes nothing may have seen a stale value, if
-// this member has lost the key unawares. So such an edit runs again on a value freshly read from the store.
+// A Kind::change that finds nothing to change runs again on a value freshly read from the store. The cached
+// value may be stale, and without a write the store would not check its version.
 void RowEdit::on_granted(keys::Seen&& seen) {
   const auto change = edit_(seen);
   changes_ = change.has_value();

@@ -10,8 +10,8 @@ namespace ringside::worker {
 class RowEdit final : keys::Lease::Listener {
  public:
   enum class Kind : std::uint8_t { read, change };
-  // Returns the change for the given state; nullopt: none. It is called again after a concurrent change of the key,
-  // or if a Kind::change returned none for a state that was not freshly read. The last result is used.
+  // Returns the change to make to the given state, or nullopt for none. RowEdit may call it several times,
+  // for example after a concurrent change of the key. Only the last result is used.
   using Edit = std::function<std::optional<keys::Change>(const keys::Seen&)>;
   // The stored version that was read or written, or an error. After store_unreachable and state_not_stored
   // nothing has changed. After state_unconfirmed and state_changed the outcome is unknown.
@@ -19,7 +19,7 @@ class RowEdit final : keys::Lease::Listener {
 
   explicit RowEdit(Context& context) : context_(context), lease_(*context.leases, *this) {}
 
-  // `on_end` may be called before this returns.
+  // Starts the edit. `on_end` gets the result, possibly before start() returns.
   void start(std::string_view key, Kind, Edit, std::function<void(const End&)> on_end);
   void cancel() { lease_.release(); }  // a change that is already committed may still reach the store
 

@@ -132,7 +132,7 @@ void Scheduler::read_page() {
   auto page = polls_.next(service_.untried_alarms());
   if (!page) return;
   context_.store->poll_alarms(std::move(*page), [this](store::Answer<std::vector<keys::Alarm>> result) {
-    // The store's thread logs a failure, and the next poll tries again.
+    // A failed read counts as an empty page. The store's thread logs it, and the next poll tries again.
     auto found = result ? std::move(*result) : std::vector<keys::Alarm>();
     boost::asio::post(context_.io, [this, found = std::move(found)] {
       add(found);

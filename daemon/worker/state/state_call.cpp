@@ -67,7 +67,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
     return refuse({.code = Code::not_found,
                    .detail = "no state is kept (state.store is not set)",
                    .remedy = "Set state.store, or start the app with `ringside run --state`."});
-  // A path outside /v1/ is meant for an adapter. It is refused, since it could overwrite or remove the value.
+  // A path outside /v1/ is meant for an adapter. Serving it as /v1/state could destroy the key's value.
   if (!head.target.starts_with("/v1/"))
     return refuse({.code = Code::not_found,
                    .detail = context_.view->name + " has no adapter for this request; nothing was changed",
@@ -89,7 +89,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
     return refuse(
         {.code = Code::bad_request, .detail = "the Content-Type " + type_ + " is reserved for ringside"});
   for (const std::string_view name : {"if-match", "if-none-match"})
-    if (http::find(head.fields, name) == "")  // may be a script's unset variable, so is not "no condition"
+    if (http::find(head.fields, name) == "")  // probably a script's unset variable; ignoring it is unsafe
       return refuse({.code = Code::bad_request, .detail = std::string(name) + " is empty; use an ETag or *"});
   if_match_ = field("if-match");
   if_none_match_ = field("if-none-match");

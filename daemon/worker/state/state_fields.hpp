@@ -40,7 +40,7 @@ struct RefusedField {
   std::string_view remedy{};
 };
 
-// The change that the fields request. `seen`: the state at the request's start. `default_ttl` 0: no expiry.
+// Returns the change that the fields ask for, based on the state `seen`. A `default_ttl` of 0 never expires.
 [[nodiscard]] Result<keys::Change, RefusedField> change_of(const StateFields&, const keys::Seen& seen,
                                                            Millis default_ttl, WallTime now);
 
@@ -48,9 +48,9 @@ struct RefusedField {
 // that a handler set before it crashed. `trailers` is null while the response is incomplete.
 [[nodiscard]] bool is_failure(const http::ResponseHead&, const http::Trailers* trailers);
 
-// Whether a gRPC response is buffered until its first message, and only then counts as a stream. A unary call
-// may send its head early and fail afterwards. So it is buffered if a commit would store something: the
-// head's state fields or, with `is_stored`, the record that a request with an Idempotency-Key has run.
+// Whether the commit must wait for the first message of a gRPC response. A unary call may send its head early
+// and fail afterwards. That matters only if the commit would store something: state fields of the head, or
+// (if `is_stored`) the response for an Idempotency-Key.
 [[nodiscard]] bool awaits_first_message(const http::ResponseHead&, std::string_view body, bool is_stored);
 
 // Write and parse Ringside-Waits, which serves deadlock detection. Each path is a chain of waiting requests:

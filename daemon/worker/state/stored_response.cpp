@@ -28,7 +28,7 @@ keys::RepeatId digest_of(std::string_view text) {
 template <std::size_t size>
 using Names = std::array<std::string_view, size>;
 
-// A field whose name contains one of these changes with each attempt. Substrings also match future names.
+// A field whose name contains one of these strings differs between retries, so Fingerprint ignores it.
 constexpr Names<21> parts_of_a_try = {
     "attempt",        "b3-",     "baggage",  "client-ip",  "correlation", "datadog", "deadline",
     "executioncount", "instana", "newrelic", "request-id", "requestid",   "retrie",  "retry",

@@ -21,9 +21,9 @@ namespace ringside::worker {
 // request ids, retry counters, timeouts and the path taken. Any other field may hold credentials.
 [[nodiscard]] bool changes_with_each_try(std::string_view field_name) noexcept;
 
-// Two digests, of the fields and of the body, that a repeat must share with the first request besides its
-// RepeatId. The app never sees a repeat, so ringside stores both in hex with the response and compares them.
-// Both are salted with the id, so the store does not reveal which requests have the same sender.
+// Digests of a request's header fields and of its body, which are stored with the response. A repeat gets the
+// stored response only if its digests match, because the app cannot check a request that it never sees.
+// Both digests are salted with the RepeatId, so the store does not reveal which requests share a sender.
 class Fingerprint {
  public:
   static constexpr std::string_view credentials_field = "Ringside-Credentials", body_field = "Ringside-Body";

@@ -140,8 +140,8 @@ TchannelSession& Relay::to_peer(const std::string& address, int hop) {
   return *link;
 }
 
-// All calls use the first connection, so that a burst of calls needs only one write, as do its responses.
-// Another connection moves to the front when it has far fewer calls in flight.
+// Returns the connection for a new call to the app. to_app_.front() is preferred, so that a burst of calls
+// needs only one write. A connection with at least limits::relay_app_calls fewer calls replaces it.
 TchannelSession& Relay::to_app() {
   std::erase_if(to_app_, [](const TchannelSession* each) { return !each->takes_calls(); });
   const auto least = std::ranges::min_element(to_app_, {}, &TchannelSession::calls);

@@ -1,8 +1,8 @@
 // All TChannel connections of one worker: those accepted from clients and other ringsides, those dialled to
 // owners and to the app, and the tunnels of the control thread. RelayCall passes calls between them.
 //
-// There is one connection to each member for each hop count. It opens with the first call and closes when the
-// member has left. There are a few connections to the app; new calls use the first in `to_app_`.
+// A connection announces one hop count for all its calls, so a member gets one connection per hop count, from
+// the first call until the member leaves. New calls to the app use the first connection in `to_app_`.
 #pragma once
 
 #include <functional>
@@ -20,8 +20,8 @@
 
 namespace ringside::worker {
 
-// The worker's end of a TChannel connection of the control thread. A Ringpop peer sends its app's calls over
-// its gossip connection, and their frames are posted here. A RelayCall treats it like any other connection.
+// Receives the app calls that a Ringpop peer sends over its gossip connection. The control thread owns that
+// connection and posts the calls' frames here. A RelayCall treats a Tunnel like any other connection.
 // The peer chose this node as the key's owner, so each call counts as forwarded once.
 class Tunnel final : public FrameSink, public net::Flushable, public net::Deletable {
  public:
@@ -45,7 +45,7 @@ class Tunnel final : public FrameSink, public net::Flushable, public net::Deleta
   std::size_t taken_ = 0;      // bytes consumed since the last report to the control thread
   std::string pending_;        // response frames to post to the control thread after this loop iteration
   std::size_t unwritten_ = 0;  // response bytes that the control thread has yet to write to the peer
-  bool stalled_ = false;       // the first frame of held_ was not accepted
+  bool stalled_ = false;       // incoming_ had no space for the first frame of held_
   bool was_full_ = false;      // has_room() has returned false, so senders wait for resume()
   IncomingCalls incoming_;
 };
@@ -64,7 +64,7 @@ class Relay {
   TchannelSession& to_peer(const std::string& address, int hop);
   TchannelSession& to_app();
 
-  void leave_app();  // the app has a new address; open calls finish on their connections
+  void leave_app();  // call when the app's address changes; open calls finish at the old address
   // Call after a new view: closes connections that are no longer needed, and ends the calls at silent members
   // that have been declared dead.
   void on_view();

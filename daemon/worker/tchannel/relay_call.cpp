@@ -26,9 +26,9 @@ std::string our_text(api::Code code, std::string_view detail) {
   return std::string(our_prefix) + std::string(api::row(code).name) + ": " + std::string(detail);
 }
 
-// Whether another ringside refused the call, before executing it, so that the owner must be looked up again.
-// Normally the entry node repeats the lookup: an intermediate node may already have the current ring, and
-// would wait in vain for a ring change.
+// Whether another ringside refused the call unexecuted, so that the key's owner must be looked up again.
+// Normally only the node that got the call from the client does that. A node in between may already have the
+// current ring, and would wait in vain for a ring change.
 bool asks_for_new_lookup(const tchannel::Error& error) {
   static constexpr std::array codes{api::Code::not_owner, api::Code::not_joined, api::Code::draining};
   return error.code == ErrorCode::declined && std::ranges::any_of(codes, [&](api::Code code) {
@@ -36,7 +36,7 @@ bool asks_for_new_lookup(const tchannel::Error& error) {
          });
 }
 
-// Maps an error to TChannel. Clients take 4 (declined) and 3 (busy) as: not executed, may be tried elsewhere.
+// Returns the TChannel error code. `declined` and `busy` tell a client that it can safely retry elsewhere.
 ErrorCode error_code(api::Code code) {
   switch (code) {
     case api::Code::overloaded: return ErrorCode::busy;
@@ -87,7 +87,7 @@ void RelayCall::start(std::string_view frame, const tchannel::RequestHead& head)
   if (context_.metrics.in_flight.value() + context_.metrics.calls_in_flight.value() > config.in_flight)
     return refuse(api::Code::overloaded,
                   std::to_string(config.in_flight) + " requests are in flight on this worker");
-  // A peer that sends a call without a key has already decided that it is for this node.
+  // A call from another member needs no key: that member has already chosen this node to serve the call.
   const bool has_key = head.shard_key.has_value();
   if (!has_key && hops_ == 0 && config.without_key != config::WithoutKey::local)
     return refuse(api::Code::missing_key,
@@ -134,7 +134,7 @@ void RelayCall::resume_callee() {
   if (callee_ != nullptr) callee_->resume();
 }
 
-// The caller no longer waits for the response.
+// Ends the call without a response, because the caller no longer waits for one.
 void RelayCall::abandon() {
   if (!request_.active()) return;
   context_.metrics.calls_cancelled.add();
@@ -150,7 +150,7 @@ forward::Facts RelayCall::facts() const {
   return {now, cluster_of(context_, place, hops_), keeping_};
 }
 
-// Carries out an action of forward::Request. Those that concern only HTTP requests are ignored.
+// Carries out the action that forward::Request has chosen. Actions that apply only to HTTP are ignored.
 void RelayCall::act(const forward::Action& action) {
   if (request_.wake_at() != never) timer_.at(request_.wake_at());
   count_at_app();
@@ -327,7 +327,7 @@ void RelayCall::release() {
   callee->resume();  // the connection may have paused reading at a frame of this call
 }
 
-// Sends a cancel to the callee if the request or the response is incomplete.
+// Releases the call's resources. If the request or the response is incomplete, the callee is sent a cancel.
 void RelayCall::end() {
   context_.ring_waiters.leave(*this);
   if (sent_ && !(answered_ && request_ended_))

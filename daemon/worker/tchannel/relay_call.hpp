@@ -2,9 +2,9 @@
 // caller go to the owner's app, and frames of the response come back. Only the id and the ttl change: each
 // connection has its own ids, and the ttl becomes the remaining time.
 //
-// Until the response begins, the frames of the request are kept (limits::replay_bytes) for a connection that
-// is being opened and for another attempt. If the caller sends faster than the receiver reads, reading from
-// the caller pauses (FrameSink::has_room).
+// A copy of the request (up to limits::replay_bytes) is kept until the response begins, so that it can be
+// sent later or retried. If the caller sends faster than the receiver reads, this node stops reading from
+// the caller (FrameSink::has_room).
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -23,12 +23,12 @@
 
 namespace ringside::worker {
 
-// A connection as a RelayCall sees it: the call appends outgoing frames, and resumes paused reading.
+// The interface through which a RelayCall writes frames to a connection and restarts its paused reading.
 class FrameSink {
  public:
   virtual std::string& out() = 0;  // the output buffer: append whole frames, then call wants_flush()
   virtual void wants_flush() = 0;
-  // Whether another frame may be appended. After false, the senders get resume() when there is space again.
+  // Whether another frame fits. If not, the waiting senders' resume() is called once there is space.
   virtual bool has_room() = 0;
   virtual void resume() = 0;  // retries the received frames that were held back for lack of space
   virtual void break_off(std::uint32_t id, const std::string& why) = 0;  // the other side broke the protocol
@@ -52,7 +52,7 @@ class TchannelSession;
 
 class RelayCall final : public RingWaiter, public net::Deletable {
  public:
-  // `hops`: how often the call has been forwarded; 0 at the entry.
+  // `hops`: how often the call has been forwarded; 0 if it comes directly from a client.
   RelayCall(Context&, IncomingCalls& table, FrameSink& caller, std::uint32_t id, int hops);
   ~RelayCall() override;  // sends a cancel to the callee if the call is still in flight
 
@@ -120,8 +120,8 @@ class RelayCall final : public RingWaiter, public net::Deletable {
 // others are relayed frame by frame.
 class IncomingCalls final : private net::ServedCalls::Owner {
  public:
-  // `hops`: how often the calls of this connection have been forwarded. 0: they come from the app or the
-  // operator, and may change this node's state.
+  // `hops`: how often the calls of this connection have been forwarded. Calls with 0 hops come from the app
+  // or the operator, so they are allowed to change this node's state.
   IncomingCalls(Context&, FrameSink&, int hops);
 
   void set_hops(int hops) { hops_ = hops; }

@@ -36,7 +36,7 @@ void TchannelSession::on_connected(int fd) {
   if (side_ == Side::owner) net::end_when_silent(fd);
 }
 
-// A dialled connection announces no address, so that the other side does not send calls over the connection.
+// Returns this side's handshake data. The dialling side omits its address, so that it is sent no calls here.
 net::TchannelSelf TchannelSession::introduction() const {
   net::TchannelSelf self{std::string(dialled() ? net::nowhere : context_.self_address),
                          "ringside[" + std::to_string(::getpid()) + "]", RINGSIDE_VERSION, hop_};
@@ -64,8 +64,8 @@ void TchannelSession::refuse_other_cluster(const ClusterId& theirs) {
   connection_.leave();
 }
 
-// Returns how often the calls that arrive on this connection have been forwarded. A client's own count is not
-// trusted. If this side dialled a member, that member's calls count as forwarded once.
+// Returns how often the calls that arrive on this connection have been forwarded. The count announced in the
+// handshake is trusted only on the peer port. Calls from a member that this node dialled count as one hop.
 int TchannelSession::incoming_hops(const net::TchannelIdentity& identity) const {
   if (side_ == Side::peer) return std::max(1, identity.hop);
   return side_ == Side::owner ? 1 : 0;
@@ -108,7 +108,7 @@ void TchannelSession::set_liveness(Liveness liveness) {
   if (liveness == Liveness::dead && connection_.in_handshake())
     return connection_.close({Errc::connection_lost, why_given_up(is_stale())});
   if (liveness == Liveness::dead && unused())
-    return give_up();  // a TCP reset, so that timed-out calls still in the send buffer are not delivered
+    return give_up();  // resets TCP, so that the kernel discards timed-out calls in its send buffer
   watch_.set_liveness(liveness);
 }
 

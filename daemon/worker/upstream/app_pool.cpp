@@ -83,7 +83,7 @@ void AppPool::discard(AppConnection& connection) {
   count();
 }
 
-// Closes the longest-idle connection, the least likely to be reused, if AppRoom::claim() has asked for one.
+// If AppRoom::claim() has asked for a connection to be closed, closes the one that has been idle longest.
 void AppPool::spare_one() {
   if (!idle_.empty() && room_->take_claim()) idle_.front()->close();
 }
@@ -180,7 +180,7 @@ void AppConnection::send_body(std::string_view data) {
   if (request_ == Request::gathered) {
     gathered_.append(data);
     if (exchange()->body_finished() || exchange()->body_room() > 0) return;
-    send_gathered();  // cannot wait for the body's end: the exchange is full until the app has the head
+    send_gathered();  // the exchange's body buffer is full, so the body's end cannot be awaited
   } else {
     append_body(data);
   }
@@ -216,7 +216,7 @@ void AppConnection::send_end(const http::Trailers& trailers) {
     if (reply_over_) end_tunnel();
     return;
   }
-  // Trailers need a chunked body. Once request_ended_ is set, send_gathered() would use Content-Length.
+  // Trailers need a chunked body, which send_gathered() chooses only while request_ended_ is still false.
   if (request_ == Request::gathered && !trailers.empty()) send_gathered();
   request_ended_ = true;
   if (request_ == Request::gathered) {
@@ -236,7 +236,7 @@ std::size_t AppConnection::body_backlog() const {
 void AppConnection::more_reply() {
   if (exchange() == nullptr || (phase_ != Phase::body && phase_ != Phase::tunnel)) return;
   read_reply();
-  // Reading waits while the client's buffer is full: a TCP reset from the app would abort the buffered reply.
+  // Do not read while the client's buffer is full: reading a TCP reset would abort the undelivered reply.
   if (phase_ != Phase::closed && (exchange() == nullptr || exchange()->reply_room() > 0)) stream_->read();
 }
 
@@ -245,8 +245,8 @@ void AppConnection::cancel() {
   close();                                        // nobody awaits the rest of the reply
 }
 
-// Half-closes the connection in the next flush(), so a write error is reported later, not in this call. The
-// connection is not reused, because the request is incomplete.
+// Tells the app that the request's body is cut short, by half-closing the connection. That waits for the next
+// flush(), so that no write error is reported during this call. The connection is not reused.
 bool AppConnection::break_off_body() {
   breaks_off_ = true;
   wants_flush();
@@ -279,7 +279,7 @@ void AppConnection::flush() {
   if (phase_ == Phase::closed || exchange() == nullptr) return;
   head_leaves();
   if (request_ended_) return;
-  // The app may now execute the request. accepted() sends more of the body, which may end the attempt.
+  // The app has the head and may execute the request. accepted() can end the attempt, hence the next check.
   exchange()->accepted();
   if (phase_ != Phase::closed && exchange() != nullptr && stream_->backlog() == 0) exchange()->body_drained();
 }
@@ -368,8 +368,8 @@ bool AppConnection::refuse_head(std::string why) {
   return false;
 }
 
-// Handles bytes that are no valid reply. On a reused connection they may be left over from the previous
-// request, so only the connection fails. On a new connection, or after an interim reply, the request fails.
+// Closes the connection after an invalid reply. On a reused connection the bytes may be left over from the
+// previous request, so the exchange may retry. On a new connection, or after a 1xx, the client gets an error.
 bool AppConnection::spoilt(std::string why) {
   if (!kept_ || interim_ > 0) return refuse_head(std::move(why));
   HttpExchange& served = detach();
@@ -419,7 +419,7 @@ bool AppConnection::read_body() {
   return false;
 }
 
-// Returns how many body bytes may be spliced. The last byte is excluded, so that read_body() sees the end.
+// Returns how many body bytes may bypass read_body() by splice(2). read_body() needs the last byte to finish.
 std::size_t AppConnection::passes_on() const {
   if (phase_ != Phase::body || exchange() == nullptr || body_.announced() == 0) return 0;
   return static_cast<std::size_t>(std::min<std::uint64_t>(exchange()->reply_room(), body_.announced() - 1));
@@ -442,7 +442,7 @@ void AppConnection::finished() {
   part();
 }
 
-// Starts the idle timeout. The timer checks `rested_` every idle_time / 2, so requests need not restart it.
+// Makes the connection idle. out_of_time() closes it if it stays unused between two expiries of the timer.
 void AppConnection::rest(Duration idle_time) {
   phase_ = Phase::idle;
   idle_time_ = idle_time;
@@ -451,8 +451,8 @@ void AppConnection::rest(Duration idle_time) {
   stream_->read();
 }
 
-// Ends a connection that is not kept. If the app is about to close it, waits for that: the side that closes
-// first blocks its port for a minute (TIME-WAIT), and ringside needs a new port for each connection.
+// Ends a connection that will not be reused. If the app is about to close it, the app goes first. Closing
+// first would block a local port for a minute (TIME-WAIT), and ringside could run out of ports.
 void AppConnection::part() {
   if (answered_.persistent || !request_ended_ || stream_->half_closed()) return close();
   phase_ = Phase::parting;

@@ -24,10 +24,10 @@
 
 namespace ringside::worker {
 
-// Manages the app's capacity for connections ("room"). If the app has a process or thread per connection, an
-// idle kept connection can leave a new one, perhaps another worker's, stuck in the accept queue. So a request
-// that waits on a new connection makes a "claim" to all workers: an idle connection is closed at once, or
-// else the next connection whose response is complete.
+// Keeps idle connections from using up the app's capacity ("room"). If the app has one thread per connection,
+// an idle connection can leave a new one stuck in the app's accept queue. So a request that waits on a new
+// connection makes a "claim": it asks all workers to close one idle connection. If none is idle, the next
+// connection whose response is complete is closed.
 //
 // Shared by all workers, without a lock. With app.max_concurrency the app has room for that many connections.
 // Otherwise the capacity is unknown, and a request makes a claim after it has waited (forward/keep_alive).
@@ -36,8 +36,8 @@ class AppRoom {
   // `connections_max`: how many connections the app accepts at once; 0: unknown.
   AppRoom(int connections_max, std::size_t workers) : max_(connections_max), workers_(workers) {}
 
-  // Registers `spare_one`, which makes `worker` close an idle connection if a claim is still open. Any
-  // worker's thread may call it, but only while `worker` has idle connections. Register before threads start.
+  // Registers the callback by which claim() asks `worker` to close an idle connection. The callback may run
+  // on any worker's thread. Call connect() before the threads start.
   void connect(std::size_t worker, std::function<void()> spare_one) {
     workers_[worker].spare_one = std::move(spare_one);
   }
@@ -71,8 +71,8 @@ class AppRoom {
 
   [[nodiscard]] bool claimed() const noexcept { return claims_.load(std::memory_order_relaxed) > 0; }
 
-  // Removes one open claim; returns false if there is none. A worker calls this before it closes a connection
-  // to satisfy a claim, or to withdraw its own claim.
+  // Removes one pending claim() and returns true, or returns false if none is pending. A worker calls this
+  // before it closes a connection to satisfy a claim, or to withdraw its own claim.
   [[nodiscard]] bool take_claim() noexcept {
     int claims = claims_.load(std::memory_order_relaxed);
     while (claims > 0)
@@ -115,7 +115,7 @@ class AppPool {
   void close_idle();
   // The exchange that has waited longest for its response; nullptr if none waits.
   [[nodiscard]] const HttpExchange* first_exchange() const;
-  // The app has a new address (api::View::app_at). Current requests finish at the old one.
+  // Call when the app's address has changed. Closes idle connections; busy ones close after their response.
   void leave();
 
  private:
@@ -172,7 +172,7 @@ class AppConnection final : public Upstream,
   void start(HttpExchange&, bool end, bool last);
   void close();
   [[nodiscard]] int moves() const { return moves_; }
-  [[nodiscard]] std::uint64_t number() const { return number_; }  // its request's sequence number
+  [[nodiscard]] std::uint64_t number() const { return number_; }  // orders the pool's requests by their start
   [[nodiscard]] bool awaits_answer() const { return phase_ == Phase::asked && sent(); }
 
   void send_body(std::string_view) override;
@@ -253,11 +253,11 @@ class AppConnection final : public Upstream,
   int interim_ = 0;
   forward::Answered answered_;
 
-  // One timer for four waits: the idle timeout; the wait for the body's length; a new connection's wait for
-  // its response before it calls AppRoom::claim; and the wait for the app to close (`parting`).
+  // Depending on phase_, times the idle connection, the wait for the request body's end, or the wait for the
+  // app to close. On a new connection it also triggers AppRoom::claim() if the response is late.
   net::Timer timer_;
   Duration idle_time_{};
-  int trial_ = 0;        // the request's KeepAlive::trial(), so that requests delayed together count once
+  int trial_ = 0;        // KeepAlive::trial() when the head was sent; passed back in served_new()
   bool rested_ = false;  // no request has used the connection since the idle timer last expired
   struct {
     std::optional<Instant> asked;    // when the request began, if its response time is sampled

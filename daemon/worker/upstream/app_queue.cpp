@@ -76,7 +76,7 @@ void AppQueue::flush() {
     ++spare_;
   }
   slots_->wait_no_more(worker_);
-  for (; spare_ > 0; --spare_) (void)slots_->give_back(worker_);  // returns false: no request waits here
+  for (; spare_ > 0; --spare_) (void)slots_->give_back(worker_);  // never true after wait_no_more()
 }
 
 }  // namespace ringside::worker

@@ -1,11 +1,11 @@
 // Limits one worker's requests to the app, and queues those that wait for a slot (stages/app_slot.hpp).
 //
-//   per key     requests at the app that have no response head yet (forward.queue_per_key)
-//   at the app  from sending until the response ends or becomes a stream (app.max_concurrency)
+//   forward.queue_per_key  limits the requests of one key that still await their response head
+//   app.max_concurrency    limits all requests; each has a slot until its response ends or becomes a stream
 //
-// A request for a key without state must not lock or allocate. So the queue is an intrusive list, and
-// requests are counted in a fixed array by key hash, not in the keys' records. Two keys may share a counter;
-// with the default limits that matters only if both keys are hot.
+// The queue is an intrusive list and the per-key counters are a fixed array, indexed by key hash, so that a
+// request needs no lock or allocation here. Two keys may therefore share a counter. With the default limits,
+// that matters only if both keys get many requests.
 #pragma once
 
 #include <array>
@@ -87,7 +87,7 @@ class AppQueue final : public net::Flushable {
  public:
   class Request : public boost::intrusive::list_base_hook<> {
    public:
-    virtual void on_slot() = 0;  // after Entry::wait: the request now has a slot at the app
+    virtual void on_slot() = 0;  // called when a request that enter() has queued gets its slot
 
    protected:
     virtual ~Request() = default;
@@ -105,7 +105,7 @@ class AppQueue final : public net::Flushable {
     queue_full,  // refused: app.queue is reached
   };
 
-  // `slots`: nullptr without app.max_concurrency.
+  // `slots` is nullptr if app.max_concurrency is not set; then no request is queued.
   AppQueue(Context&, std::shared_ptr<AppSlots> slots, std::size_t worker);
   ~AppQueue() override;
 

@@ -8,8 +8,8 @@
 namespace ringside::worker {
 namespace {
 
-// The longest time that the members need to agree on a death: a ping, an indirect ping, and a suspicion that
-// no other member confirms.
+// Returns the longest time that gossip needs to declare a member dead: the timeouts of a ping, of an indirect
+// ping, and of a suspicion that no other member confirms.
 Duration death_time(const config::Config& config) {
   const auto& gossip = config.gossip;
   return gossip.ping_timeout + gossip.ping_req_timeout +
@@ -37,8 +37,8 @@ Breakers::Answer Breakers::ask_troubled(std::string_view address, bool may_go_ro
   return {entry->breaker.ask(Clock::now(), policy_, !other.empty()), other};
 }
 
-// Picks a member to relay a request to the owner at `address`: at random, since a fixed relay may be cut off
-// too. Returns empty if there is none, or if the owner is not `alive`: a suspect may soon leave the ring.
+// Picks a member to relay a request to the owner at `address`; empty if there is none. The choice is random,
+// since any one relay may be cut off too. A suspect owner gets no relay, as it may soon leave the ring.
 std::string_view Breakers::way_round(std::string_view address) {
   const api::MemberView* owner = api::member_at(*context_.view, address);
   if (owner == nullptr || owner->status != ringpop::Status::alive) return {};
@@ -94,7 +94,7 @@ void Breakers::forget_absent() {
   }
 }
 
-// Returns 0 (no breaker) for this node too, which may dial itself after taking over another member's address.
+// This node can dial itself after taking over a member's address. The result is then 0, so it has no breaker.
 std::int64_t Breakers::incarnation_of(std::string_view address) const {
   const api::MemberView* member = api::member_at(*context_.view, address);
   return member != nullptr && !member->self && reachable(member->status) ? member->incarnation : 0;

@@ -24,11 +24,11 @@ class Breakers {
 
   explicit Breakers(Context&);
 
-  // Decides whether to send a request to the member at `address`. `may_go_round`: another member may relay.
+  // Decides whether a request may go to `address`. `may_go_round` allows a detour through a third member.
   [[nodiscard]] Answer ask(std::string_view address, bool may_go_round) {
     return troubled_.empty() ? Answer{} : ask_troubled(address, may_go_round);
   }
-  // Seconds until the next probe of a member whose requests are refused; at least 1.
+  // Returns the seconds (at least 1) until the open breaker for `address` lets a trial request through.
   [[nodiscard]] int retry_after_s(std::string_view address);
   void answered(std::string_view address) {
     if (!troubled_.empty()) remove(address);

@@ -51,7 +51,7 @@ void Connections::to_app(HttpExchange& exchange, bool is_resent) {
 void Connections::to_member(HttpExchange& exchange, std::string_view owner_address) {
   const IncomingRequest& request = exchange.request();
   const auto& config = context_.config.forward;
-  // No detour if the key is hosted away from its ring owner: an older ringside would relay to the ring owner.
+  // goes_to_host rules out a detour: a relay of an older version would send the request to the ring owner.
   const bool may_go_round = (request.node.empty() || !request.session_host.empty()) &&
                             !request.goes_to_host && request.metadata.hops + 2 <= config.max_hops;
   const auto way = breakers.ask(owner_address, may_go_round);

@@ -14,7 +14,7 @@ class Connections final : public Dispatcher {
   Connections(Context&, std::shared_ptr<AppRoom>, std::size_t worker);
 
   void on_view();
-  void leave_app();  // the app has a new address. In-flight requests finish at the old one
+  void leave_app();  // call when the app's address changes; requests in flight finish at the old address
 
   void to_app(HttpExchange&, bool is_resent) override;
   void to_member(HttpExchange&, std::string_view owner_address) override;

@@ -57,7 +57,7 @@ std::size_t LinkStream::body_backlog() const {
   return link_.session_.queued(id_);
 }
 
-// Extends the upstream's flow-control window by the reply bytes that the downstream has taken.
+// Lets the peer or app send more of the reply: reopens the stream's window by what the client has taken.
 void LinkStream::more_reply() {
   const std::size_t more = window_.give_back(limits::stream_window_bytes - exchange()->reply_window());
   if (more == 0) return;
@@ -264,7 +264,7 @@ void Http2Link::on_bytes() {
   wants_flush();
 }
 
-// Returns how many bytes may be spliced. A frame's last byte is excluded, so that the session sees its end.
+// Returns how many bytes may bypass session_ by splice(2). session_ must still see the frame's last byte.
 std::size_t Http2Link::passes_on() const {
   const auto incoming = session_.incoming();
   const LinkStream* stream = incoming.bytes > 0 ? find(incoming.stream) : nullptr;
@@ -283,7 +283,7 @@ void Http2Link::on_piped(net::Pipe& pipe) {
 
 void Http2Link::on_eof() {
   if (to_ == To::peer && !greeted_) return not_opened(Errc::connection_lost);
-  flush();  // reports a protocol error in the last bytes, which explains more than the close does
+  flush();  // if the session has failed, flush() reports that cause instead of the close
   lost(name() + " closed the connection");
 }
 void Http2Link::on_drained() {
@@ -300,7 +300,7 @@ std::vector<std::unique_ptr<LinkStream>> Http2Link::take_all() {
   return all;
 }
 
-// Fails all requests as not executed: the link did not open, or a member of another cluster has the address.
+// Handles a link that did not open or reached the wrong member. All its requests fail as not executed.
 // The peer's circuit breaker counts one failure, however many requests were on the link. The app has no
 // breaker: an app that is down refuses connections at once, and its health check stops later requests.
 void Http2Link::not_opened(boost::system::error_code error) {
@@ -372,7 +372,7 @@ void Http2Link::on_response(http2::StreamId id, const http::ResponseHead& head, 
   count_answer(*stream);
   stream->replying_ = true;
   stream->upgraded_ = head.status == 101;
-  // A response to HEAD, a 204 or a 304 ends with its head, although some apps add an empty frame or a body.
+  // A 204, a 304 or a response to HEAD is complete with its head. Any DATA that an app adds is ignored.
   const bool over = end || (head.status != 101 && head.framing.kind == http::BodyKind::none);
   if (over) stream->release();
   const bool request_ended = stream->request_ended_;
@@ -428,7 +428,7 @@ void Http2Link::on_close(http2::StreamId id, http2::Code code, bool unprocessed)
   streams_.erase(found);
   if (exchange == nullptr) return;
   if (replying) return exchange->reply_broken();
-  // A peer resets with internal_error if its app's reply broke off after the head: the app got the request.
+  // internal_error from a peer means that its app's reply broke off. The app ran the request, so no retry.
   if (to_ == To::peer && code == http2::Code::internal_error)
     return exchange->answer({api::Code::app_error, "the app's reply broke off at the owner"});
   const std::string why = foreign_

@@ -1,9 +1,9 @@
 // One outgoing HTTP/2 connection, to another ringside or to this node's app, and its streams. Streams can
 // start before the connection is open. If connecting fails, their requests were certainly not executed.
 //
-// A link to a ringside is open when the other end has sent its first bytes. No request is sent before that.
-// So requests to a process that hangs or is ending can be sent elsewhere. While requests wait for responses,
-// PeerWatch checks whether the other end is alive. A silent link gets no new requests.
+// No request is sent to a ringside until it has sent its first bytes. So if that process hangs or is exiting,
+// the requests can safely be sent elsewhere. While requests wait for responses, PeerWatch pings the other
+// end. A link that does not answer the pings is "silent" and gets no new requests.
 //
 // Links to ringsides and to apps differ. A ringside sends an interim 100 when it has accepted a request; an
 // app is assumed to execute a request once the kernel has its head. A request that a ringside refuses waits
@@ -53,7 +53,7 @@ class LinkStream final : public Upstream {
   bool request_ended_ = false;  // END_STREAM has been submitted
   bool replying_ = false;       // the reply's head has been passed on
   bool upgraded_ = false;       // the stream is a tunnel, open until both sides have ended it
-  bool reply_over_ = false;     // for a tunnel: the upstream has ended its half before the client
+  bool reply_over_ = false;     // the peer or app has ended its half of the tunnel; the client has not
   bool unanswered_ = true;      // no final response head yet; counted in Http2Link::unanswered_
   bool held_ = false;           // counted in Http2Link::held_: a long poll, or a request queued for its key
   int interim_ = 0;
@@ -85,8 +85,8 @@ class Http2Link final : public net::StreamEvents,
   [[nodiscard]] bool unused() const { return streams_.empty() && waiting_.empty(); }
   // The number of streams without a response head, excluding long polls and requests queued for a key's turn.
   [[nodiscard]] int unanswered() const { return unanswered_ - held_; }
-  // Whether nothing was received since the first unanswered stream was sent. If so, an open link sends a
-  // PING, which soon shows whether the other end is busy or gone.
+  // Whether the other end may be gone: it has sent nothing since the oldest unanswered request began. In that
+  // case this call also sends a PING on an open link, to find out whether the other end is merely busy.
   [[nodiscard]] bool doubtful();
   [[nodiscard]] const std::string& target() const { return target_; }
   [[nodiscard]] bool is_stale() const { return context_.is_stale(origin_, target_, member_); }
@@ -173,11 +173,11 @@ class PeerLinks {
  public:
   explicit PeerLinks(Context& context) : context_(context) {}
 
-  // Starts the exchange's current attempt on the link to `address`. No attempt begins if the link already has
-  // forward.in_flight_per_owner unanswered requests. `full` is then set, unless the link is doubtful().
+  // Starts the exchange's attempt on the link to `address`, unless forward.in_flight_per_owner is reached. At
+  // that limit, `full` is true if the peer is busy, and false if it may be gone (Http2Link::doubtful).
   void start(HttpExchange&, std::string_view address, bool end, bool& full);
-  // Call after a new view. Closes links that are no longer needed. Fails the requests on a silent link if its
-  // member has been declared dead, or if the link is stale (Context::is_stale).
+  // Call after a new view. Closes the unused links to members that are dead or have left. Passes each other
+  // link its member's Liveness, which fails the link's requests if the member is both dead and silent.
   void on_view();
   void retire_plain();  // retires the links without TLS; new requests open new links
 
@@ -199,10 +199,10 @@ class AppLinks {
   AppLinks(Context& context, std::function<void()> on_closed)
       : context_(context), on_closed_(std::move(on_closed)) {}
 
-  // Starts the exchange's current attempt. False: all links are full, and limits::app_links allows no more.
+  // Starts the exchange's attempt. Returns false if limits::app_links connections exist and all are full.
   [[nodiscard]] bool start(HttpExchange&, const std::vector<Address>& server);
   [[nodiscard]] std::size_t size() const { return links_.size(); }
-  // The app has a new address (api::View::app_at). Current requests finish at the old one.
+  // Call when the app's address has changed. Each connection closes once its current requests have finished.
   void leave();
 
  private:

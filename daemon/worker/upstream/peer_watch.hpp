@@ -1,9 +1,9 @@
-// Checks whether the member at the other end of an open link is alive (forward/pulse.hpp). Checks run while a
-// response is awaited, and on any link in use whose Liveness is not `alive`. The link's requests fail only
-// when the member is silent and gossip has declared it dead, because either sign alone may be wrong. There
-// are two exceptions. A member that has left, such as a draining one, is never declared dead, so its requests
-// fail after limits::left_silence. On a stale link (Context::is_stale), silence alone is enough. Used on a
-// worker thread.
+// Pings the member at the other end of a worker's link (forward/pulse.hpp). A member that does not answer is
+// "silent". Checks run while a response is awaited; if gossip doubts the member, also while one is received.
+// The link's requests fail only when the member is silent and gossip has declared it dead, because either
+// sign alone may be wrong. There are two exceptions. A member that has left is never declared dead, so its
+// requests fail after limits::left_silence. If an address of the link has changed (Context::is_stale),
+// silence alone is enough.
 #pragma once
 
 #include <cstdint>
@@ -68,7 +68,7 @@ class PeerWatch {
 
   [[nodiscard]] Liveness liveness() const { return liveness_; }
   [[nodiscard]] bool silent() const { return pulse_.silent(); }
-  // Whether the kernel may still hold undelivered requests. If so, the link must end with a TCP reset.
+  // Whether the member may be unreachable. If so, close with a TCP reset, which discards unsent requests.
   [[nodiscard]] bool may_be_cut_off() const { return silent() || liveness_ == Liveness::dead; }
   // Sends a ping at once, unless an earlier ping is still unanswered.
   void doubt() {

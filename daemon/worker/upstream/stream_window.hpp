@@ -3,9 +3,9 @@
 //
 // Unread bytes plus bytes that may still come never exceed the window. The window is small at first, so that
 // a stalled reader holds little memory. But a sender that has used up the window must wait for a
-// WINDOW_UPDATE. On a busy machine the wait takes two rounds of the kernel's scheduler, and a long body would
-// stall for a fifth of its transfer time. So the window grows once the reader has shown that it keeps up: it
-// has taken all bytes so far, and their total is more than socket buffers could have absorbed.
+// WINDOW_UPDATE. On a busy machine these waits would take a fifth of a long body's transfer time. So the
+// window grows once the reader has shown that it keeps up. The reader must have taken all bytes so far, and
+// at least limits::stream_window_grows_after, which is more than socket buffers alone could absorb.
 //
 // A plain value, used only on the thread of its stream.
 #pragma once
