@@ -80,7 +80,7 @@ struct Context {
 
 // Serves the endpoints of proto/openapi.yaml. Other requests get 404 not_found with a hint, or 405 with
 // Allow. With ?index=, an endpoint that returns Ringside-Index waits for the index to change. HEAD is handled
-// like GET, body included: the caller sends only its length. A 204 has neither content type nor body.
+// like GET, body included: the worker sends only its length. A 204 has neither content type nor body.
 Response handle(const Context&, const Request&);
 
 // The role that a request needs, from the route table. An unknown path needs only `read`, so that a client

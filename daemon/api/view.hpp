@@ -146,7 +146,7 @@ struct View : Process {
   // It is 0 while this node cannot reach most members, which may have taken over its keys.
   std::int64_t alone_since = 0;
   std::vector<MemberView> members;                        // sorted by address, self included
-  std::map<std::string, Measured, std::less<>> measured;  // measurements of each member, by address
+  std::map<std::string, Measured, std::less<>> measured;  // round trips and flapping, by member address
   std::vector<SessionMark> session_marks;                 // sorted by mark; empty if no route has sessions
   // A key may still be held by its owner in any of these rings (keys/stay.hpp), oldest first. The list starts
   // with the last ring for which all members reported their held keys (null if there is none yet). It is

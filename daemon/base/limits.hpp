@@ -293,7 +293,7 @@ inline constexpr std::size_t deadlock_key_bytes = 64;      // most bytes of a ke
 inline constexpr std::size_t deadlock_paths_bytes = 2048;  // Ringside-Waits stops growing at this size
 
 // Turns: the requests of one key run one after another
-// After waiting this long for its turn, a request counts only against forward.queue_per_key.
+// After waiting this long for its turn, a request moves from forward.in_flight to forward.streams if it fits.
 inline constexpr auto queued_grace = 100ms;
 // An upload may outlast its turn while no other request waits for the key. This is the interval of the check.
 inline constexpr auto upload_check_pause = 250ms;

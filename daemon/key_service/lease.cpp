@@ -92,7 +92,7 @@ Committed Lease::commit(const Change* change) {
   return committed;
 }
 
-// The key's next turn is granted by a posted event, so an aborted turn's app connection is closed before it.
+// Events are posted, so this worker closes an aborted turn's connection first. Other workers do not wait.
 void Lease::release() {
   if (!is_active()) return;
   const AccessId id = std::exchange(access_, {});

@@ -12,7 +12,7 @@ namespace ringside::keys {
 
 class Lease;
 
-// The leases of one worker. It collects their Wakeups, and sends them at the end of the event loop iteration.
+// The leases of one worker. Wakeups of acquire() and commit() are sent at the end of the loop iteration.
 class Leases final : net::Flushable {
  public:
   Leases(net::WriteBatch&, KeyService&, std::size_t worker);

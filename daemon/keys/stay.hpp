@@ -46,8 +46,8 @@ class Stay final : public Timer {
 
   // Records `member` as the holder: a response came from it, although the ring names another owner.
   void learn(std::string_view member, Instant now);
-  void forget();   // call when the presumed holder, which may be this node, no longer serves the key
-  void give_up();  // call when this node has lost the key to another. Open requests must still call leave()
+  void forget();   // forgets the holder, unless that is this node and a request is open
+  void give_up();  // ends this node's stay even with open requests, which must still call leave()
 
   // claim() records that a member reports holding the key; the first claim of a round wins. If this node
   // holds the key too, the claim loses unless HeldBy::outranks_owner is set.

@@ -73,7 +73,7 @@ class AlarmTimer final : public Timer {
  public:
   AlarmTimer(TimerQueue& queue, Key& key) : Timer(queue, Lane::stored, key) {}
 
-  // Sets the alarm's time. If the alarm is being delivered, the new time takes effect in ended().
+  // Sets the alarm's time; an unchanged time is ignored. During a delivery, a new time applies in ended().
   void schedule(WallTime due, Now);
   // Reports the end of the request for the last Due. Returns false if the alarm is over.
   [[nodiscard]] bool ended(AlarmEnd, Now);

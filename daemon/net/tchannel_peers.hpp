@@ -55,8 +55,8 @@ class TchannelPeers {
   void call_secured(const std::string& address, tchannel::CallRequest, Instant deadline, CallDone done);
   // Changes this node's announced address or cluster. Open connections close when their calls have ended.
   void introduce(const std::string& host_port, const ClusterId&);
-  // identify() dials the address and passes the peer's identity to the callback. A failure is not reported:
-  // the callback just never runs. While one identify() is in progress, further ones are ignored.
+  // identify() dials the address and passes the peer's identity to the callback. The callback never runs if
+  // the dial fails, if this process reaches itself over TLS, or if another identify() is in progress.
   using Identified = std::function<void(const TchannelIdentity&)>;
   void identify(const std::string& address, const Identified&);
   // Returns this node's own IP addresses at which the currently connected peers have reached it.

@@ -116,7 +116,7 @@ Slot::Slot(std::string folder, int number, Descriptor file)
 bool Slot::reserve(std::uint16_t port) {
   // The leading dot avoids a clash with the apps' folders, whose names never begin with a dot.
   Descriptor file = open_private(folder_ + "/../.port-" + std::to_string(port), O_RDWR | O_CREAT);
-  if (!file) return true;  // the port cannot be locked, so the caller may use it without a reservation
+  if (!file) return true;  // the lock file cannot be opened, so the port is used unreserved
   if (!try_lock(file)) return false;
   ports_.push_back(std::move(file));
   return true;

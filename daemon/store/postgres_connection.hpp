@@ -104,7 +104,7 @@ class PgConnection {
   // Whether the failure was a serialization failure or deadlock: nothing has changed and a retry may succeed.
   [[nodiscard]] bool may_repeat() const { return sqlstate_ == "40001" || sqlstate_ == "40P01"; }
   [[nodiscard]] bool met_lock() const { return sqlstate_ == "55P03"; }
-  // Whether a row, rather than the connection or the server, may have caused the last failure.
+  // Whether a row, not the connection or server, may have caused the last failure. If so, nothing changed.
   [[nodiscard]] bool may_be_of_row() const;
 
   [[nodiscard]] std::string database() const;  // database and host, for error messages

@@ -8,7 +8,7 @@ namespace {
 
 constexpr int pings_max = 4;
 constexpr int refusals_alone = 2;
-// A death is proved once this many helpers are refused too, since a firewall may refuse just this node.
+// This many helpers (or the only one) must be refused too, since a firewall may refuse just this node.
 constexpr int refused_helpers_wanted = 2;
 
 }  // namespace

@@ -21,7 +21,7 @@ ringpop::Change suspicion(const std::string& address, std::int64_t incarnation) 
 }
 
 // The members that each side has to suspect before the two lists can be merged. The changes name no source,
-// because gossip is not sent back to its source, and they must reach every member.
+// because a member never gets gossip that names it as the source.
 struct Repair {
   std::vector<ringpop::Change> for_us;
   std::vector<ringpop::Change> for_them;

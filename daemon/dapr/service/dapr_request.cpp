@@ -379,7 +379,7 @@ void DaprRequest::fail(const Error& error) {
   client_.send_reply(head, true);
 }
 
-// Ends a gRPC call successfully. `data` is the response body or, with Reply::metadata, the whole message.
+// Ends a gRPC call successfully. `data` is wrapped in a Protobuf message; for GetMetadata it already is one.
 void DaprRequest::reply_rpc(std::string_view data) {
   phase_ = Phase::none;
   client_.send_reply(rpc_head(), false);

@@ -218,7 +218,7 @@ bool HttpExchange::may_run_twice() const {
 
 // --- the response
 
-// Passes on an interim response (RFC 9110 15.2). 100 Continue goes only to a client that waits for it.
+// Passes on an interim response (RFC 9110 15.2) if there is room; 100 Continue only if the client awaits it.
 void HttpExchange::interim(http::ResponseHead& head) {
   if (stages_->on_interim(head) == Next::stop) return;
   if (head.status == 100 && forwarding_.awaits_continue()) return carry_out(forward::AllowBody{});

@@ -33,7 +33,7 @@ class OpenEndedStage final : public Stage {
     if (forwarding_.has_response()) return exchange_.act(forwarding_.cut());
     if (!forwarding_.is<forward::Attempting>()) return;  // a waiting request is rerouted when it wakes
     exchange_.attempt().cancel();
-    if (!has_owner)  // the code `draining` would wrongly promise that no app has got the request
+    if (!has_owner)  // key_moved, because the error `draining` promises that no app has got the request
       return exchange_.answer({.code = api::Code::key_moved,
                                .detail = context_.view->name + " is the last member, and it leaves",
                                .remedy = "Send it again when a member has returned."});

@@ -121,7 +121,7 @@ class RelayCall final : public RingWaiter, public net::Deletable {
 class IncomingCalls final : private net::ServedCalls::Owner {
  public:
   // `hops`: how often the calls of this connection have been forwarded. Calls with 0 hops come from the app
-  // or the operator, so they are allowed to change this node's state.
+  // or the operator, so they may be admin commands that change this node.
   IncomingCalls(Context&, FrameSink&, int hops);
 
   void set_hops(int hops) { hops_ = hops; }

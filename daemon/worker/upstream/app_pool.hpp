@@ -257,7 +257,7 @@ class AppConnection final : public Upstream,
   // app to close. On a new connection it also triggers AppRoom::claim() if the response is late.
   net::Timer timer_;
   Duration idle_time_{};
-  int trial_ = 0;        // KeepAlive::trial() when the head was sent; passed back in served_new()
+  int trial_ = 0;        // groups the requests that one stall of the app delays (KeepAlive::trial())
   bool rested_ = false;  // no request has used the connection since the idle timer last expired
   struct {
     std::optional<Instant> asked;    // when the request began, if its response time is sampled

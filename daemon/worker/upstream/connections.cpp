@@ -51,7 +51,7 @@ void Connections::to_app(HttpExchange& exchange, bool is_resent) {
 void Connections::to_member(HttpExchange& exchange, std::string_view owner_address) {
   const IncomingRequest& request = exchange.request();
   const auto& config = context_.config.forward;
-  // goes_to_host rules out a detour: a relay of an older version would send the request to the ring owner.
+  // No detour if an actor's host is not the key's owner: a member of an older version would pick the owner.
   const bool may_go_round = (request.node.empty() || !request.session_host.empty()) &&
                             !request.goes_to_host && request.metadata.hops + 2 <= config.max_hops;
   const auto way = breakers.ask(owner_address, may_go_round);
