@@ -159,7 +159,7 @@ class ControlPlane final : api::Admin, ControlState {
   [[nodiscard]] PhaseInput joining() const;
   [[nodiscard]] std::vector<std::string> member_addresses() const;
   void remember_members();
-  // Whether this member may own keys.
+  // Whether the settings let this member own keys, whatever the health of its app.
   [[nodiscard]] bool has_place() const { return !app->settings().address.empty() || config.ring.without_app; }
 
   // --- control_plane_peers.cpp: connections with other members, and this node's advertised address
