@@ -224,9 +224,9 @@ Action Request::begin_anew(const Facts& facts) {
 // connection is only busy. Nothing of the request has been sent.
 Action Request::app_unreachable(const Facts& facts, bool busy, bool may_wait) {
   assert(allows(Event::app_unreachable) && at_app());
-  if (busy && !routing_.preferred() && facts.now < deadline()) {
+  if (busy && !routing_.preferred()) {
     wake_at_ = last_moment(facts.now);
-    return Proceed{Proceed::From::connection};
+    return facts.now < deadline() ? Proceed{Proceed::From::connection} : give_up(Failure::no_connection);
   }
   if (owner_is_other() && facts.replayable) return failed(facts, Outcome::not_executed);
   if (!may_wait) return give_up(Failure::app_down);

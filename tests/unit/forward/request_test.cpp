@@ -319,6 +319,12 @@ TEST_CASE("an app that accepts no connection is treated as busy, restarting or d
   CHECK(down.app_unreachable(at(1s), false, false) == Action(GiveUp{Failure::app_down, false}));
 }
 
+TEST_CASE("a busy app is not reported as down if the failed connect is noticed after the deadline") {
+  Request request = attempting(our_key);
+  CHECK(request.app_unreachable(at(response_time), true, GENERATE(false, true)) ==
+        Action(GiveUp{Failure::no_connection, false}));
+}
+
 TEST_CASE("a request that finds its kept connection closed is sent again, whatever its method") {
   Request request = attempting(our_key);
   CHECK_FALSE(request.was_sent_before());
