@@ -62,30 +62,36 @@ inline void put_key(Json& json, std::string_view key) {
 // recursively, with at least one stack frame per level. Deeper input is therefore rejected before parsing.
 inline constexpr std::size_t json_depth_max = 16;
 
-// Whether brackets outside of strings nest deeper than json_depth_max. The parser checks all other syntax.
-[[nodiscard]] constexpr bool nests_too_deep(std::string_view json) noexcept {
+// Parses a request body into `out`. Returns the fault, if any, as a sentence for the client.
+[[nodiscard]] std::optional<std::string> read_json(std::string_view text, auto& out) {
+  const std::string fault_at = "the body is not JSON: the fault is at byte ";
   std::size_t depth = 0;
-  bool in_text = false;
-  for (std::size_t i = 0; i < json.size(); ++i) {
-    const char c = json[i];
-    if (in_text && c == '\\')
-      ++i;
-    else if (c == '"')
-      in_text = !in_text;
-    else if (in_text)
-      continue;
-    else if ((c == '[' || c == '{') && ++depth > json_depth_max)
-      return true;
-    else if ((c == ']' || c == '}') && depth > 0)
-      --depth;
+  bool in_string = false;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (c == '\0') return fault_at + std::to_string(i + 1);  // the library would ignore the rest
+    if (in_string && c == '\\') ++i;
+    if (c == '"') in_string = !in_string;
+    if (in_string) continue;
+    if ((c == ']' || c == '}') && depth > 0) --depth;
+    if ((c == '[' || c == '{') && ++depth > json_depth_max)
+      return "the body nests too deeply: the limit is " + std::to_string(json_depth_max) + " levels";
   }
-  return false;
+  try {
+    out = out.parse(text);
+    return std::nullopt;
+  } catch (const Json::parse_error& error) {
+    return fault_at + std::to_string(error.byte);
+  } catch (const Json::out_of_range&) {
+    return "the body holds a number beyond the range of a double";
+  }
 }
 
-// Parses JSON without throwing. Invalid or too deeply nested input yields a value that is neither object nor
-// array (is_discarded, is_null), so the caller's check of the expected form rejects it.
-[[nodiscard]] inline Json parse_json(std::string_view text) {
-  return nests_too_deep(text) ? Json() : Json::parse(text, nullptr, false);
+// Like read_json(), but a fault yields null, which the caller's check of the expected form rejects.
+template <class AnyJson = Json>
+[[nodiscard]] AnyJson parse_json(std::string_view text) {
+  AnyJson json;
+  return read_json(text, json) ? AnyJson() : std::move(json);
 }
 
 // A field of an object; null if there is no such field, or `json` is no object.

@@ -155,18 +155,8 @@ Result<std::string, Response> batch_key(const Json& item, std::size_t index, boo
 }
 
 Result<Batch, Response> parse_batch(std::string_view text) {
-  if (nests_too_deep(text))
-    return problem(Code::bad_request,
-                   "the body nests deeper than " + std::to_string(json_depth_max) + " levels");
   Json body;
-  try {
-    body = Json::parse(text);
-  } catch (const Json::parse_error& error) {
-    return problem(Code::bad_request,
-                   "the body is not JSON: the fault is at byte " + std::to_string(error.byte));
-  } catch (const Json::out_of_range&) {
-    return problem(Code::bad_request, "the body holds a number that no computer can");
-  }
+  if (const auto fault = read_json(text, body)) return problem(Code::bad_request, *fault);
   if (!field_of(body, "keys").is_array())
     return problem(Code::bad_request, R"(the body is not like {"keys": ["user:42"], "n": 1})");
   if (body["keys"].size() > limits::lookup_keys)

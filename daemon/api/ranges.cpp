@@ -49,8 +49,8 @@ Result<ring::Server, std::string> read_newcomer(const View& view, const Json& en
 }
 
 Result<PlanRequest, std::string> read_plan_request(const View& view, std::string_view text) {
-  if (nests_too_deep(text)) return std::string("the body nests too deeply");
-  const Json body = Json::parse(text, nullptr, false);
+  Json body;
+  if (const auto fault = read_json(text, body)) return *fault;
   if (!body.is_object())
     return std::string(R"(the body is not like {"add": [{"name": "d"}], "remove": ["b"]})");
   PlanRequest request;

@@ -44,7 +44,7 @@ RingpopAnswer tool_answer(bool ok, const PlainJson& json) {
 }
 
 RingpopAnswer lookup(std::string_view body, const View& view) {
-  const auto request = PlainJson::parse(body, nullptr, false);
+  const auto request = parse_json<PlainJson>(body);
   if (!request.contains("key") || !request["key"].is_string())
     return refused("ringside.bad-request", "the body must be {\"key\": \"...\"}");
   if (view.phase == Phase::joining || !view.has_joined)
@@ -213,13 +213,13 @@ RingpopAnswer healed(std::span<const std::string> targets, std::string_view erro
 }
 
 std::optional<std::string> reload_file(std::string_view body) {
-  const auto request = PlainJson::parse(body, nullptr, false);
+  const auto request = parse_json<PlainJson>(body);
   if (!request.contains("file") || !request["file"].is_string()) return std::nullopt;
   return request["file"].get<std::string>();
 }
 
 RingpopAnswer damp_scores(std::string_view body, const View& view) {
-  const auto request = PlainJson::parse(body, nullptr, false);
+  const auto request = parse_json<PlainJson>(body);
   if (!request.contains("flappers"))
     return refused("ringpop.server.damp-req.bad-request.flappers-required",
                    "the body must have a list of flappers");
@@ -244,7 +244,7 @@ RingpopAnswer get_settings(std::string_view body, const RunningSettings& running
   all["gossipLogLevel"] = obs::to_string(running.log_level);
   all["discoverProviderHealerPeriod"] = running.config.gossip.heal.period.count();
   all["maxInflightRequests"] = running.config.forward.in_flight;
-  const auto wanted = PlainJson::parse(body, nullptr, false);
+  const auto wanted = parse_json<PlainJson>(body);
   if (!wanted.is_array()) return tool_answer(true, all);
   PlainJson some = PlainJson::object();
   for (const auto& [name, value] : all.items())
@@ -253,7 +253,7 @@ RingpopAnswer get_settings(std::string_view body, const RunningSettings& running
 }
 
 Result<SettingsChange, std::string> read_settings_change(std::string_view body) {
-  const auto wanted = PlainJson::parse(body, nullptr, false);
+  const auto wanted = parse_json<PlainJson>(body);
   if (!wanted.is_object()) return std::string("the body must be an object of settings");
   SettingsChange change;
   for (const auto& [name, value] : wanted.items())

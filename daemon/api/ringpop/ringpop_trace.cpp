@@ -81,10 +81,9 @@ FaultText read_sink(const PlainJson& json, TraceSink& out) {
 }
 
 FaultText read_event(std::string_view body, PlainJson& out) {
-  if (nests_too_deep(body)) return invalid("opts", "they nest too deep");
-  const auto raw = PlainJson::parse(body, nullptr, false);
-  if (!raw.is_object()) return invalid("opts", "is missing");
-  out = with_camel_case(raw);
+  if (const auto fault = read_json(body, out)) return invalid("opts", *fault);
+  if (!out.is_object()) return invalid("opts", "is missing");
+  out = with_camel_case(out);
   return out.contains("event") && out["event"] == event_name ? "" : invalid("event", "it is unknown");
 }
 

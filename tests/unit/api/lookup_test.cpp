@@ -176,6 +176,7 @@ TEST_CASE("a bad body is refused with the place of the fault") {
       {R"({"keys":["a",})", "400 bad_request", "byte 14"},
       {"", "400 bad_request", "byte 1"},
       {"\xFF", "400 bad_request", "byte 1"},
+      {std::string(R"({"keys":["a"]})") + '\0' + "more", "400 bad_request", "byte 15"},
       {"[]", "400 bad_request", "keys"},
       {R"({"keys":"a"})", "400 bad_request", "keys"},
       {R"({"keys":["a",1]})", "400 bad_request", "keys[1]"},

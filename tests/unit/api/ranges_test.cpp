@@ -86,7 +86,7 @@ TEST_CASE("/v1/ring/plan accepts only POST") {
 
 TEST_CASE("an invalid plan is refused with the place of the error") {
   CHECK(refusal("[]").find("not like") != std::string::npos);
-  CHECK(refusal("{").find("not like") != std::string::npos);
+  CHECK(refusal("{").find("byte 2") != std::string::npos);
   CHECK(refusal(R"({"added":[]})").find("'added'") != std::string::npos);
   CHECK(refusal(R"({"add":["d"]})").find("add[0]") != std::string::npos);
   CHECK(refusal(R"({"add":[{}]})").find("add[0] has no name") != std::string::npos);
