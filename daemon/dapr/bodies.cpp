@@ -15,6 +15,10 @@ namespace {
 
 using protozero::pbf_reader;
 
+Error not_json(const std::string& form) {
+  return not_readable("the body is a JSON " + form + ", without lone surrogates or numbers beyond a double");
+}
+
 Error bad_operation(std::string why) {
   return {.status = 500, .code = save_failed, .message = std::move(why)};
 }
@@ -273,7 +277,7 @@ Result<std::vector<Operation>, Error> read_operations(std::string_view body, Enc
   };
   if (encoding == Encoding::json) {
     const auto elements = elements_of(body);
-    if (!elements) return not_readable("the body is a JSON list of operations");
+    if (!elements) return not_json("list of operations");
     for (const auto element : *elements) {
       const auto members = members_of_part(element);
       if (!members) return not_readable("an operation is a JSON object");
@@ -294,7 +298,7 @@ Result<std::vector<Operation>, Error> read_operations(std::string_view body, Enc
 Result<Registration, Error> read_registration(std::string_view body, Encoding encoding, Registered what) {
   if (encoding == Encoding::json) {
     const auto members = members_of(body);
-    if (!members) return not_readable("the body is a JSON object with the texts dueTime, period and ttl");
+    if (!members) return not_json("object with the texts dueTime, period and ttl");
     return read_json_registration(*members, what);
   }
   try {

@@ -116,6 +116,11 @@ std::string Callback::refusal() const {
          std::string(option_) + ")";
 }
 
+bool has_parent_segment(std::string_view target) {
+  if (target.find("..") == target.npos && target.find('%') == target.npos) return false;
+  return std::ranges::count(segments_of(decoded_path(path_of(target))), "..") > 0;
+}
+
 const Callback* find_callback(const Callbacks& callbacks, std::string_view method, std::string_view target) {
   const auto found =
       std::ranges::find_if(callbacks, [&](const Callback& each) { return each.matches(method, target); });

@@ -42,6 +42,9 @@ class Callback {
   bool shared_ = false;  // the app may also serve pages at path_, so safe methods (GET) never match
 };
 
+// Whether a server might read a segment of the target's path as "..", and so leave the path's folder.
+[[nodiscard]] bool has_parent_segment(std::string_view target);
+
 using Callbacks = std::vector<Callback>;
 
 // Returns the first callback that the request matches, or nullptr. This is cheap enough for every request:

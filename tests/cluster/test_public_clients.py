@@ -108,6 +108,14 @@ class Callbacks(PublicClients):
         wait_until(lambda: callbacks() == [b"/alarm"], WAIT_SECONDS, "the alarm has come")
 
     @pytest.mark.dapr
+    def test_the_path_of_an_actor_cannot_have_a_parent_segment(self):
+        dapr_port = free_port()
+        self.start(*self.with_store(), "--listen-dapr", f"127.0.0.1:{dapr_port}")
+        for path in ("7/method/a/../b", "7/method/%2e%2e", "../method/Get", "7/reminders/..", "7/timers/.."):
+            answer = fetch(dapr_port, f"/v1.0/actors/Cart/{path}", "PUT")
+            self.assertEqual((answer.status, b"segment" in answer.body), (400, True), path)
+
+    @pytest.mark.dapr
     def test_a_client_that_chooses_its_key_cannot_take_the_turn_of_an_actor(self):
         self.start(*self.with_store(), "--listen-dapr", f"127.0.0.1:{free_port()}")
         for host in self.cluster.hosts:

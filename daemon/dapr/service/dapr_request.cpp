@@ -131,13 +131,15 @@ void DaprRequest::serve(const http::RequestHead& head, bool end) {
     case What::reminder:
     case What::timer: break;
   }
+  // These names become a path at the app. With "..", a call could reach another actor outside of its turn.
+  const bool registers = target_.what != What::state && (method_ == "PUT" || method_ == "POST");
+  if ((registers || target_.what == What::call) &&
+      routes::has_parent_segment(rpc_ ? rpc_->path : head.target))
+    return fail(
+        {.status = 400, .code = malformed, .message = "an id or name must not have the segment '..'"});
   if (find_route(head)) return start(head, end);
+  // Waits for a member to announce the actor's type, because an app with that type may just be starting.
   if (&head != &head_.get()) head_.assign(head);
-  wait_for_host();
-}
-
-// Waits for a member to announce the actor's type, because an app with that type may just be starting.
-void DaprRequest::wait_for_host() {
   phase_ = Phase::waiting;
   give_up_at_ = Clock::now() + limits::actor_type_time;
   timer_.after(limits::actor_type_pause);

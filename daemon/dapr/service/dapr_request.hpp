@@ -49,7 +49,6 @@ class DaprRequest final : public AdapterRequest, Downstream {
   };
 
   void serve(const http::RequestHead&, bool end);
-  void wait_for_host();
   void check_for_host();
   void start(const http::RequestHead&, bool end);
   [[nodiscard]] bool find_route(const http::RequestHead&);
