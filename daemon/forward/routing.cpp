@@ -81,7 +81,7 @@ Step Routing::on_failure(Instant now, Outcome outcome, bool replayable, const Cl
   if (may_have_run) executed_maybe_ = true;
   if (outcome == Outcome::not_sent) --attempts_;
   const bool late = now >= subject_.deadline;
-  if (late && executed_maybe_) return give_up(Failure::timed_out);
+  if (late && (executed_maybe_ || (local_ && !cluster.app_unavailable))) return give_up(Failure::timed_out);
   if (may_have_run)
     return may_repeat(replayable) ? repeat(now, outcome, cluster) : give_up(Failure::maybe_executed);
   const bool differs = outcome == Outcome::ring_differs;

@@ -43,16 +43,16 @@ bool AppHealth::on_probe(Now now, const AppSigns& signs, Probed probed) {
   next_probe_ = now.steady + (up && passed ? interval : std::min<Millis>(interval, limits::app_probe_fast));
   if (std::exchange(again_, false)) next_probe_ = now.steady;
 
+  refuses_ = probed.result == Probed::Result::refused;
   if (!passed) {
-    const bool refused = probed.result == Probed::Result::refused;
-    if (refused) {  // another process may listen next, so forget what is known about the app's concurrency
+    if (refuses_) {  // another process may listen next, so forget what is known about the app's concurrency
       serves_several_ = false;
       probes_beside_ = 0;
     } else if (up && !asked_) {
       next_probe_ = now.steady + interval;
     }
     const bool not_reached = probed.at == Address{};
-    if (!refused && not_reached && well_though_late) return false;  // a busy app's full accept queue is OK
+    if (!refuses_ && not_reached && well_though_late) return false;  // a busy app's full accept queue is OK
     return on_failure(now, std::move(probed.why));
   }
 
@@ -129,6 +129,7 @@ void AppHealth::notice(Now now, const AppSigns& signs) {
   if (signs.heard != signs_.heard) {
     heard_at_ = now.steady;
     timeouts_by_then_ = signs.timeouts;
+    if (!has_page() && !refuses_) failed_ = 0;  // a response proves as much as a passed probe
   }
   signs_ = signs;
 }

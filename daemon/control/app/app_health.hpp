@@ -97,6 +97,7 @@ class AppHealth {
   config::AppSettings settings_;
   api::AppView app_;
   int failed_ = 0, passed_ = 0;  // consecutive failed and passed probes
+  bool refuses_ = false;         // the last probe found that nothing listens
   Instant first_failure_{};
 
   struct {

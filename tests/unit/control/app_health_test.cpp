@@ -293,6 +293,19 @@ TEST_CASE("a concurrent app that hangs is down within 10 s, with any number of o
   CHECK(w.state() == AppState::up);
 }
 
+TEST_CASE("responses between failed probes keep the app up, unless it refuses connections") {
+  const bool refuses = GENERATE(false, true);
+  Watched w;
+  w.probe(passed);
+  for (int i = 0; i < w.config.app.health.fail; ++i) {
+    w.to(w.next());
+    w.probe(refuses ? refused : unreached);
+    ++w.signs.heard;
+    (void)w.on_time();
+  }
+  CHECK(w.state() == (refuses ? AppState::restarting : AppState::up));
+}
+
 TEST_CASE("a single-connection app that handles a long request is up until that request times out") {
   Watched w;
   w.probe(passed);

@@ -325,6 +325,12 @@ TEST_CASE("a busy app is not reported as down if the failed connect is noticed a
         Action(GiveUp{Failure::no_connection, false}));
 }
 
+TEST_CASE("a request whose key has moved during a wait times out if it learns of that after the deadline") {
+  Request request = attempting(our_key);
+  request.key_awaited(start_of_time);
+  CHECK(request.key_free(at(response_time, without_a())) == Action(GiveUp{Failure::timed_out, false}));
+}
+
 TEST_CASE("a request that finds its kept connection closed is sent again, whatever its method") {
   Request request = attempting(our_key);
   CHECK_FALSE(request.was_sent_before());
