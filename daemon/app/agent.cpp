@@ -12,7 +12,6 @@
 #include <cstdio>
 #include <memory>
 #include <string>
-#include <thread>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -168,6 +167,10 @@ class Agent final : public control::Workers, public worker::Control, public Conf
     service_manager_.ready();
     net::run_until_stopped(io_, "ringside");
     stop_threads();
+    std::int64_t lost = 0;
+    shared_->key_service.scan(keys::Table::List::in_use,
+                              [&](auto&, auto& key) { lost += key.has_unstored(); });
+    if (lost > 0) obs::log(obs::Level::warn, "unconfirmed_changes_dropped", {{"keys", lost}});
     return !gave_up_;
   }
 
@@ -259,8 +262,11 @@ class Agent final : public control::Workers, public worker::Control, public Conf
       const auto id = view->ring->owner_of(key.hash);
       return id && view->ring->server(*id).address == owner;
     };
-    after_all_workers(
-        0, [this, is_wanted, answer = std::move(answer)] { answer(shared_->key_service.report(is_wanted)); });
+    after_all_workers(0, [this, is_wanted, answer = std::move(answer)] {
+      auto report = shared_->key_service.report(is_wanted);
+      if (!can_hold_keys_) report.keys.clear();  // stays that a worker began with an outdated view
+      answer(std::move(report));
+    });
   }
   void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) override {
     shared_->key_service.set_handover(std::move(keys),

@@ -96,6 +96,7 @@ class File(Rows):
             self.assertEqual(self.post("k", b"4").status, 503)
             self.host.daemon.kill(signal.SIGTERM)
             self.assertEqual(self.host.daemon.wait(WAIT_SECONDS), 0)
+        self.assertRegex(self.host.daemon.log(), r"unconfirmed_changes_dropped.*keys\W+1\b")
 
     def check_deletion(self, name):
         """No request comes first, so that a connection that is opened late would make a new file."""
