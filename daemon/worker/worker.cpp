@@ -62,7 +62,7 @@ struct Worker::State {
         relay(context, [this] { finish_draining(); }),
         restart_queue(context),
         load(seed ^ 1),
-        door(context, {.http2 = [this](net::Stream&& stream) { serve_http2(peers, std::move(stream)); },
+        door(context, {.http2 = [this](net::Stream&& stream) { serve_http2(peers, std::move(stream), ""); },
                        .calls = [this](net::Stream&& stream) { relay.accept_peer(std::move(stream)); },
                        .gossip =
                            [&control](net::Stream::Released connection, std::string remote) {

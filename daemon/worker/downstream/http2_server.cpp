@@ -161,34 +161,6 @@ std::size_t ServedStream::reply_room() const {
   return std::clamp(at_once, limits::long_piece_bytes, limits::stream_window_bytes);
 }
 
-Http2Server::Http2Server(Context& context, net::Socket socket, std::string_view first_bytes,
-                         OnClosed on_closed)
-    : context_(context),
-      sender_(Sender::peer),
-      on_closed_(std::move(on_closed)),
-      session_(http2::Role::server, context.peer_settings(context.view->name), *this),
-      stream_(std::move(socket), *this, limits::link_buffer_bytes),
-      timer_(context.timers, [this] { rest(); }) {
-  context_.metrics.peer_links.add(1);
-  on_view();
-  stream_.close_with_process();
-  stream_.feed(first_bytes);
-  stream_.read();
-}
-
-Http2Server::Http2Server(Context& context, net::Stream&& stream, OnClosed on_closed)
-    : context_(context),
-      sender_(Sender::peer),
-      on_closed_(std::move(on_closed)),
-      session_(http2::Role::server, context.peer_settings(context.view->name), *this),
-      stream_(std::move(stream), *this, limits::link_buffer_bytes),
-      timer_(context.timers, [this] { rest(); }) {
-  context_.metrics.peer_links.add(1);
-  on_view();
-  stream_.close_with_process();
-  stream_.read();
-}
-
 Http2Server::Http2Server(Context& context, net::Stream&& stream, Client client, OnClosed on_closed)
     : context_(context),
       sender_(Sender::client),

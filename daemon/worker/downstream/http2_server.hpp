@@ -80,10 +80,21 @@ class Http2Server final : public net::StreamEvents,
                           private PeerWatch::Link {
  public:
   using OnClosed = std::function<void(Http2Server&)>;
-  // A connection from another ringside. `first_bytes` were read to detect the protocol.
-  Http2Server(Context&, net::Socket, std::string_view first_bytes, OnClosed);
-  // A connection from another ringside over TLS, from TlsAcceptor.
-  Http2Server(Context&, net::Stream&&, OnClosed);
+  // Takes a connection from another ringside: a net::Socket, or a net::Stream from TlsAcceptor. `first_bytes`
+  // were read from a socket to detect the protocol.
+  Http2Server(Context& context, auto&& connection, std::string_view first_bytes, OnClosed on_closed)
+      : context_(context),
+        sender_(Sender::peer),
+        on_closed_(std::move(on_closed)),
+        session_(http2::Role::server, context.peer_settings(context.view->name), *this),
+        stream_(std::move(connection), *this, limits::link_buffer_bytes),
+        timer_(context.timers, [this] { rest(); }) {
+    context_.metrics.peer_links.add(1);
+    on_view();
+    stream_.close_with_process();
+    if (!first_bytes.empty()) stream_.feed(first_bytes);
+    stream_.read();
+  }
   // A client's connection, from the ClientSession that found the HTTP/2 preface in its buffer.
   Http2Server(Context&, net::Stream&&, Client, OnClosed);
   ~Http2Server() override;
