@@ -4,7 +4,8 @@
 It shows whether a change has cost speed. Both programs are measured in turn, in many short rounds, because a shared machine drifts
 within seconds. Two starts of one program can differ by several percent, so each set-up is started anew several times.
 "this / other" is the ratio of the medians. "paired" compares each round with its neighbour, so drift affects it less; its standard error
-follows it. With this build as PROGRAM the table shows the machine's noise.
+follows it. With this build as PROGRAM the table shows the machine's noise. With six starts, the 95 % interval is 2.6 standard errors to each side.
+A median of short rounds hides rare stalls, such as a checkpoint of the store. Check the rows with a store also with --seconds 1.
 """
 import argparse
 import contextlib
