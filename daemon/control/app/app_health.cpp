@@ -129,7 +129,8 @@ void AppHealth::notice(Now now, const AppSigns& signs) {
   if (signs.heard != signs_.heard) {
     heard_at_ = now.steady;
     timeouts_by_then_ = signs.timeouts;
-    if (!has_page() && !refuses_) failed_ = 0;  // a response proves as much as a passed probe
+    // Bytes from the app prove as much as a passed probe, unless it may be unable to take new connections.
+    if (!has_page() && !refuses_ && !asked_) failed_ = 0;
   }
   signs_ = signs;
 }

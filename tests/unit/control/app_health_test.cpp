@@ -306,6 +306,19 @@ TEST_CASE("responses between failed probes keep the app up, unless it refuses co
   CHECK(w.state() == (refuses ? AppState::restarting : AppState::up));
 }
 
+TEST_CASE("an old stream does not keep an app up whose probes fail while requests wait for them") {
+  Watched w;
+  w.probe(passed);
+  w.health.on_refused(w.now());
+  for (int i = 0; i < w.config.app.health.fail; ++i) {
+    w.to(w.next());
+    w.probe(broken);
+    ++w.signs.heard;
+    (void)w.on_time();
+  }
+  CHECK(w.state() == AppState::restarting);
+}
+
 TEST_CASE("a single-connection app that handles a long request is up until that request times out") {
   Watched w;
   w.probe(passed);
