@@ -17,7 +17,7 @@ void Drain::start(Now now, Millis timeout) {
 void Drain::leave(Now now, Millis timeout, bool anew) {
   if (leaving()) return;
   if (!active()) prepare(now);
-  if (anew && view_.state != DrainState::preparing) {  // announce again, but skip Step::tell_app
+  if (anew && view_.state != DrainState::preparing) {  // tells the members again, but not the app
     view_.state = DrainState::preparing;
     app_asked_ = true;
     prepare_until_ = now.steady;

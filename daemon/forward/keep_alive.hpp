@@ -88,7 +88,7 @@ class KeepAlive {
   Duration usual_{};  // typical time to the first response byte on kept connections
   int closed_ = 0;    // consecutive times that the app closed a kept connection during a request
   int blocked_ = 0;   // consecutive times that a new connection was served only after closing a kept one
-  int needless_ = 0;  // consecutive times that closing a kept connection did not help
+  int needless_ = 0;  // consecutive times that closing a kept connection did not unblock a new one
 };
 
 }  // namespace ringside::forward

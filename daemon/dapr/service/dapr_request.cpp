@@ -216,8 +216,8 @@ void DaprRequest::start(const http::RequestHead& head, bool end) {
   }
   if (calls) {
     if (sent.framing.kind == http::BodyKind::none) sent.framing = {http::BodyKind::length, 0};
-    sent.fields.push_back(
-        {"Ringside-Retry", "0", http::Name::ringside_retry});  // no retries: calls are not idempotent
+    // Calls are not idempotent, so one that may have run is not repeated. One that has not run still is.
+    sent.fields.push_back({"Ringside-Retry", "0", http::Name::ringside_retry});
     if (!http::find(sent.fields, http::Name::actor_chain)) {
       chain_ = hex(context_.rng.next(), 16) + hex(context_.rng.next(), 16);
       sent.fields.push_back({"Dapr-Reentrancy-Id", chain_});

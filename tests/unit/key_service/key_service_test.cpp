@@ -149,7 +149,7 @@ TEST_CASE("a commit passes the turn on at the end of its iteration, to the same 
   CHECK(third.grants == 1);
 }
 
-TEST_CASE("the connection of an aborted turn is closed before the next turn begins") {
+TEST_CASE("the connection of an aborted turn is closed before a queued request of its worker begins") {
   struct Connection final : net::Deletable {
     explicit Connection(const Request& waiting) : next(waiting) {}
     ~Connection() override { CHECK(next.grants == 0); }

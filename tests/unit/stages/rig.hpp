@@ -25,7 +25,7 @@ using Fields = std::vector<http::Field>;
 
 // A client's request. It arrives at listen.ingress if the configuration has routes, and else at listen.api.
 struct Ask {
-  std::string key = "k";  // in Ringside-Key; empty: none
+  std::string key = "k";  // in Ringside-Key; empty: none, which needs a path such as /v1/local/cart
   std::string_view method = "POST", path = "/";
   Fields fields{};
   std::string_view body{};
