@@ -120,7 +120,7 @@ bool AppHealth::on_late(Now now) {
 }
 
 bool AppHealth::is_well_though_late() const {
-  if (app_.state != AppState::up) return false;
+  if (app_.state != AppState::up || asked_) return false;  // after a refusal, only a passed probe counts
   if (!has_page() && heard_at_ > probe_.began) return true;
   return !serves_several_ && signs_.open > 0 && !signs_.untaken && signs_.timeouts == timeouts_by_then_;
 }
@@ -129,7 +129,7 @@ void AppHealth::notice(Now now, const AppSigns& signs) {
   if (signs.heard != signs_.heard) {
     heard_at_ = now.steady;
     timeouts_by_then_ = signs.timeouts;
-    // Bytes from the app prove as much as a passed probe, unless it may be unable to take new connections.
+    // Data counts as a passed probe, but an old stream proves nothing about a page or a refused connection.
     if (!has_page() && !refuses_ && !asked_) failed_ = 0;
   }
   signs_ = signs;

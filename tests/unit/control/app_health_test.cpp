@@ -306,17 +306,28 @@ TEST_CASE("responses between failed probes keep the app up, unless it refuses co
   CHECK(w.state() == (refuses ? AppState::restarting : AppState::up));
 }
 
-TEST_CASE("an old stream does not keep an app up whose probes fail while requests wait for them") {
+TEST_CASE("after a refused connection, an old stream does not keep an app up that passes no probe") {
+  const Probed reset{.result = Result::failed, .why = "Connection reset by peer", .at = app};
+  struct Case {
+    const char* what;
+    Probed probed;
+    Millis takes;
+  };
+  const auto given = GENERATE_COPY(Case{"reset", reset, 0ms}, Case{"not accepted", unreached, 1000ms},
+                                   Case{"not answered", reset, 1h});
   Watched w;
-  w.probe(passed);
+  w.probe(GENERATE(passed, beside));
+  CAPTURE(given.what);
+  w.signs.open = 1;
   w.health.on_refused(w.now());
-  for (int i = 0; i < w.config.app.health.fail; ++i) {
-    w.to(w.next());
-    w.probe(broken);
+  std::optional<Millis> probe_ends;
+  for (; w.state() == AppState::up && w.time < 11s; w.to(w.time + 100ms)) {
+    if (w.take()) probe_ends = w.time + given.takes;
     ++w.signs.heard;
+    if (w.time == probe_ends) w.end(given.probed);
     (void)w.on_time();
   }
-  CHECK(w.state() == AppState::restarting);
+  CHECK(w.state() != AppState::up);
 }
 
 TEST_CASE("a single-connection app that handles a long request is up until that request times out") {
