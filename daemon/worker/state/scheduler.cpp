@@ -52,7 +52,7 @@ OwnResult result_of_grpc(std::string_view status) {
 
 }  // namespace
 
-// --- one timer
+// --- Delivery: sends the request for one due timer
 
 void Delivery::send(OwnRequest request, std::function<void(const OwnResult&)> then, std::string_view field) {
   request.key = due.key;
