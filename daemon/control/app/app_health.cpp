@@ -120,8 +120,8 @@ bool AppHealth::on_late(Now now) {
 }
 
 bool AppHealth::is_well_though_late() const {
-  if (app_.state != AppState::up || asked_) return false;  // after a refusal, only a passed probe counts
-  if (!has_page() && heard_at_ > probe_.began) return true;
+  if (app_.state != AppState::up) return false;
+  if (!has_page() && !asked_ && heard_at_ > probe_.began) return true;
   return !serves_several_ && signs_.open > 0 && !signs_.untaken && signs_.timeouts == timeouts_by_then_;
 }
 

@@ -316,9 +316,12 @@ TEST_CASE("after a refused connection, an old stream does not keep an app up tha
   const auto given = GENERATE_COPY(Case{"reset", reset, 0ms}, Case{"not accepted", unreached, 1000ms},
                                    Case{"not answered", reset, 1h});
   Watched w;
-  w.probe(GENERATE(passed, beside));
-  CAPTURE(given.what);
+  // Any other app may be one that serves one connection at a time, and is busy with the stream.
+  const bool is_concurrent = GENERATE(true, false);
+  CAPTURE(given.what, is_concurrent);
+  w.probe(is_concurrent ? beside : passed);
   w.signs.open = 1;
+  w.signs.untaken = !is_concurrent;
   w.health.on_refused(w.now());
   std::optional<Millis> probe_ends;
   for (; w.state() == AppState::up && w.time < 11s; w.to(w.time + 100ms)) {
@@ -328,6 +331,18 @@ TEST_CASE("after a refused connection, an old stream does not keep an app up tha
     (void)w.on_time();
   }
   CHECK(w.state() != AppState::up);
+}
+
+TEST_CASE("a single-connection app stays up if it takes a long request right after a refused connection") {
+  Watched w;
+  w.probe(passed);
+  w.health.on_refused(w.now());
+  w.probe(refused);
+  w.signs.open = 1;
+  w.to(w.next());
+  REQUIRE(w.take());
+  for (; w.time < 20s; w.to(w.time + 100ms)) (void)w.on_time();
+  CHECK(w.state() == AppState::up);
 }
 
 TEST_CASE("a single-connection app that handles a long request is up until that request times out") {
