@@ -101,7 +101,7 @@ void RelayCall::start(std::string_view frame, const tchannel::RequestHead& head)
   const Instant deadline = now + std::min<Duration>(Millis(head.ttl_ms), limits::timeout_max);
   request_.renew(policy, {.key = key_, .hops = hops_, .deadline = deadline, .pinned = !has_key},
                  context_.self_address, {.limited = true});
-  act(request_.start({now, facts().cluster, true}));
+  act(request_.start({now, facts(now).cluster, true}));
 }
 
 bool RelayCall::takes(std::size_t bytes) {
@@ -143,8 +143,7 @@ void RelayCall::abandon() {
 
 // --- actions of forward::Request
 
-forward::Facts RelayCall::facts() const {
-  const Instant now = Clock::now();
+forward::Facts RelayCall::facts(Instant now) const {
   const keys::Place place =
       place_of(context_, key_, request_.routing().key_hash(), {.may_stand_in = true}, now);
   return {now, cluster_of(context_, place, hops_), keeping_};
@@ -209,9 +208,10 @@ void RelayCall::try_at(TchannelSession& session) {
 }
 
 void RelayCall::opened() {
-  const auto left = std::chrono::floor<Millis>(request_.deadline() - Clock::now()).count();
+  const Instant now = Clock::now();
+  const auto left = std::chrono::floor<Millis>(request_.deadline() - now).count();
   if (left <= 0) return give_up({forward::Failure::no_answer, false});
-  (void)request_.accepted(Clock::now(), request_ended_);
+  (void)request_.accepted(now, request_ended_);
   sent_ = true;
   std::string& out = callee_->out();
   const std::size_t begin = out.size();

@@ -77,7 +77,7 @@ class RelayCall final : public RingWaiter, public net::Deletable {
 
  private:
   void act(const forward::Action&);
-  [[nodiscard]] forward::Facts facts() const;
+  [[nodiscard]] forward::Facts facts(Instant now = Clock::now()) const;
   void count_at_app();
   void try_app();
   void try_at(TchannelSession&);
