@@ -20,7 +20,7 @@ import pytest
 from support import BINARY, ROOT, ClusterTest, SharedClusterTest, clean_environment, fetch, metric, route, run, serve, wait_until
 from keyed import WAIT_SECONDS, App, TwoHosts, state
 from postgres import Postgres, programs
-from processes import Process
+from processes import Process, free_port
 
 pytestmark = [pytest.mark.data_plane, pytest.mark.keyed]
 PAUSE = 1  # seconds; more than limits::state_pause
@@ -451,8 +451,10 @@ class Run(unittest.TestCase):
         (folder / "runtime").mkdir(mode=0o700)
         environment = {**clean_environment(), "XDG_RUNTIME_DIR": str(folder / "runtime"), "XDG_STATE_HOME": str(folder / "state")}
         app = ["sh", "-c", f"exec python3 {COUNTER[1]} app $PORT"]
+        # Other tests may take the default ports at the same moment.
+        ports = ["--listen-api", f"127.0.0.1:{free_port()}", "--listen-peer", f"127.0.0.1:{free_port()}"]
         for life in (1, 2):
-            process = Process("run", [BINARY, "run", "--state", "--app-id", "shop", "--", *app], folder / f"log-{life}",
+            process = Process("run", [BINARY, "run", "--state", "--app-id", "shop", *ports, "--", *app], folder / f"log-{life}",
                               env=environment)
             self.addCleanup(process.stop)
             address = wait_until(lambda: re.search(r"API http://127.0.0.1:(\d+)", process.log()), WAIT_SECONDS, "it prints its address",
