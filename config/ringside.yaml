@@ -187,8 +187,8 @@ app:
   # limits bursts.
   queue: 128
   # Maximum number of requests for one key that the app receives at the same time. Further requests
-  # wait, at most forward.queue_per_key for each worker. 0: one if state.store is set, otherwise no
-  # limit.
+  # wait, at most forward.queue_per_key for each worker. 0: no limit, but with state.store only
+  # reads run together.
   # NUMBER, 0 to 1000000 requests. Default 0: an app that reads and changes the state of a key needs
   # it for itself.
   key_concurrency: 0
@@ -319,7 +319,7 @@ forward:
   # member leaves room for the others.
   in_flight_per_owner: 256
   # Maximum number of unanswered requests for one key per worker of its owner. Further requests get
-  # 429.
+  # 429. If keys have turns, this many may wait, and as many reads may run.
   # NUMBER, 1 to 60000 requests. Default 64: one app cannot serve more for a single key, and other
   # keys must not suffer.
   queue_per_key: 64
@@ -367,11 +367,6 @@ state:
   # Maximum size of such an answer. The client gets a larger one once, and a repeat gets an error.
   # SIZE, 0B to 1MiB. Default 64KiB: each answer is stored for a day, and small ones are the rule.
   answer_max: 64KiB
-  # The app's requests change nothing but the state of their key. Then a POST, too, uses a kept
-  # connection to the app, which can double the throughput. If the app closes that connection
-  # without an answer, it gets the request again. The state changes once in any case.
-  # true|false. Default false: ringside does not know whether the app also sends a mail.
-  only: false
 
 dapr:
   # Other apps that this one calls by Dapr's service invocation: the app.id of each, and the

@@ -191,7 +191,9 @@ paths:
       summary: Replace the state of a key
       description: >-
         Answered once the value is stored. An app may call it for the key that it is serving. After an error with
-        `executed: maybe`, read the state before you repeat the call.
+        `executed: maybe`, read the state before you repeat the call. GET and HEAD requests of a key run together. A call
+        with the Ringside-Call-Chain of such a request gets 409 `state_changed` if another
+        request has changed the value since the app received it.
       parameters: &state_conditions
         - {name: If-Match, in: header, schema: {type: string}, description: "an ETag, or * for any value; 412 if the key has another version"}
         - {name: If-None-Match, in: header, schema: {type: string}, description: "*: only if the key has no value"}

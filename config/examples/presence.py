@@ -5,10 +5,9 @@ for 30 seconds, ringside sends the alarm, and the player is offline.
 
 Start it in two terminals, with the same command in each:
 
-    ringside run --app-id presence --state --state-only true -- python3 presence.py
+    ringside run --app-id presence --state -- python3 presence.py
 
-Its requests change nothing but the state (state.only), so they can use kept connections. Each of the two accepts requests for
-all players:
+Each of the two accepts requests for all players:
 
     curl -X POST localhost:7600/heartbeat -H 'Ringside-Key: player:7'
     curl localhost:7602/status -H 'Ringside-Key: player:7'

@@ -12,8 +12,8 @@ std::string state_keys(const std::vector<store::Listed>& listed, std::string_vie
     Json& each = keys.emplace_back();
     put_key(each, key);
     each["version"] = keys::to_string(row.version);
-    each["bytes"] = row.value ? row.value->bytes.size() : 0;
-    if (row.value && !row.value->type.empty()) each["type"] = row.value->type;
+    each["bytes"] = row.value ? row.value->bytes().size() : 0;
+    if (row.value && !row.value->type().empty()) each["type"] = row.value->type();
     if (row.value && row.expires != WallTime{}) each["expires"] = rfc3339(row.expires);
     if (row.alarm != WallTime{}) each["alarm"] = rfc3339(row.alarm);
   }

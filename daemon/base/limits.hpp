@@ -1,6 +1,7 @@
 // Every cap in the system, in one table. Exceeding a cap causes a clear refusal, and a test reaches each cap.
 #pragma once
 
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -101,6 +102,11 @@ inline constexpr auto app_room_time = 10ms;
 inline constexpr auto app_room_time_max = 1s;  // the wait of app_room_time doubles up to this limit
 // Reuse of connections to the app is suspended for this long after idle connections have delayed requests.
 inline constexpr auto app_reuse_pause = 60s;
+// After the app has closed a kept connection, requests that must not run twice get new ones for this long.
+inline constexpr auto app_doubt_time = 10s;
+// Likewise after such a request was lost on a kept connection: the first, the second and every later time.
+inline constexpr std::array<std::chrono::seconds, 3> app_loss_pauses{1min, 1h, 24h};
+inline constexpr auto app_close_report_time = 1s;  // time for the kernel to report what the app has read
 inline constexpr unsigned app_measured = 16;  // one in this many responses on reused connections is timed
 inline constexpr std::size_t app_links = 16;  // most HTTP/2 connections to the app, per worker
 inline constexpr std::size_t client_streams = 128;  // most open streams on a client's HTTP/2 connection
@@ -313,12 +319,18 @@ inline constexpr std::size_t keys_memory = 4 * 1024 * 1024;  // memory limit for
 inline constexpr std::size_t state_header_bytes = 4 * 1024;
 // Longest key with state, as written in Ringside-Key; a PostgreSQL index allows no more.
 inline constexpr std::size_t state_key_bytes = 2600;
-inline constexpr auto store_pause = 100ms;      // delay before a store that has failed is tried again
-inline constexpr auto store_timeout = 1s;       // a store that is silent this long counts as unavailable
-inline constexpr auto state_pause = 750ms;      // if the process stalls longer, its keys may have moved
-inline constexpr auto state_doubt = 1s;         // time to distrust cached state after a stall (state_pause)
-inline constexpr std::size_t state_lists = 64;  // most listings of keys or alarms waiting for the store
-inline constexpr int state_list = 1000;         // most keys on one page of GET /v1/state
+inline constexpr auto store_pause = 100ms;  // delay before a store that has failed is tried again
+inline constexpr auto store_timeout = 1s;   // a store that is silent this long counts as unavailable
+inline constexpr auto state_pause = 750ms;  // if the process stalls longer, its keys may have moved
+inline constexpr auto state_doubt = 1s;     // time to distrust cached state after a stall (state_pause)
+// While this many requests wait for the keys of a write, writes begin at most once in commit_period. PostgreSQL's
+// commit_siblings and commit_delay do the same.
+inline constexpr std::size_t commit_siblings = 8;
+inline constexpr auto commit_period = 1ms;
+inline constexpr std::size_t response_ids = 200'000;  // most ids of stored responses in memory, per key
+inline constexpr std::size_t response_ids_read = 32;  // most such ids that are read together with a key's row
+inline constexpr std::size_t state_lists = 64;        // most listings of keys or alarms waiting for the store
+inline constexpr int state_list = 1000;               // most keys on one page of GET /v1/state
 // Upper bounds of the options state.answer_max and state.value_max, in bytes.
 inline constexpr std::int64_t state_answer_max = 1 << 20;
 inline constexpr std::int64_t state_value_max = 64 << 20;

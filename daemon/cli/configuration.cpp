@@ -79,6 +79,7 @@ Json limits_of(const routes::Decision& decision, const config::Config& config) {
   if (rule.takes_upgrades()) limits["upgrade"] = true;
   if (rule.held) limits["held"] = true;
   if (rule.stay) limits["stay"] = true;
+  if (rule.turn) limits["turn"] = routes::word_of(*rule.turn);
   if (rule.concurrency) limits["concurrency"] = *rule.concurrency;
   return limits;
 }

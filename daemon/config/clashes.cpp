@@ -30,6 +30,7 @@ class ClashFinder {
     app();
     ingress();
     callbacks();
+    turns();
     identity();
     times();
     statistics();
@@ -164,6 +165,20 @@ class ClashFinder {
                   "callback different paths");
       }
     }
+  }
+
+  void turns() {
+    const int most = config_.app.key_concurrency;
+    const bool has_one_turn = most == 1 || (most == 0 && !config_.state.store.empty());
+    if (has_one_turn || config_.app.address.empty() || has_failed("state.store") ||
+        has_failed("app.key_concurrency"))
+      return;
+    for (std::size_t i = 0; i < config_.routes.size(); ++i)
+      if (const routes::Rule& rule = config_.routes[i]; rule.turn)
+        problem("routes",
+                "route " + std::to_string(i + 1) + " (" + rule.match +
+                    ") sets turn, but the app gets several requests for a key at a time",
+                most == 0 ? "set state.store, or app.key_concurrency: 1" : "set app.key_concurrency: 1");
   }
 
   void identity() {

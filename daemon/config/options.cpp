@@ -221,9 +221,10 @@ const auto option_table = std::to_array<Option>({
      .reason = "forward.queue_wait limits the waiting time. This limits bursts.",
      .range = {0, 100'000, "requests"}},
     {.path = RINGSIDE_OPTION(app.key_concurrency),
-     .help = "Maximum number of requests for one key that the app receives at the same time. Further "
-             "requests wait, at most forward.queue_per_key for each worker. 0: one if state.store is set, "
-             "otherwise no limit.",
+     .help =
+         "Maximum number of requests for one key that the app receives at the same time. Further "
+         "requests wait, at most forward.queue_per_key for each worker. 0: no limit, but with state.store "
+         "only reads run together.",
      .reason = "an app that reads and changes the state of a key needs it for itself.",
      .range = {0, 1'000'000, "requests"}},
     {.path = RINGSIDE_OPTION(app.alarm_path),
@@ -354,7 +355,7 @@ const auto option_table = std::to_array<Option>({
      .range = {1, 1'000'000, "requests"}},
     {.path = RINGSIDE_OPTION(forward.queue_per_key),
      .help = "Maximum number of unanswered requests for one key per worker of its owner. Further requests "
-             "get 429.",
+             "get 429. If keys have turns, this many may wait, and as many reads may run.",
      .reason = "one app cannot serve more for a single key, and other keys must not suffer.",
      .range = {1, 60'000, "requests"}},
     {.path = RINGSIDE_OPTION(forward.queue_wait),
@@ -407,11 +408,6 @@ const auto option_table = std::to_array<Option>({
      .help = "Maximum size of such an answer. The client gets a larger one once, and a repeat gets an error.",
      .reason = "each answer is stored for a day, and small ones are the rule.",
      .range = {0, limits::state_answer_max}},
-    {.path = RINGSIDE_OPTION(state.only),
-     .help = "The app's requests change nothing but the state of their key. Then a POST, too, uses a kept "
-             "connection to the app, which can double the throughput. If the app closes that connection "
-             "without an answer, it gets the request again. The state changes once in any case.",
-     .reason = "ringside does not know whether the app also sends a mail."},
     {.path = RINGSIDE_OPTION(dapr.apps),
      .help = "Other apps that this one calls by Dapr's service invocation: the app.id of each, and the "
              "listen.dapr of one of its ringsides.",

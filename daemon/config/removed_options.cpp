@@ -41,6 +41,7 @@ constexpr auto removed_options = std::to_array<RemovedOption>({
     {"forward.retry.backoff", "the pause begins at 25ms and doubles"},
     {"forward.retry.backoff_max", "the pause begins at 25ms and doubles"},
     {"forward.breaker.open", "the member is tested once a second"},
+    {"state.only", "POSTs use kept connections to the app wherever that is safe"},
 });
 
 }  // namespace

@@ -43,6 +43,9 @@ std::string set_field(Rule& rule, const std::string& name, const std::string& te
     const auto* found = std::ranges::find(missing_words, std::string_view(text));
     if (found == missing_words.end()) return quote(text) + " is not one of reject, local, random";
     rule.missing = static_cast<Missing>(found - missing_words.begin());
+  } else if (name == "turn") {
+    rule.turn = routes::parse_turn(text);
+    if (!rule.turn) return quote(text) + " is not one of exclusive, body";
   } else if (name == "timeout") {
     const auto value = parse_duration(text);
     if (!value) return value.error();
@@ -90,7 +93,7 @@ Found<routes::Rules> read_routes(const YAML::Node& node) {
                     .noun = "route",
                     .example = R"({match: "/users/{id}/**", key: "user:{id}"})",
                     .keys = {"match", "methods", "key", "missing", "timeout", "retry", "node", "upgrade",
-                             "held", "stay", "session", "concurrency"}};
+                             "held", "stay", "session", "concurrency", "turn"}};
   if (!reader.expect_list(node)) return reader.problems;
   routes::Rules rules;
   std::vector<ListReader::Marks> marks;  // for each route, the YAML positions of its fields

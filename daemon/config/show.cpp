@@ -47,6 +47,7 @@ Json json_of(const routes::Rule& rule) {
   if (rule.upgrade) json["upgrade"] = true;
   if (rule.held) json["held"] = true;
   if (rule.stay) json["stay"] = true;
+  if (rule.turn) json["turn"] = routes::word_of(*rule.turn);
   if (rule.session) json["session"] = routes::print_session(*rule.session);
   return json;
 }

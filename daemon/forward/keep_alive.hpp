@@ -4,8 +4,8 @@
 // A kept connection has two risks. The app may close it at any time while it is idle (RFC 9112 9.5), which
 // loses a request in transit. And an app with one process or thread per connection cannot accept another
 // connection meanwhile. Therefore:
-// - Only a request that may run twice uses a kept connection. Any other request gets a new connection, and
-//   the app is asked to close it after the response.
+// - A request that may run twice uses a kept connection. For any other request WriteReuse decides
+//   (write_reuse.hpp).
 // - A connection is kept only if its response is certainly complete.
 // - It is kept for at most one second, and at most half of the timeout that the app announces.
 // - If a request on a new connection waits longer than responses usually take, one kept connection is closed.

@@ -34,8 +34,8 @@ constexpr std::array<std::uint32_t, 11> allowed{
             Event::cut}),
     set_of({Event::response_settled, Event::client_left, Event::body_arrived, Event::accepted, Event::timeout,
             Event::ended, Event::cut}),
-    set_of({Event::body_arrived, Event::accepted, Event::piece_passed, Event::timeout, Event::ended,
-            Event::cut}),
+    set_of({Event::body_arrived, Event::accepted, Event::client_left, Event::piece_passed, Event::timeout,
+            Event::ended, Event::cut}),
     set_of({Event::accepted, Event::piece_passed, Event::half_closed, Event::tunnel_closed, Event::timeout,
             Event::ended, Event::cut}),
 };
@@ -209,7 +209,7 @@ Action Request::accepted(Instant now, bool body_ended) {
 Action Request::failed(const Facts& facts, Outcome outcome) {
   assert(allows(Event::failed));
   if (!has_client_) {
-    if (outcome == Outcome::maybe_executed) routing_.may_have_run();
+    if (outcome == Outcome::maybe_executed || outcome == Outcome::outdated) routing_.may_have_run();
     return give_up(Failure::maybe_executed);
   }
   return follow(routing_.on_failure(facts.now, outcome, facts.replayable, facts.cluster));
@@ -255,6 +255,7 @@ Action Request::stale_connection() {
 void Request::client_left(Instant until) {
   assert(allows(Event::client_left) && at_app());
   has_client_ = false;
+  if (is<Replying>()) state_ = Attempting{true};  // the rest of the response has no recipient
   routing_.extend(until);
   wake_at_ = until;
 }

@@ -77,7 +77,8 @@ Step Routing::wait_for_owner(Instant now, Failure why, const Cluster& cluster) {
 
 Step Routing::on_failure(Instant now, Outcome outcome, bool replayable, const Cluster& cluster) {
   assert(state_ == State::trying && attempts_ > 0);
-  const bool may_have_run = outcome == Outcome::maybe_executed || outcome == Outcome::app_hangs;
+  const bool may_have_run =
+      outcome == Outcome::maybe_executed || outcome == Outcome::outdated || outcome == Outcome::app_hangs;
   if (may_have_run) executed_maybe_ = true;
   if (outcome == Outcome::not_sent) --attempts_;
   const bool late = now >= subject_.deadline;
@@ -128,8 +129,8 @@ Step Routing::repeat(Instant now, Outcome outcome, const Cluster& cluster) {
   const bool hangs = outcome == Outcome::app_hangs;
   assert(!hangs || has_moved(cluster));
   split_ = deferred_ = false;
-  if (!has_moved(cluster)) return back_off(now, cluster);
-  // The key has a new owner, at which the request has not failed, so no pause is needed.
+  if (outcome != Outcome::outdated && !has_moved(cluster)) return back_off(now, cluster);
+  // The request has not failed at the app that gets it now, so it needs neither a pause nor the retry budget.
   repeats_ = hangs ? policy_.retries : repeats_ + 1;
   return try_owner(now, cluster);
 }

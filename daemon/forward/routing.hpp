@@ -143,6 +143,7 @@ enum class Outcome : std::uint8_t {
   not_executed,    // connect refused, REFUSED_STREAM, stream id above a GOAWAY's, 503 with executed: no
   ring_differs,    // refused by a ringside whose ring names another owner, or that has not joined yet
   maybe_executed,  // any failure after the request was sent
+  outdated,        // the app has run the request in a shared turn, and another request changed the key first
   app_hangs,  // this node's app has the request and answers nobody, and the ring gives the key to another
               // member
 };

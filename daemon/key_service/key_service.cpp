@@ -133,9 +133,12 @@ void KeyService::note_awake(Instant now) {
 }
 
 WaitPaths KeyService::waits_for(const std::string& key) {
-  const std::uint64_t ticket = with_key(key, [&](const Table& table) { return table.turn_ticket(key); });
+  std::vector<Hold> holds;
+  for (const std::uint64_t ticket :
+       with_key(key, [&](const Table& table) { return table.turn_tickets(key); }))
+    holds.push_back({ticket, key.substr(0, limits::deadlock_key_bytes)});
   const std::lock_guard lock(mutex_);
-  return ticket == 0 ? WaitPaths() : call_waits_.from({ticket, key.substr(0, limits::deadlock_key_bytes)});
+  return call_waits_.from(holds);
 }
 
 WaitPaths KeyService::waits_of(std::uint64_t ticket) const {

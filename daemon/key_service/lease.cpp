@@ -80,6 +80,14 @@ Begun Lease::acquire(std::string_view key, Access access, bool reread, Seen& see
   return begun;
 }
 
+void Lease::inherit(const Lease& running) {
+  assert(!is_active() && running.is_active());
+  access_ = KeyService::access_id(all_.worker_, ++all_.last_);
+  key_ = running.key_;
+  shard_ = running.shard_;
+  all_.in_shard(shard_, [&](Table& table) { table.add_heir(key_, running.access_, access_); });
+}
+
 Committed Lease::commit(const Change* change) {
   assert(is_active());
   const Now now = net::now();

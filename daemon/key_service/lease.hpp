@@ -65,6 +65,8 @@ class Lease {
   // Begins an access; none may be active. Sets the id and the tenure of `access`. `reread`: the row is read
   // from the store, even if it is cached. If this returns Begun::runs, `seen` is set to the key's state.
   [[nodiscard]] Begun acquire(std::string_view key, Access access, bool reread, Seen& seen);
+  // Begins an access that keeps the turn of `running` after that lease's commit, until release().
+  void inherit(const Lease& running);
   // Ends the turn. `change` is null if the value stays as it is.
   [[nodiscard]] Committed commit(const Change* change);
   void release();  // ends the access, if there is one. A committed change is still stored

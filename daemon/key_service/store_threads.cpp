@@ -114,7 +114,7 @@ store::Answer<void> StoreThreads::read_rows(Connection& connection, ShardSet sha
   const Shares shares(service_, shards, 0,
                       [&](Table& table) { return table.take_reads(keys, Clock::now()); });
   if (shares.empty()) return {};
-  const auto rows = connection.ask([&](store::Store& store) { return store.read(keys); });
+  const auto rows = connection.ask([&](store::Store& store) { return store.load(keys); });
   if (!rows) return rows.error();
   metrics_.reads.add(rows->size());
   shares.give(*rows, &Table::read);
@@ -123,8 +123,13 @@ store::Answer<void> StoreThreads::read_rows(Connection& connection, ShardSet sha
 
 store::Answer<void> StoreThreads::read_responses(Connection& connection, ShardSet shards) {
   std::vector<RepeatId> ids;
-  const Shares shares(service_, shards, 0,
-                      [&](Table& table) { return table.take_lookups(ids, Clock::now()); });
+  std::optional<Listing> listing;
+  const Shares shares(service_, shards, 0, [&](Table& table) {
+    const std::size_t count = table.take_lookups(ids, Clock::now());
+    if (!listing && !is_listing_) listing = table.take_listing();
+    return count;
+  });
+  if (listing) list_responses(std::move(*listing));
   if (shares.empty()) return {};
   const auto responses =
       connection.ask([&](store::Store& store) { return store.answers(ids, net::wall_now()); });
@@ -138,7 +143,7 @@ store::Answer<void> StoreThreads::probe_reads(Connection& connection) {
   constexpr std::string_view any_key;
   constexpr RepeatId any_id;
   const auto found = connection.ask([&](store::Store& store) {
-    const auto rows = store.read(std::span(&any_key, 1));
+    const auto rows = store.load(std::span(&any_key, 1));
     return rows ? store.answers(std::span(&any_id, 1), net::wall_now()) : rows.error();
   });
   if (!found) return found.error();
@@ -162,6 +167,7 @@ void StoreThreads::serve_writes(Connection connection) {
     if (shares.empty() && is_last) return;
     if (shares.empty()) continue;
 
+    const Instant begun = Clock::now();
     const auto results = write(connection, batch.writes);
     if (results) {
       auto alarms = report(batch.writes, *results);
@@ -169,6 +175,9 @@ void StoreThreads::serve_writes(Connection connection) {
       shares.give(*results, &Table::written);
       service_.store.end_batch(batch, Clock::now());
       if (!alarms.empty()) take_alarms_(std::move(alarms));
+      // A popular key would otherwise get a transaction for each change, and those take the processor from its app.
+      if (batch.queued >= limits::commit_siblings)
+        std::this_thread::sleep_until(begun + limits::commit_period);
       continue;
     }
     failed(writer, results.error());
@@ -257,6 +266,24 @@ void StoreThreads::poll_alarms(AlarmPolls::Page page, OnAlarms answer) {
   has_queries_.notify_one();
 }
 
+// Only one such query is queued at a time, so it needs no place among limits::state_lists.
+void StoreThreads::list_responses(Listing listing) {
+  is_listing_ = true;
+  const auto run = [key = listing.key](store::Store& store) {
+    return store.response_ids(key, limits::response_ids);
+  };
+  const auto take = [this, listing](const store::Answer<ResponseList>& list) {
+    if (list && *list) {
+      const ResponseIds::Generation ids(**list);
+      service_.with_key(listing.key, [&](Table& table) { table.listed(listing, ids); });
+    }
+    is_listing_ = false;
+  };
+  const std::lock_guard lock(mutex_);
+  queries_.push_back(make_query(run, take));
+  has_queries_.notify_one();
+}
+
 // Dequeues and returns up to `most` queries. If the queue is empty, waits for a query until `until`.
 std::vector<StoreThreads::Query> StoreThreads::take_queries(std::size_t most, Instant until) {
   std::unique_lock lock(mutex_);
@@ -290,7 +317,7 @@ void StoreThreads::maintain(Connection connection) {
       failed(maintainer, next.error());
     // Fails all queued queries now. With an unresponsive store each would wait for its own timeout.
     if (!next && !queried)
-      for (const Query& query : take_queries(limits::state_lists + 1, Clock::now()))
+      for (const Query& query : take_queries(limits::state_lists + 2, Clock::now()))
         static_cast<void>(query(next.error()));
     due = Clock::now() + (next ? *next : Millis(limits::store_pause));
   }

@@ -76,6 +76,7 @@ class StoreThreads {
   template <class Run, class OnResult>
   [[nodiscard]] static Query make_query(Run, OnResult);
   void add_list(Query);
+  void list_responses(Listing);
   [[nodiscard]] std::vector<Query> take_queries(std::size_t most, Instant until);
   void maintain(Connection);
   void failed(Role, const store::Failure&);
@@ -90,6 +91,7 @@ class StoreThreads {
   std::function<void(std::vector<Alarm>)> take_alarms_;
   obs::LogPace row_failures_;
   std::atomic<bool> stopping_ = false, works_ = false;
+  std::atomic<bool> is_listing_ = false;  // a query of list_responses() is queued or running
 
   mutable std::mutex mutex_;
   std::condition_variable has_queries_, has_stopped_;

@@ -18,7 +18,10 @@ using AccessId = Id<struct AccessTag>;  // identifies one request for a key; nev
 
 struct Access {
   AccessId id{};
-  bool takes_turn = true;   // needs the key's turn; false: runs concurrently (long polls, /v1/state)
+  bool takes_turn = true;  // needs the key's turn; false: runs concurrently (long polls, /v1/state)
+  // The turn may be shared with other such accesses. If this one changes the key after all, and another has
+  // done so first, its change is refused.
+  bool may_share = false;
   bool reads_only = false;  // GET and HEAD: served from memory while the store is unavailable
   // Since when this node has owned the key (ring/tenure.hpp). 0: it is not the owner, or is not sure; the
   // value is then read again for this access.
@@ -40,12 +43,14 @@ struct Seen {
   bool unchecked = false;        // served from memory without the required read: the store is unavailable
   StoredResponsePtr response{};  // the stored response of an earlier run; the request must not run again
   bool has_expired = false;      // `value` is null because it expired; a running request may renew the value
+  bool joins_turn = false;       // the request shares a turn that another one has already
 };
 
 // A request's change to its key. A stale change is refused. What makes it stale depends on what it sets:
 // - The value: the key's version differs from `over`. `over` is ignored for the other kinds of change.
 // - The lifetime, but no value: an unrelated request has changed the value while this request ran.
 // - Only the alarm or the stored response: another member has changed the key while this request ran.
+// In a shared turn any change is stale once an unrelated request has changed the value.
 struct Change {
   std::optional<ValuePtr> value{};  // new value; null: deletes the value and the alarm; nullopt: unchanged
   // Time until the value expires; 0: never. nullopt: the expiry is unchanged, or removed if `value` is set.
@@ -73,6 +78,9 @@ enum class Committed : std::uint8_t {
   waits,                // an event follows: Settled
   changed,              // the key has changed concurrently, so nothing was applied; the access has ended
   changed_by_own_call,  // like `changed`, but only calls that the app made for this request changed the key
+  // The access is a call of a request that shares its turn, and the value has changed since that request saw it.
+  // Nothing was applied, and the access has ended. That request will get `changed`.
+  caller_is_stale,
 };
 
 // The commit result of a response that waited for the store.

@@ -21,6 +21,7 @@ struct Batch {
   bool retries_locked = false;
   std::vector<Write> writes{};  // not sorted
   std::size_t bytes = 0;
+  std::size_t queued = 0;  // requests that wait for the turns of these keys, and may soon change them again
 };
 
 // How the store has responded lately. All shards share one StoreStatus, so the fields that change are atomic.

@@ -30,15 +30,24 @@ WaitPaths CallWaits::of(std::uint64_t ticket) const {
   return found;
 }
 
-WaitPaths CallWaits::from(const Hold& hold) const {
-  WaitPaths found = of(hold.ticket);
-  if (found.empty()) found.emplace_back();
-  for (WaitPath& path : found) {
-    path.erase(std::ranges::find(path, hold.ticket, &Hold::ticket), path.end());
-    path.insert(path.begin(), hold);
-    if (path.size() > longest) path.resize(longest);
+// If there are too many paths, those of requests that wait for nothing are dropped first: they are in no cycle.
+WaitPaths CallWaits::from(std::span<const Hold> holds) const {
+  WaitPaths all;
+  for (const Hold& hold : holds) {
+    WaitPaths found = of(hold.ticket);
+    if (found.empty()) found.emplace_back();
+    for (WaitPath& path : found) {
+      path.erase(std::ranges::find(path, hold.ticket, &Hold::ticket), path.end());
+      path.insert(path.begin(), hold);
+      if (path.size() > longest) path.resize(longest);
+      all.push_back(std::move(path));
+    }
   }
-  return found;
+  if (all.size() <= most) return all;
+  std::ranges::stable_partition(all,
+                                [this](const WaitPath& path) { return !of(path.front().ticket).empty(); });
+  all.resize(most);
+  return all;
 }
 
 // All calls in a cycle must agree which one is refused. They pick the one whose caller's ticket is greatest.

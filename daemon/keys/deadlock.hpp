@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <map>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -32,8 +33,8 @@ class CallWaits {
   void set(std::uint64_t caller, std::uint64_t call, WaitPaths paths);
   // The wait paths of all calls that the request with this ticket has made.
   [[nodiscard]] WaitPaths of(std::uint64_t ticket) const;
-  // The wait paths of a call that is queued behind the given Hold. Each path begins with that Hold.
-  [[nodiscard]] WaitPaths from(const Hold&) const;
+  // The wait paths of a call that is queued behind all these holds. Each path begins with one of them.
+  [[nodiscard]] WaitPaths from(std::span<const Hold>) const;
 
  private:
   std::map<std::pair<std::uint64_t, std::uint64_t>, WaitPaths> waits_;  // key: (caller, call) of set()

@@ -7,6 +7,15 @@
 #include "daemon/base/hex.hpp"
 
 namespace ringside::keys {
+namespace {
+
+std::unique_ptr<ResponseIds> all_responses(std::span<const ResponseId> list) {
+  auto ids = std::make_unique<ResponseIds>(Version());
+  ids->add_stored(Version(), ResponseIds::Generation(list));
+  return ids;
+}
+
+}  // namespace
 
 // --- Traffic
 
@@ -17,9 +26,16 @@ bool Traffic::Running::is_among(std::string_view callers) const {
 // Whether the change must be refused because the key has changed meanwhile. The rules are at struct Change.
 bool Traffic::Running::comes_too_late(const Change& change, Version latest) const {
   if (is_erased && change.alarm) return true;  // an alarm would recreate the erased key
+  if (shares && changed > Changed::by_own_call) return true;
   if (!change.value && change.lifetime) return changed > Changed::by_own_call;
   if (!change.value) return changed == Changed::elsewhere;  // another member may have stored a response
   return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);
+}
+
+bool Traffic::Turns::have_room(bool shares, const Settings& settings) const {
+  if (settings.concurrency == 0) return true;
+  if (shares) return alone == 0 && shared < settings.sharing;
+  return shared == 0 && std::cmp_less(alone, settings.concurrency);
 }
 
 bool Traffic::idle() const {
@@ -42,6 +58,24 @@ const Traffic::Running* Traffic::find_caller(std::string_view callers) const {
   return found == running.end() ? nullptr : &*found;
 }
 
+Traffic::Turns Traffic::turns() const {
+  Turns turns;
+  for (const Running& run : running)
+    if (run.takes_turn) turns.add(run.shares);
+  return turns;
+}
+
+// A request's calls rely on its turn. In a shared turn they could overwrite the change of another read, so an
+// outdated read changes the value by no call. Returns true if the call must be refused.
+bool Traffic::mark_stale_callers(const Change& change) {
+  if (!change.value) return false;
+  bool has_marked = false;
+  for (Running& run : running)
+    if (run.shares && run.changed > Changed::by_own_call && run.is_among(change.callers))
+      has_marked = run.is_stale = true;
+  return has_marked;
+}
+
 // Removes a request from `running`. If a nested call for the same key still runs, the call inherits the turn.
 Traffic::Running Traffic::stop(std::vector<Running>::iterator at) {
   const Running run = *at;
@@ -59,6 +93,10 @@ void Traffic::note(Changed changed, std::string_view callers) {
 
 bool Traffic::has_tried(Version version) const {
   return std::ranges::find(tried, version) != tried.end();
+}
+
+bool Traffic::is_running(RepeatId id) const {
+  return std::ranges::find(running, id, &Running::repeat) != running.end();
 }
 
 StoredResponsePtr Traffic::response_to(RepeatId id) const {
@@ -89,12 +127,15 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   Traffic::Waiting wish{access};
   const Traffic::Running* const caller = traffic->find_caller(std::exchange(wish.callers, {}));
   wish.takes_turn = access.takes_turn && caller == nullptr;
+  wish.has_sharing_caller = caller != nullptr && caller->shares;
+  wish.may_share = access.may_share && wish.takes_turn;
   if (access.takes_turn) wish.turn = caller == nullptr ? access.ticket : caller->turn;
 
   const StoreStatus& store = context.store;
   const bool is_valid = is_valid_for(access, context.settings), cannot_read = store.cannot_read(now.steady);
   wish.unchecked = !is_valid && cannot_read;
-  const bool needs_lookup = access.repeat && !traffic->response_to(access.repeat);
+  const bool needs_lookup = access.repeat && (!is_valid || may_have_response(access.repeat, now.wall)) &&
+                            !traffic->response_to(access.repeat);
   const bool lacks_data = (wish.unchecked && !(access.reads_only && known)) || (needs_lookup && cannot_read);
   // Even a read-only request depends on a write, if the change that it would see is not stored yet.
   const bool needs_write = !access.reads_only || has_unstored();
@@ -107,17 +148,18 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   const bool has_row = wish.read == 0 && handover != Handover::awaited;
   if (wish.repeat && has_row) wish.response = traffic->response_to(wish.repeat);
   if (wish.response) wish.takes_turn = false;
-  const bool is_decided = !wish.repeat || wish.response;
+  const bool is_decided =
+      !wish.repeat || wish.response || (!needs_lookup && !traffic->is_running(wish.repeat));
 
-  const int most = context.settings.concurrency;
-  const auto turns = std::ranges::count_if(traffic->running, &Traffic::Running::takes_turn);
   const auto queued = std::ranges::count_if(traffic->waiting, &Access::takes_turn);
-  if (is_decided && has_row && (!wish.takes_turn || most == 0 || (queued == 0 && turns < most))) {
+  const bool is_next = queued == 0 || context.settings.concurrency == 0;
+  if (is_decided && has_row &&
+      (!wish.takes_turn || (is_next && traffic->turns().have_room(shares(wish), context.settings)))) {
     run(wish, now, seen);
     return Begun::runs;
   }
   if (wish.takes_turn && std::cmp_greater_equal(queued, context.settings.queue)) return Begun::queue_full;
-  if (!is_decided && wish.read == 0) want_lookup(context);
+  if (needs_lookup && wish.read == 0) want_lookup(wish, context);
   traffic->waiting.push_back(std::move(wish));
   return Begun::waits;
 }
@@ -133,32 +175,33 @@ bool Key::is_valid_for(const Access& access, const Settings& settings) const {
 void Key::run(Traffic::Waiting& access, Now now, Seen& seen) {
   seen = {row.version, row.value_at(now.wall), row.alarm, access.unchecked, std::move(access.response)};
   seen.has_expired = seen.value != row.value;
+  seen.joins_turn = shares(access) && std::ranges::any_of(traffic->running, &Traffic::Running::shares);
   traffic->running.push_back({access.id, row.version, access.ticket, access.turn, access.takes_turn,
-                              access.reads_only, access.repeat, now.wall, seen.response != nullptr});
+                              access.reads_only, access.repeat, now.wall, access.may_share,
+                              shares(access) || access.has_sharing_caller, seen.response != nullptr});
 }
 
 // Starts the waiting requests that can run now. A request that awaits a read or lookup keeps its queue place.
 void Key::give_turns(Now now, KeyContext& context) {
   if (traffic->waiting.empty() || handover == Handover::awaited) return;
-  const int most = context.settings.concurrency;
-  auto turns = std::ranges::count_if(traffic->running, &Traffic::Running::takes_turn);
+  Traffic::Turns turns = traffic->turns();
   bool queued = false;
   std::erase_if(traffic->waiting, [&](Traffic::Waiting& next) {
     bool ready = next.read <= traffic->reads_done;
     if (ready && next.repeat) {
       if (!next.response) next.response = traffic->response_to(next.repeat);
       if (next.response) next.takes_turn = false;
-      if (!next.response && next.lookup == 0) want_lookup(context);
-      const bool runs_already =
-          std::ranges::count(traffic->running, next.repeat, &Traffic::Running::repeat) > 0;
-      ready = next.response || (next.is_looked_up && !runs_already);
+      const bool is_new = next.is_looked_up || !may_have_response(next.repeat, now.wall);
+      if (!next.response && !is_new && next.lookup == 0) want_lookup(next, context);
+      ready = next.response || (is_new && !traffic->is_running(next.repeat));
     }
-    const bool free = !next.takes_turn || most == 0 || (!queued && turns < most);
+    const bool is_next = !queued || context.settings.concurrency == 0;
+    const bool free = !next.takes_turn || (is_next && turns.have_room(shares(next), context.settings));
     if (!ready || !free) {
       queued = queued || next.takes_turn;
       return false;
     }
-    if (next.takes_turn) ++turns;
+    if (next.takes_turn) turns.add(shares(next));
     Seen seen;
     run(next, now, seen);
     context.events.emplace_back(Runs{next.id, std::move(seen)});
@@ -171,8 +214,15 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
   assert(at != traffic->running.end() && (context.settings.stored || change == nullptr));
   const Traffic::Running run = traffic->stop(at);
 
+  const bool sets_value = change != nullptr && change->value;
+  if (run.may_share && sets_value) reads_change = true;
+  if (run.may_share && !run.shares && !sets_value && run.changed == Traffic::Changed::no)
+    reads_change = false;
+
   Committed committed = Committed::stored;
-  if (change != nullptr && run.comes_too_late(*change, row.version)) {
+  if (change != nullptr && traffic->mark_stale_callers(*change)) {
+    committed = Committed::caller_is_stale;
+  } else if (change != nullptr && run.comes_too_late(*change, row.version)) {
     const bool by_own_call = run.changed == Traffic::Changed::by_own_call && !run.is_erased;
     committed = by_own_call ? Committed::changed_by_own_call : Committed::changed;
   } else if (change != nullptr) {
@@ -204,9 +254,16 @@ void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyC
   if (row.value == nullptr) row.expires = now.wall;
   if (change.ends_alarm == row.alarm) row.alarm = {};
   if (change.alarm) row.alarm = *change.alarm;
-  if (change.value) traffic->note(Traffic::Changed::here, change.callers);
-  if (change.response)
+  if (change.value) {
+    traffic->note(Traffic::Changed::here, change.callers);
+    const Traffic::Running* const caller = traffic->find_caller(change.callers);
+    if (caller != nullptr && caller->may_share) reads_change = true;
+  }
+  if (change.response) {
     traffic->recorded.push_back({run.is_erased ? erased(*change.response) : change.response, row.version});
+    if (!responses) responses = all_responses({});
+    responses->add({change.response->id, change.response->expires}, now.wall);
+  }
   want_write(context);
 }
 
@@ -217,6 +274,16 @@ void Key::end(AccessId id, Now now, KeyContext& context) {
   std::erase_if(traffic->waiting, is_it);
   std::erase_if(traffic->committing, is_it);
   give_turns(now, context);
+}
+
+void Key::add_heir(AccessId id, AccessId heir) {
+  const auto at = std::ranges::find(traffic->running, id, &Traffic::Running::id);
+  assert(at != traffic->running.end());
+  Traffic::Running copy = *at;
+  copy.id = heir;
+  copy.takes_turn = false;
+  copy.repeat = {};
+  traffic->running.push_back(copy);
 }
 
 // --- other members
@@ -260,11 +327,15 @@ void Key::start_read() {
   traffic->tenure_reading = std::exchange(traffic->tenure_wanted, 0);
 }
 
-void Key::read(const Row& found, Now now, KeyContext& context) {
+void Key::read(const Loaded& loaded, Now now, KeyContext& context) {
+  const Row& found = loaded.row;
   traffic->reading = false;
   // The read may have run before a write that has completed meanwhile; its row is then outdated.
   const bool is_older = traffic->written_since && found.version.count() < stored.count();
-  if (!has_unstored() && !is_older) take(found, traffic->tenure_reading);
+  if (!has_unstored() && !is_older) {
+    take(found, traffic->tenure_reading);
+    take_responses(loaded.responses);
+  }
   // If the store's row has a version unknown to this node, the unstored change conflicts with it. Waiting
   // requests must not see that change, so reads_done does not advance until written() has the write's result.
   traffic->replaced_by.reset();
@@ -295,6 +366,7 @@ void Key::take(const Row& found, std::int64_t valid_in) {
     ++traffic->others_changes;
     traffic->note(Traffic::Changed::elsewhere);
     // The other member's change may have added or erased stored responses, so they are looked up again.
+    responses = std::make_unique<ResponseIds>(found.version);
     traffic->recorded.clear();
     for (auto& next : traffic->waiting) {
       next.response = nullptr;
@@ -308,9 +380,18 @@ void Key::take(const Row& found, std::int64_t valid_in) {
   known = true;
 }
 
+// Call after take(), with the list that was read together with the row.
+void Key::take_responses(const ResponseList& list) {
+  if (list)
+    responses = list->empty() ? nullptr : all_responses(*list);
+  else if (!responses)
+    responses = std::make_unique<ResponseIds>(row.version);
+}
+
 // --- lookups of stored responses
 
-void Key::want_lookup(KeyContext& context) {
+void Key::want_lookup(Traffic::Waiting& access, KeyContext& context) {
+  access.wants_lookup = true;
   if (!std::exchange(traffic->lookup_wanted, true)) context.to_look_up.push_back(this);
 }
 
@@ -318,7 +399,8 @@ void Key::start_lookups(std::vector<Lookup>& into) {
   traffic->lookup_wanted = false;
   ++traffic->lookups_taken;
   for (auto& next : traffic->waiting) {
-    if (!next.repeat || next.response || next.lookup != 0 || next.read > traffic->reads_done) continue;
+    if (!std::exchange(next.wants_lookup, false) || next.response || next.read > traffic->reads_done)
+      continue;
     next.lookup = traffic->lookups_taken;
     ++traffic->looking_up;
     into.push_back({this, next.id, next.repeat, traffic->others_changes});

@@ -1,10 +1,11 @@
 // The record of one key: its holder, its turn queue, its cached row, its timers. A pure value: no clock,
 // thread or store (decisions/0069, 0083). Records belong to a Table (table.hpp), which is their only caller.
 //
-// A request for a key takes a turn: normally the app runs one request per key at a time. The request gets the
-// key's value and version, and may respond with a new value. The next request sees that value immediately,
-// before it is stored. A response leaves the node only after every change that its request saw is stored. A
-// burst of changes to one key therefore needs only one row write.
+// A request for a key takes a turn: normally the app runs one request per key at a time, or several reads.
+// Turns are given in arrival order, so neither kind starves the other. The request gets the key's value and
+// version, and may respond with a new value. The next request sees that value immediately, before it is
+// stored. A response leaves the node only after every change that its request saw is stored. A burst of
+// changes to one key therefore needs only one row write.
 //
 // The store is authoritative: each write names the version that it replaces. If another member has changed
 // the key in the meantime, the write is refused, and so are all responses that depend on it.
@@ -13,9 +14,9 @@
 // Otherwise it is read again before the request runs.
 //
 // A request with a RepeatId runs once: its response is stored together with its change, and a repeat gets the
-// stored response. The key looks the response up before such a request runs, and again if another member
-// has changed the key since. If two members run the same request concurrently, the store accepts the change
-// of one, and the other finds the stored response.
+// stored response. The key looks the response up before such a request runs, unless it knows that the id is
+// new, and again if another member has changed the key since. If two members run the same request, the store
+// accepts the change of one, and the other finds the stored response.
 #pragma once
 
 #include <boost/intrusive/list_hook.hpp>
@@ -25,6 +26,7 @@
 #include "daemon/base/rng.hpp"
 #include "daemon/keys/access.hpp"
 #include "daemon/keys/commit_queue.hpp"
+#include "daemon/keys/response_ids.hpp"
 #include "daemon/keys/stay.hpp"
 #include "daemon/keys/timers.hpp"
 
@@ -32,8 +34,9 @@ namespace ringside::keys {
 
 struct Settings {
   bool stored = true;                    // false: there is no store, and keys only have turns and holders
-  int concurrency = 1;                   // most concurrent requests per key at the app; 0: no limit
+  int concurrency = 1;                   // most concurrent turns per key that are not shared; 0: no limit
   std::size_t queue = 64;                // maximum number of waiting requests per key
+  std::size_t sharing = 64;              // most requests that share a turn
   std::size_t memory = 64 << 20;         // bytes per table above which unused rows are evicted
   std::size_t failing_alarms = 100'000;  // most retrying alarms per table; others wait for the next poll
 };
@@ -60,6 +63,7 @@ struct Traffic {
     bool takes_turn, reads_only;
     RepeatId repeat;
     WallTime began;
+    bool may_share, shares;  // Access::may_share, and whether the turn is in fact shared
     bool replays;            // the request gets a stored response
     bool is_stale = false;   // the request saw a change that was later refused, or an erased response
     bool is_erased = false;  // the key was erased during the request; the response may hold erased data
@@ -69,12 +73,20 @@ struct Traffic {
     [[nodiscard]] bool is_among(std::string_view callers) const;
     [[nodiscard]] bool comes_too_late(const Change&, Version latest) const;
   };
+  struct Turns {  // counts the requests that have the key's turn
+    std::size_t alone = 0, shared = 0;
+
+    void add(bool shares) { ++(shares ? shared : alone); }
+    [[nodiscard]] bool have_room(bool shares, const Settings&) const;
+  };
   struct Waiting : Access {
-    std::uint64_t read = 0;        // number of the row read that the request awaits (reads_taken); 0: none
-    std::uint64_t lookup = 0;      // number of the request's response lookup; 0: none yet, or invalidated
-    StoredResponsePtr response{};  // the stored response to replay; null: none has been found
-    bool is_looked_up = false;     // the lookup has finished
-    bool unchecked = false;        // the store cannot be read, so the request gets the cached row
+    std::uint64_t read = 0;           // number of the row read that the request awaits (reads_taken); 0: none
+    std::uint64_t lookup = 0;         // number of the request's response lookup; 0: none yet, or invalidated
+    StoredResponsePtr response{};     // the stored response to replay; null: none has been found
+    bool has_sharing_caller = false;  // the request is a call within a shared turn
+    bool wants_lookup = false;        // the next batch of lookups includes this request
+    bool is_looked_up = false;        // the lookup has finished
+    bool unchecked = false;           // the store cannot be read, so the request gets the cached row
   };
   struct Committing {  // a response that waits until its version is stored
     AccessId id;
@@ -119,9 +131,12 @@ struct Traffic {
   void clear();  // resets an idle Traffic for reuse by another key; the vectors keep their capacity
 
   [[nodiscard]] const Running* find_caller(std::string_view callers) const;
+  [[nodiscard]] Turns turns() const;
+  [[nodiscard]] bool mark_stale_callers(const Change&);
   Running stop(std::vector<Running>::iterator);
   void note(Changed, std::string_view callers = {});
   [[nodiscard]] bool has_tried(Version) const;
+  [[nodiscard]] bool is_running(RepeatId) const;
   [[nodiscard]] StoredResponsePtr response_to(RepeatId) const;
   void erase_responses(Version);
   void forget_lock();
@@ -147,19 +162,27 @@ struct Lookup {
   std::uint64_t others_changes;  // Traffic::others_changes when the lookup began
 };
 
+// Asks the store for the ids of all stored responses of a key (ResponseIds::start_listing()).
+struct Listing {
+  std::string key;
+  Version since;
+};
+
+// Millions of records may be cached, so the order of the fields avoids padding.
 struct Key {
   const std::string name;
   const std::uint32_t hash;  // hash of the name on the ring
+  std::uint32_t bytes = 0;   // the key's share of Table::Counts::bytes; 0: neither cached nor in use
 
   // --- the cached row
-  Row row{};                // the newest row; the store may not have it yet
-  Version stored{};         // the version of the row in the store, as far as this node knows
-  std::int64_t tenure = 0;  // the Access::tenure for which the cached row is valid; 0: none
-  std::uint32_t bytes = 0;  // the key's share of Table::Counts::bytes; 0: neither cached nor in use
-  bool known = false;       // the row has been read from the store
+  Row row{};                                 // the newest row; the store may not have it yet
+  Version stored{};                          // the version of the row in the store, as far as this node knows
+  std::int64_t tenure = 0;                   // the Access::tenure for which the cached row is valid; 0: none
+  std::unique_ptr<ResponseIds> responses{};  // null: the key has no stored responses
+  bool known = false;                        // the row has been read from the store
   bool was_served = false;  // this node's app has served the key; only recorded for drain.app_path
-
-  std::unique_ptr<Traffic> traffic{};  // null: not in use
+  // The last read has changed the value. The next ones run alone, or most of them would have to run twice.
+  bool reads_change = false;
 
   // --- fields that keep the record alive after its row is evicted
   Handover handover = Handover::done;
@@ -167,6 +190,7 @@ struct Key {
   std::unique_ptr<AlarmTimer> alarm{};
   std::unique_ptr<Attachment> attachment{};
 
+  std::unique_ptr<Traffic> traffic{};                             // null: not in use
   boost::intrusive::list_member_hook<> by_use{}, by_residence{};  // hooks for the table's lists
 
   [[nodiscard]] bool has_unstored() const { return row.version != stored; }
@@ -183,11 +207,12 @@ struct Key {
   [[nodiscard]] Begun begin(Access, Now, Seen&, KeyContext&);
   [[nodiscard]] Committed commit(AccessId, const Change*, Now, KeyContext&);
   void end(AccessId, Now, KeyContext&);
+  void add_heir(AccessId, AccessId heir);
   void give_turns(Now, KeyContext&);
 
   // --- reads. Call give_turns() after the last looked_up() or lookup_failed() of a batch.
   void start_read();
-  void read(const Row&, Now, KeyContext&);
+  void read(const Loaded&, Now, KeyContext&);
   void read_failed(Now, KeyContext&);
   void start_lookups(std::vector<Lookup>& into);
   void looked_up(const Lookup&, const StoredResponsePtr&);
@@ -202,14 +227,19 @@ struct Key {
 
  private:
   [[nodiscard]] bool is_valid_for(const Access&, const Settings&) const;
+  [[nodiscard]] bool shares(const Access& access) const { return access.may_share && !reads_change; }
+  [[nodiscard]] bool may_have_response(RepeatId id, WallTime now) const {
+    return responses && responses->may_have(id, now);
+  }
   void run(Traffic::Waiting&, Now, Seen&);
   void apply(const Change&, const Traffic::Running&, Now, KeyContext&);
   void want_read(Traffic::Waiting&, KeyContext&);
-  void want_lookup(KeyContext&);
+  void want_lookup(Traffic::Waiting&, KeyContext&);
   void want_write(KeyContext&);
   void confirm(Version, KeyContext&);
   void drop_changes(const Row& now, CommitResult, const std::string& cause, KeyContext&);
   void take(const Row&, std::int64_t valid_in);
+  void take_responses(const ResponseList&);
 };
 
 }  // namespace ringside::keys

@@ -1,6 +1,10 @@
 #include "daemon/keys/row.hpp"
 
+#include <algorithm>
+#include <cassert>
 #include <charconv>
+#include <new>
+#include <utility>
 
 #include "daemon/base/hex.hpp"
 
@@ -11,6 +15,18 @@ std::string to_string(Version version) {
   std::string text = std::to_string(version.count()) + "-";
   append_hex(text, static_cast<std::uint64_t>(version.number), Version::random_bits / 4);
   return text;
+}
+
+ValuePtr Value::make(std::string_view bytes, std::string_view type) {
+  assert(std::in_range<std::uint32_t>(bytes.size()) && std::in_range<std::uint32_t>(type.size()));
+  char* const memory = static_cast<char*>(::operator new(sizeof(Value) + bytes.size() + type.size()));
+  std::ranges::copy(type, std::ranges::copy(bytes, memory + sizeof(Value)).out);
+  return new (memory)
+      Value(static_cast<std::uint32_t>(bytes.size()), static_cast<std::uint32_t>(type.size()));
+}
+
+void intrusive_ptr_release(const Value* value) {
+  if (--value->owners_ == 0) ::operator delete(const_cast<Value*>(value));
 }
 
 std::string to_string(RepeatId id) {

@@ -1,6 +1,8 @@
 // The state of one key: the app's value and its version. It is one row in the store.
 #pragma once
 
+#include <atomic>
+#include <boost/smart_ptr/intrusive_ptr.hpp>
 #include <compare>
 #include <cstdint>
 #include <memory>
@@ -31,14 +33,33 @@ struct Version {
 };
 [[nodiscard]] std::string to_string(Version);
 
-struct Value {
-  std::string bytes;
-  std::string type{};  // media type; empty: unspecified
-  friend bool operator==(const Value&, const Value&) = default;
+class Value;
+using ValuePtr = boost::intrusive_ptr<const Value>;  // null: no value, or deleted or expired
+
+// Immutable bytes with a media type; threads may share them. The text follows the object in one allocation,
+// because millions of values may be cached.
+class Value {
+ public:
+  // Copies both arguments. Each must be smaller than 4 GiB.
+  [[nodiscard]] static ValuePtr make(std::string_view bytes, std::string_view type = {});
+
+  [[nodiscard]] std::string_view bytes() const { return {text(), bytes_}; }
+  [[nodiscard]] std::string_view type() const { return {text() + bytes_, type_}; }  // empty: unspecified
+  friend bool operator==(const Value& a, const Value& b) {
+    return a.bytes() == b.bytes() && a.type() == b.type();
+  }
+
+ private:
+  Value(std::uint32_t bytes, std::uint32_t type) : bytes_(bytes), type_(type) {}
+  [[nodiscard]] const char* text() const { return reinterpret_cast<const char*>(this + 1); }
+  friend void intrusive_ptr_add_ref(const Value* value) { ++value->owners_; }
+  friend void intrusive_ptr_release(const Value*);
+
+  mutable std::atomic<std::uint32_t> owners_ = 0;
+  const std::uint32_t bytes_, type_;
 };
-// Value::type of the daemon's own rows. Key listings omit these rows, so exports do too.
+// Value::type() of the daemon's own rows. Key listings omit these rows, so exports do too.
 inline constexpr std::string_view own_type = "application/vnd.ringside.own";
-using ValuePtr = std::shared_ptr<const Value>;  // null: no value, or deleted or expired
 
 struct Row {
   Version version;
@@ -60,6 +81,18 @@ struct RepeatId {
 };
 [[nodiscard]] std::string to_string(RepeatId);  // 32 hex digits
 [[nodiscard]] std::optional<RepeatId> parse_repeat_id(std::string_view);
+
+struct ResponseId {  // identifies a stored response
+  RepeatId id;
+  WallTime expires{};
+};
+using ResponseList = std::optional<std::vector<ResponseId>>;  // all of one key; nullopt: too many to list
+
+// What the store has of one key. `responses` includes all that were stored up to the row's version.
+struct Loaded {
+  Row row;
+  ResponseList responses{};
+};
 
 // A stored response. A repeated request gets it instead of running again.
 struct StoredResponse {

@@ -8,7 +8,7 @@
 namespace ringside::keys {
 namespace {
 
-constexpr std::size_t record_overhead = 256;  // bytes in addition to key and value: the Key and Value objects
+constexpr std::size_t record_overhead = 240;  // bytes in addition to key and value: Key, Value and Entry
 constexpr std::size_t spare_traffic = 64;
 
 }  // namespace
@@ -48,8 +48,8 @@ const Traffic& Table::traffic_of(std::string_view name) const {
 // Call after changing a key in use. Moves an idle key to `cached_`. Eviction may then destroy even `key`.
 void Table::rest(Key& key) {
   const ValuePtr& value = key.row.value;
-  const std::size_t size = record_overhead + 2 * key.name.size() +
-                           (value == nullptr ? 0 : value->bytes.size() + value->type.size());
+  const std::size_t size = record_overhead + key.name.size() + (key.responses ? key.responses->bytes() : 0) +
+                           (value == nullptr ? 0 : value->bytes().size() + value->type().size());
   bytes_ += size - key.bytes;
   key.bytes = static_cast<std::uint32_t>(size);
   if (!key.traffic->idle()) return;
@@ -68,6 +68,7 @@ void Table::evict(Key& key) {
   if (std::exchange(key.was_served, false)) has_evicted_served_ = true;
   key.row = {};
   key.stored = {};
+  key.responses.reset();
   key.known = false;
   if (!key.by_residence.is_linked()) tidy(key);
 }
@@ -106,6 +107,12 @@ void Table::end(std::string_view name, AccessId id, Now now) {
   rest(*key);
 }
 
+void Table::add_heir(std::string_view name, AccessId id, AccessId heir) {
+  Key& key = open(name);
+  key.add_heir(id, heir);
+  rest(key);
+}
+
 void Table::note_shown(std::string_view name, std::string_view callers) {
   if (Key* const key = find(name); key != nullptr && key->traffic)
     for (auto& run : key->traffic->running) run.was_shown = run.was_shown || run.is_among(callers);
@@ -120,10 +127,12 @@ bool Table::has_waiting(std::string_view key) const {
   return !traffic_of(key).waiting.empty();
 }
 
-std::uint64_t Table::turn_ticket(std::string_view key) const {
-  const auto& running = traffic_of(key).running;
-  if (std::ranges::count_if(running, &Traffic::Running::takes_turn) != 1) return 0;
-  return std::ranges::find_if(running, &Traffic::Running::takes_turn)->ticket;
+std::vector<std::uint64_t> Table::turn_tickets(std::string_view key) const {
+  std::vector<std::uint64_t> tickets;
+  for (const auto& run : traffic_of(key).running)
+    if (run.takes_turn && run.ticket != 0) tickets.push_back(run.ticket);
+  if (context_.settings.concurrency != 1 && tickets.size() > 1) tickets.clear();
+  return tickets;
 }
 
 std::string Table::lock_cause(std::string_view key) const {
@@ -143,7 +152,7 @@ std::size_t Table::take_reads(std::vector<std::string_view>& keys, Instant now) 
   return reading_.size();
 }
 
-void Table::read(std::span<const Row> rows, Now now) {
+void Table::read(std::span<const Loaded> rows, Now now) {
   assert(rows.size() == reading_.size());
   context_.store.reading_since = never;
   context_.store.read_failed = false;
@@ -163,6 +172,22 @@ std::size_t Table::take_lookups(std::vector<RepeatId>& ids, Instant now) {
   for (const Lookup& lookup : looking_up_) ids.push_back(lookup.repeat);
   if (!looking_up_.empty()) context_.store.reading_since = now;
   return looking_up_.size();
+}
+
+std::optional<Listing> Table::take_listing() {
+  for (const Lookup& lookup : looking_up_) {
+    const Key& key = *lookup.key;
+    if (const auto since = key.responses ? key.responses->start_listing() : std::nullopt)
+      return Listing{key.name, *since};
+  }
+  return std::nullopt;
+}
+
+void Table::listed(const Listing& listing, const ResponseIds::Generation& ids) {
+  if (const Key* const key = find(listing.key); key == nullptr || !key->responses) return;
+  Key& key = open(listing.key);
+  key.responses->add_stored(listing.since, ids);
+  rest(key);
 }
 
 void Table::looked_up(std::span<const StoredResponsePtr> responses, Now now) {

@@ -31,6 +31,8 @@ class Table {
   [[nodiscard]] Committed commit(std::string_view key, AccessId, const Change*, Now);
   // Cancels an access at any stage. A change that was already passed to commit() is still stored.
   void end(std::string_view key, AccessId, Now);
+  // Begins the access `heir`, which gets the turn of a running access when that one ends. It can only be ended.
+  void add_heir(std::string_view key, AccessId, AccessId heir);
   [[nodiscard]] bool has_events() const { return !context_.events.empty(); }
   [[nodiscard]] std::vector<Event> take_events() { return std::exchange(context_.events, {}); }
 
@@ -38,8 +40,9 @@ class Table {
   void note_shown(std::string_view key, std::string_view callers);
   [[nodiscard]] bool was_shown(std::string_view key, AccessId) const;  // as recorded by note_shown()
   [[nodiscard]] bool has_waiting(std::string_view key) const;          // whether requests wait for the key
-  // The ticket of the request that has the key's turn. 0: there is none, or more than one.
-  [[nodiscard]] std::uint64_t turn_ticket(std::string_view key) const;
+  // The tickets of the requests that must all end before a waiting request gets the key's turn. Empty if the
+  // end of any of several would do (Settings::concurrency).
+  [[nodiscard]] std::vector<std::uint64_t> turn_tickets(std::string_view key) const;
   // Written::cause while the key's row is locked; otherwise empty.
   [[nodiscard]] std::string lock_cause(std::string_view key) const;
 
@@ -52,9 +55,12 @@ class Table {
   std::size_t take_reads(std::vector<std::string_view>& keys, Instant now);  // `keys` are valid until read()
   std::size_t take_lookups(std::vector<RepeatId>&, Instant now);
   std::size_t take_writes(Batch& batch, Instant now) { return context_.commits.take(batch, now); }
-  void read(std::span<const Row>, Now);
+  void read(std::span<const Loaded>, Now);
   void looked_up(std::span<const StoredResponsePtr>, Now);  // a null element: no response is stored
   void written(std::span<const Written>, Now);
+  // Call after take_lookups(). Returns a key of that batch whose later lookups a listing would save, if any.
+  [[nodiscard]] std::optional<Listing> take_listing();
+  void listed(const Listing&, const ResponseIds::Generation&);  // no call is needed if the listing fails
   // After a failed batch, call reads_failed() or write_failed() on every table, even those not in the batch.
   void reads_failed(Now);  // refuses the requests of the batch, and those that are queued behind it
   void write_failed(Now);  // the batch's rows may or may not be stored; all are written again

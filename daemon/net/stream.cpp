@@ -448,6 +448,10 @@ bool Stream::half_closed() const {
   return state_->eof;
 }
 
+int Stream::descriptor() const {
+  return state_->descriptor();
+}
+
 std::string Stream::local_host() const {
   sockaddr_storage address{};
   socklen_t size = sizeof address;

@@ -90,6 +90,7 @@ class Stream {
   void abort();                                 // sends RST, so the peer knows that data was cut off
   [[nodiscard]] bool half_closed() const;       // the peer's EOF was read: no input follows buffered()
 
+  [[nodiscard]] int descriptor() const;                   // for queries only; the Stream keeps owning it
   [[nodiscard]] std::string local_host() const;           // the address of this end, without the port
   [[nodiscard]] std::string remote_host() const;          // the peer's address, without the port
   [[nodiscard]] const security::TlsSession* tls() const;  // nullptr: the connection has no TLS

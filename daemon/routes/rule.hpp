@@ -23,6 +23,23 @@ enum class Missing : std::uint8_t {
 
 inline constexpr std::array<std::string_view, 3> missing_words{"reject", "local", "random"};
 
+// The turn that a route asks for. Without one, reads share a turn, and a turn ends with the response's head.
+enum class Turn : std::uint8_t {
+  exclusive,  // every request runs alone
+  body,       // every request runs alone, until the end of its response
+};
+
+inline constexpr std::array<std::string_view, 2> turn_words{"exclusive", "body"};
+
+[[nodiscard]] inline std::string_view word_of(Turn turn) {
+  return turn_words[static_cast<std::size_t>(turn)];
+}
+[[nodiscard]] inline std::optional<Turn> parse_turn(std::string_view word) {
+  const auto* const found = std::ranges::find(turn_words, word);
+  if (found == turn_words.end()) return std::nullopt;
+  return static_cast<Turn>(found - turn_words.begin());
+}
+
 struct Rule {
   std::string match;                   // path template
   std::vector<std::string> methods{};  // HTTP methods that the route matches; empty: any
@@ -36,6 +53,7 @@ struct Rule {
   std::optional<Session> session{};  // each request goes to the host of its session; instead of `key`
   bool held = false;                 // the route's GETs are long polls: they wait for updates by design
   bool stay = false;                 // a key in use stays at its member, even if the ring's owner changes
+  std::optional<Turn> turn{};
   [[nodiscard]] bool takes_upgrades() const { return upgrade || stay || session; }
   friend bool operator==(const Rule&, const Rule&) = default;
 };

@@ -23,6 +23,10 @@ Result<Entry, Fault> compile_rule(const Rule& rule, std::size_t number) {
       return fault("methods", quote(method) + " is not a method");
   if (!rule.node.empty() && (!rule.key.empty() || rule.session))
     return fault("node", "excludes key and session: each says who serves a request");
+  if (rule.turn && rule.key.empty()) return fault("turn", "is for keys, and the route has none");
+  if (rule.turn && rule.held)
+    return fault("turn",
+                 "cannot be combined with held: a long poll would block the change that it waits for");
   if (rule.stay && rule.key.empty())
     return fault("stay", rule.session ? "is for keys; sessions always stay at their host"
                                       : "is for keys, and the route has none");

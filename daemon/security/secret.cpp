@@ -124,14 +124,21 @@ std::vector<std::pair<std::size_t, std::string_view>> secret_lines(std::string_v
   return lines;
 }
 
+// With EVP_sha256(), OpenSSL 3 looks the algorithm up for each digest, which takes longer than a short digest.
+static const EVP_MD* sha256_algorithm() {
+  static const EVP_MD* const algorithm = ::EVP_MD_fetch(nullptr, "SHA256", nullptr);
+  return algorithm;
+}
+
 Digest sha256(std::string_view bytes) {
   Digest digest;
-  ::SHA256(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(), digest.data());
+  if (::EVP_Digest(bytes.data(), bytes.size(), digest.data(), nullptr, sha256_algorithm(), nullptr) != 1)
+    std::abort();
   return digest;
 }
 
 Sha256::Sha256() : state_(::EVP_MD_CTX_new(), ::EVP_MD_CTX_free) {
-  if (!state_ || ::EVP_DigestInit_ex(state_.get(), ::EVP_sha256(), nullptr) != 1) std::abort();
+  if (!state_ || ::EVP_DigestInit_ex(state_.get(), sha256_algorithm(), nullptr) != 1) std::abort();
 }
 
 void Sha256::add(std::string_view bytes) {

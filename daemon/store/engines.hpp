@@ -48,6 +48,8 @@ using OnRow = std::function<void(const ResultRow&)>;
 
 keys::Row row_of(const ResultRow&);           // reads key, version, value, type, expires, alarm
 KeyedResponse response_of(const ResultRow&);  // reads key, id, answer, expires
+// Adds the id and the expiry in the columns from `first` on. The list becomes nullopt if it exceeds `most`.
+void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size_t most);
 
 // A write sets these columns, in this order: key, version, was, value, type, expires, changed, alarm.
 inline constexpr std::size_t columns = 8;
@@ -61,6 +63,7 @@ class SqlStore : public Store {
   // A database does not report which locked or rejected row made a statement fail. So write() splits a failed
   // batch in halves and retries each half, until the failing row is alone.
   Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) final;
+  Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) override;
   Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                    WallTime now) final;
   Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) final;

@@ -10,6 +10,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "daemon/base/limits.hpp"
 #include "daemon/store/engines.hpp"
 #include "daemon/store/postgres_connection.hpp"
 
@@ -24,6 +25,8 @@ constexpr std::size_t rows_at_once = 1000;  // most rows per INSERT; PostgreSQL 
 constexpr std::size_t rows_prepared = 32;   // larger INSERTs are not prepared: they would seldom be reused
 constexpr int swept_at_once = 1000;         // rows per DELETE; more would delay reads and writes
 constexpr int most_tries = 10;              // attempts of a transaction that conflicts with another one
+constexpr const char* select_rows =
+    "SELECT key, version, value, type, expires, alarm FROM ringside_state WHERE key = ANY($1)";
 constexpr const char* replace_answer =
     "ON CONFLICT (id) DO UPDATE SET key = excluded.key, answer = excluded.answer, expires = excluded.expires";
 constexpr const char* index_alarms =
@@ -112,9 +115,7 @@ class Postgres final : public SqlStore {
     if (auto there = connect(); !there) return std::move(there).error();
     std::vector<std::string> texts;
     for (const auto key : keys) texts.push_back(key_text(key));
-    const PgRows rows = connection_.ask(
-        "SELECT key, version, value, type, expires, alarm FROM ringside_state WHERE key = ANY($1)",
-        PgParameters::of(texts), "read");
+    const PgRows rows = connection_.ask(select_rows, PgParameters::of(texts), "read");
     if (!rows) return connection_.failure();
     std::unordered_map<std::string_view, int> places;
     for (int i = 0; i < rows.size(); ++i) places.emplace(rows.text(i, 0), i);
@@ -124,6 +125,42 @@ class Postgres final : public SqlStore {
       found.push_back(place == places.end() ? Row{} : row_of(PgRow(rows, place->second)));
     }
     return found;
+  }
+
+  // One statement returns the keys' rows, and for each stored response a row whose alarm is null. The range
+  // and its order force the index. With `=`, the planner scans the whole table if one key has most responses.
+  Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) override {
+    if (auto there = connect(); !there) return std::move(there).error();
+    std::vector<std::string> texts;
+    for (const auto key : keys) texts.push_back(key_text(key));
+    // Other databases plan this differently: YugabyteDB's index is a hash, which serves no range.
+    const bool lists = has_key_index_ && !connection_.is_cockroach() && !connection_.is_yugabyte();
+    static const std::string with_ids = select_rows + std::string(R"( UNION ALL
+           SELECT wanted.key, NULL, NULL, kept.id, kept.expires, NULL FROM unnest($1) AS wanted (key),
+             LATERAL (SELECT id, expires FROM ringside_answers
+               WHERE key >= wanted.key AND key <= wanted.key ORDER BY key LIMIT )") +
+                                        std::to_string(limits::response_ids_read + 1) + ") AS kept";
+    const PgRows rows =
+        connection_.ask(lists ? with_ids : select_rows, PgParameters::of(texts), lists ? "load" : "read");
+    if (!rows) return connection_.failure();
+    std::unordered_map<std::string_view, keys::Loaded> found;
+    for (const auto& text : texts)
+      if (lists) found[text].responses.emplace();
+    for (int i = 0; i < rows.size(); ++i) {
+      keys::Loaded& loaded = found[rows.text(i, 0)];
+      if (rows.is_null(i, 5))
+        add_response_id(loaded.responses, PgRow(rows, i), 3, limits::response_ids_read);
+      else
+        loaded.row = row_of(PgRow(rows, i));
+    }
+    std::vector<keys::Loaded> in_order;
+    for (const auto& text : texts) in_order.push_back(found[text]);
+    return in_order;
+  }
+
+  Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) override {
+    if (auto there = connect(); !there) return std::move(there).error();
+    return has_key_index_ ? SqlStore::response_ids(key, most) : keys::ResponseList();
   }
 
   Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::RepeatId> ids,
@@ -329,6 +366,7 @@ class Postgres final : public SqlStore {
     if (!connection_.ask("SET lock_timeout = '2500ms'") && !connection_.is_open())
       return connection_.failure();
     auto checked = prepare_tables();
+    if (checked) checked = find_key_index();
     if (checked && !connection_.ask("RESET lock_timeout") && !connection_.is_open())
       return connection_.failure();
     is_prepared_ = checked.has_value();
@@ -378,16 +416,23 @@ class Postgres final : public SqlStore {
                "CREATE INDEX IF NOT EXISTS ringside_answers_expires ON ringside_answers (expires)") &&
            connection_.ask(index_answers);
   }
-  // Adds the index ringside_answers_key, which older tables lack. It speeds up erase_answers(). CREATE INDEX
-  // is sent only once, because the server keeps building the index after this client has timed out.
-  Answer<void> add_key_index() {
-    if (has_tried_index_) return {};
+  // Older tables lack the index ringside_answers_key. Without it erasure is slow, and no ids are listed. An index
+  // is invalid while CREATE INDEX CONCURRENTLY runs, and after that has failed.
+  Answer<void> find_key_index() {
     const PgRows there = connection_.ask(
-        R"(SELECT 1 FROM pg_indexes
-           WHERE indexname = 'ringside_answers_key' AND schemaname = ANY(current_schemas(false)))");
+        R"(SELECT NULLIF(indisvalid, false) FROM pg_index JOIN pg_class ON pg_class.oid = indexrelid
+           WHERE relname = 'ringside_answers_key' AND pg_table_is_visible(pg_class.oid))");
     if (!there) return connection_.failure();
-    has_tried_index_ = true;
-    if (there.size() > 0 || connection_.ask(index_answers) || is_race()) return {};
+    has_key_index_ = there.size() > 0 && !there.is_null(0, 0);
+    has_tried_index_ = has_tried_index_ || there.size() > 0;
+    return {};
+  }
+  // CREATE INDEX is sent only once, because the server keeps building the index after this client has timed
+  // out.
+  Answer<void> add_key_index() {
+    if (has_key_index_) return {};
+    if (std::exchange(has_tried_index_, true) || connection_.ask(index_answers) || is_race())
+      return find_key_index();
     return Failure{connection_.failure().text +
                    "; erasure is slow until the owner of the tables has run: " + index_answers};
   }
@@ -424,7 +469,7 @@ class Postgres final : public SqlStore {
   std::string limit_lock_wait_;
   bool is_prepared_ = false;  // the tables have been checked over this connection
   std::string id_;
-  bool has_tried_index_ = false;
+  bool has_key_index_ = false, has_tried_index_ = false;
 };
 
 }  // namespace

@@ -111,6 +111,10 @@ class PgConnection {
   [[nodiscard]] bool is_cockroach() const {
     return libpq()->PQparameterStatus(connection_.get(), "crdb_version") != nullptr;
   }
+  [[nodiscard]] bool is_yugabyte() const {
+    const char* const version = libpq()->PQparameterStatus(connection_.get(), "server_version");
+    return version != nullptr && std::string_view(version).find("-YB-") != std::string_view::npos;
+  }
 
  private:
   [[nodiscard]] PgRows result();

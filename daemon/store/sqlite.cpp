@@ -20,6 +20,7 @@
 #include <optional>
 #include <utility>
 
+#include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/store/engines.hpp"
 #include "daemon/store/libraries.hpp"
@@ -227,6 +228,21 @@ class File final : public SqlStore {
         return failure();
     }
     return rows;
+  }
+
+  // The transaction takes the file's read lock once, instead of once for each statement.
+  Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) override {
+    if (!execute(cached("BEGIN"))) return failure();
+    auto rows = read(keys);
+    if (!rows) return roll_back(std::move(rows).error());
+    std::vector<keys::Loaded> loaded;
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      auto ids = response_ids(keys[i], limits::response_ids_read);
+      if (!ids) return roll_back(std::move(ids).error());
+      loaded.push_back({std::move((*rows)[i]), std::move(*ids)});
+    }
+    if (!commit()) return roll_back(failure());
+    return loaded;
   }
 
   Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::RepeatId> ids,

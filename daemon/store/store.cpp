@@ -16,9 +16,7 @@ using keys::Written;
 
 keys::Row row_of(const ResultRow& row) {
   keys::Row found{.version = {row.number(1)}, .value = nullptr, .expires = row.time(4), .alarm = row.time(5)};
-  if (!row.is_null(2))
-    found.value =
-        std::make_shared<const keys::Value>(keys::Value{std::string(row.text(2)), std::string(row.text(3))});
+  if (!row.is_null(2)) found.value = keys::Value::make(row.text(2), row.text(3));
   return found;
 }
 
@@ -28,13 +26,28 @@ KeyedResponse response_of(const ResultRow& row) {
   return {key_of(row.text(0)), std::make_shared<const keys::StoredResponse>(std::move(response))};
 }
 
+void add_response_id(keys::ResponseList& list, const ResultRow& row, int first, std::size_t most) {
+  if (list && list->size() == most) list.reset();
+  if (list)
+    list->push_back({keys::parse_repeat_id(row.text(first)).value_or(keys::RepeatId{}), row.time(first + 1)});
+}
+
 std::array<Parameter, columns> columns_of(const keys::Write& write, std::string_view encoded_key,
                                           WallTime now) {
   const keys::Row& row = write.row;
-  const Bytes value = row.value ? Bytes{row.value->bytes} : Bytes{};
-  const std::string_view type = row.value ? std::string_view(row.value->type) : "";
+  const Bytes value = row.value ? Bytes{row.value->bytes()} : Bytes{};
+  const std::string_view type = row.value ? std::string_view(row.value->type()) : "";
   return {encoded_key, row.version.number,  write.was.number, value,
           type,        millis(row.expires), millis(now),      millis(row.alarm)};
+}
+
+Answer<keys::ResponseList> SqlStore::response_ids(std::string_view key, std::size_t most) {
+  keys::ResponseList list(std::in_place);
+  auto done = select("", "SELECT id, expires FROM ringside_answers WHERE key = $1 LIMIT $2",
+                     {key_text(key), static_cast<std::int64_t>(most + 1)},
+                     [&](const ResultRow& row) { add_response_id(list, row, 0, most); });
+  if (!done) return std::move(done).error();
+  return list;
 }
 
 Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_view after, int most,

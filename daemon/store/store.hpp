@@ -11,7 +11,7 @@
 //                   expires  bigint   milliseconds since 1970; 0: never
 //                   changed  bigint   time of the last write, in milliseconds since 1970
 //                   alarm    bigint   when the app gets a request for the key; ms since 1970; 0: never
-//   ringside_answers  id, key, answer, expires   one keys::StoredResponse per row; indexed by key for erasure
+//   ringside_answers  id, key, answer, expires   one keys::StoredResponse per row; also indexed by key
 //   ringside_store  id, format, app   one row: random store name, table version, and the app that owns it
 #pragma once
 
@@ -56,6 +56,10 @@ class Store {
 
   // Returns the rows of these keys, in the same order. A key without a row has version 0.
   virtual Answer<std::vector<keys::Row>> read(std::span<const std::string_view> keys) = 0;
+  // Like read(), but with the ids of each key's stored responses, if it has at most limits::response_ids_read.
+  virtual Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) = 0;
+  // Returns the ids of the key's stored responses, if it has at most `most`. They may include expired ones.
+  virtual Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) = 0;
   // Returns the stored responses to these requests, in the same order; null: none, or expired.
   virtual Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::RepeatId>,
                                                                WallTime now) = 0;

@@ -33,10 +33,14 @@ namespace {
 
 keys::KeyService::Options key_options(const config::Config& config, std::size_t workers) {
   const bool stored = !config.state.store.empty();
+  const std::size_t queue = static_cast<std::size_t>(config.forward.queue_per_key) * workers;
+  const auto slots = static_cast<std::size_t>(config.app.max_concurrency);
   return {
       .settings = {.stored = stored,
                    .concurrency = std::max(1, config.app.key_concurrency),
-                   .queue = static_cast<std::size_t>(config.forward.queue_per_key) * workers,
+                   .queue = queue,
+                   // The reads of one key leave half of the app's slots to other keys.
+                   .sharing = slots == 0 ? queue : std::clamp<std::size_t>(slots / 2, 1, queue),
                    .memory = stored ? static_cast<std::size_t>(config.state.memory) : limits::keys_memory},
       .gives_turns = stored || config.app.key_concurrency > 0,
       .value_max = stored ? std::max<std::size_t>(1, static_cast<std::size_t>(config.state.value_max)) : 1};

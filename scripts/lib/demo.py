@@ -73,7 +73,7 @@ def bar(done, total, width=30):
 def start(cluster, language_of):
     for name, language in language_of.items():
         cluster.add(name, app_command=LANGUAGES[language], keep=cluster.keep,
-                    flags=["--state-store", f"file:{cluster.folder}/state.db", "--state-only", "true"])
+                    flags=["--state-store", f"file:{cluster.folder}/state.db"])
     started = time.monotonic()
     cluster.start()
     cluster.wait_agreed()

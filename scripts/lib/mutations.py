@@ -82,6 +82,7 @@ REQUEST_MUTATIONS = [
     ("an owner whose ring differs is asked until the deadline", "routing.cpp",
      "std::min(ring_until_, now + policy_.ring_wait)", "never"),
     ("repeats at the app need no budget", "routing.cpp", "budget_->take(now);", "true;"),
+    ("an outdated read pauses before it runs again", "routing.cpp", "outcome != Outcome::outdated && ", ""),
     ("a request waits on though its key has moved", "routing.cpp", "if (has_moved(cluster)) {", "if (false) {"),
     ("after the wait for a slot the app gets the keys of others", "request.cpp",
      "if (!routing_.is_ours(facts.cluster))\n", "if (false)\n"),
@@ -106,7 +107,13 @@ STATE_MUTATIONS = [
      "if (found.version.count() > stored.count()) take(found, 0);", ""),
     ("an older row replaces what was written", "key.cpp", "!has_unstored() && !is_older", "!has_unstored()"),
     ("requests see a value that has expired", "key.cpp", "row.value_at(now.wall),", "row.value,"),
-    ("one request too many runs", "key.cpp", "(!queued && turns < most)", "(!queued && turns <= most)"),
+    ("one request too many runs", "key.cpp", "std::cmp_less(alone,", "std::cmp_less_equal(alone,"),
+    ("a write runs beside reads", "key.cpp", "return shared == 0 && ", "return "),
+    ("reads overtake a waiting write", "key.cpp", "is_next = queued == 0 ||", "is_next = queued == 0 || wish.may_share ||"),
+    ("a call overwrites the change of another read", "key.cpp", "if (!change.value) return false;", "return false;"),
+    ("ids count after another member's change", "key.cpp", "responses = std::make_unique<ResponseIds>(found.version);", ""),
+    ("a listing counts for any version", "response_ids.cpp", "since != since_ ||", "(since != since_ && false) ||"),
+    ("every id is looked up", "key.cpp", "|| !may_have_response(next.repeat, now.wall);", ";"),
     ("requests that wait for a read are overtaken", "key.cpp", "queued = queued || next.takes_turn;", "queued = false;"),
     ("a change counts over any earlier version", "key.cpp",
      "change.over && *change.over != latest &&", "change.over && change.over->count() > latest.count() &&"),
@@ -127,6 +134,7 @@ STATE_MUTATIONS = [
      "for (auto& next : traffic->waiting) want_read(", "for (auto next : traffic->waiting) want_read("),
     ("a former owner does not name keys that requests wait for", "key.cpp",
      "(!traffic->waiting.empty() && handover == Handover::done)", "false"),
+    ("a former owner does not name keys that reads run for", "key.cpp", "!run.reads_only || run.takes_turn", "!run.reads_only"),
     ("memory is never free again", "table.cpp", "bytes_ -= std::exchange(key.bytes, 0);", "key.bytes = 0;"),
 ]
 
@@ -204,9 +212,9 @@ def tested(program, files, tree, _):
 SUITES = {
     "swim": ("daemon/swim", MUTATIONS, "release", "ringside_sim_tool", simulated),
     "request": ("daemon/forward", REQUEST_MUTATIONS, "dev", "test_core",
-                functools.partial(tested, "test_core", ["request_test", "routing_test", "destinations_test"])),
+                functools.partial(tested, "test_core", ["request_test", "routing_test", "outdated_test", "destinations_test"])),
     "state": ("daemon/keys", STATE_MUTATIONS, "dev", "test_state",
-              functools.partial(tested, "test_state", ["table_test", "world_test"])),
+              functools.partial(tested, "test_state", ["table_test", "shared_turns_test", "response_ids_test", "world_test"])),
     "placement": ("daemon/keys", PLACEMENT_MUTATIONS, "dev", "test_state",
                   functools.partial(tested, "test_state", ["placement_world_test"])),
 }

@@ -65,12 +65,13 @@ class Postgres:
             self.stop()
         shutil.rmtree(self.folder)
 
-    def store(self):
-        """The value of state.store, which takes no password: it is in a file that only this user can read."""
+    def store(self, port=None):
+        """The value of state.store, which takes no password: it is in a file that only this user can read. `port`: that of a
+        relay before the server."""
         file = self.folder / "passfile"
-        file.write_text(f"127.0.0.1:{self.port}:postgres:ringside:{self.password}\n", encoding="ascii")
+        file.write_text(f"127.0.0.1:*:postgres:ringside:{self.password}\n", encoding="ascii")
         file.chmod(0o600)
-        return f"postgres://ringside@127.0.0.1:{self.port}/postgres?passfile={file}"
+        return f"postgres://ringside@127.0.0.1:{port or self.port}/postgres?passfile={file}"
 
     def run(self, program, *arguments):
         subprocess.run([programs() / program, *arguments], cwd=self.folder, user=self.user, group=self.user,

@@ -4,9 +4,16 @@
   POST /       adds one to the number in the state, and answers with it
   POST /BYTES  the same; the state gets this length by leading zeros
   PATCH /      the body becomes the state; answers with the former one
+
+Headers of a GET:
+  X-Set: VALUE     it acts as a PATCH with this body
+  X-Pause: SECONDS the answer waits this long. Its X-Beside says how many such requests of the key were here when it came.
 """
 import asyncio
+import collections
 import sys
+
+pausing = collections.Counter()  # requests, by key
 
 
 def answer(method, path, state, body):
@@ -17,6 +24,15 @@ def answer(method, path, state, body):
     return state, body if method == "PATCH" else None
 
 
+async def pause(key, seconds):
+    """Returns the header X-Beside."""
+    beside = pausing[key]
+    pausing[key] += 1
+    await asyncio.sleep(seconds)
+    pausing[key] -= 1
+    return f"X-Beside: {beside}\r\n"
+
+
 async def serve(reader, writer):
     try:
         while True:
@@ -24,8 +40,12 @@ async def serve(reader, writer):
             method, path, _ = head[0].split(" ")
             fields = {name.lower(): value.strip() for name, _, value in (line.partition(":") for line in head[1:])}
             body = await reader.readexactly(int(fields.get("content-length", 0)))
+            if "x-set" in fields:
+                method, body = "PATCH", fields["x-set"].encode("latin-1")
             said, state = answer(method, path, fields.get("ringside-state", ""), body.decode("latin-1"))
             more = "" if state is None else f"Ringside-State: {state}\r\n"
+            if "x-pause" in fields:
+                more += await pause(fields["ringside-key"], float(fields["x-pause"]))
             writer.write(f"HTTP/1.1 200 OK\r\n{more}Content-Length: {len(said)}\r\n\r\n{said}".encode("latin-1"))
     except (asyncio.IncompleteReadError, ConnectionError):
         writer.close()

@@ -2,8 +2,7 @@
 """The benchmark of alarms and of calls among keys: `scripts/dev bench keys`.
 
   alarms  many alarms are due within one second, at three members with an app in C++ each; beside GET requests for the same apps
-  calls   key A calls key B at another member, and B calls A (calling_app.py); beside the same calls from app to app without ringside.
-          Each call gets a new connection to the app, unless state.only is set
+  calls   key A calls key B at another member, and B calls A (calling_app.py); beside the same calls from app to app without ringside
 """
 import argparse
 import contextlib
@@ -31,12 +30,12 @@ DAPR_REMINDERS = 15_463  # a second, as Dapr has published for a cluster
 bursts = itertools.count()  # each burst has keys of its own
 
 
-def start(ends, build, names, app, *flags):
+def start(ends, build, names, app):
     """A cluster with a store of its own, until `ends` is closed."""
     folder = ends.enter_context(tempfile.TemporaryDirectory(prefix="ringside-bench-"))
     cluster = ends.enter_context(Cluster(build / "ringside", folder))
     for name in names:
-        cluster.add(name, app_command=app, flags=["--workers", "1", "--state-store", f"file:{folder}/state.db", *flags])
+        cluster.add(name, app_command=app, flags=["--workers", "1", "--state-store", f"file:{folder}/state.db"])
     cluster.start()
     cluster.wait_agreed()
     return cluster
@@ -91,10 +90,8 @@ def times_of(ports, keys, seconds):
 
 def calls(ends, options):
     a, b = start(ends, options.build, "ab", CALLING_APP).hosts
-    only_a, only_b = start(ends, options.build, "ab", CALLING_APP, "--state-only", "true").hosts
     keys = [next(key for key in KEYS if a.owner(key) == name) for name in "ab"]
-    ways = {"from app to app": (a.app_port, b.app_port, a.app_port), "through ringside": (a.api_port, a.api_port, b.api_port),
-            "through ringside, state.only": (only_a.api_port, only_a.api_port, only_b.api_port)}
+    ways = {"from app to app": (a.app_port, b.app_port, a.app_port), "through ringside": (a.api_port, a.api_port, b.api_port)}
     results = {name: [] for name in ways}
     for number in range(options.rounds):
         print(f"round {number + 1} of {options.rounds}: calls", file=sys.stderr, flush=True)

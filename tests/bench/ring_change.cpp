@@ -69,7 +69,7 @@ struct Node {
 
 void add_cached_rows(Node& node) {
   const Now now = net::now();
-  const keys::Row row{{1}, std::make_shared<const keys::Value>(keys::Value{"1"})};
+  const keys::Loaded row{{{1}, keys::Value::make("1")}, std::vector<keys::ResponseId>()};
   for (const std::string& key : key_names(key_count))
     node.service.with_key(key, [&](keys::Table& table) {
       keys::Seen seen;

@@ -106,7 +106,7 @@ class Stands:
         cluster = self.ends.enter_context(Cluster(self.build / "ringside", folder))
         flags = ["--workers", str(workers)]
         if store:
-            flags += ["--state-store", f"file:{folder}/state.db" if store == "file" else self.urls[store], "--state-only", "true"]
+            flags += ["--state-store", f"file:{folder}/state.db" if store == "file" else self.urls[store]]
         for number, app in enumerate(apps):
             where = {"app_address": f"127.0.0.1:{app}"} if isinstance(app, int) else {"app_command": app}
             cluster.add("abcd"[number], flags=flags, **where)

@@ -44,7 +44,7 @@ class App:
                 for piece in [body] if is_whole else (b"%x\r\n%s\r\n" % (len(chunk), chunk) for chunk in itertools.chain(body, [b""])):
                     self.wfile.write(piece)
 
-            do_POST = do_PUT = do_GET
+            do_HEAD = do_POST = do_PUT = do_GET
 
             def log_message(self, *_):
                 pass

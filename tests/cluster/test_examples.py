@@ -165,13 +165,13 @@ class Players:
 
 
 class Examples(ClusterTest):
-    def start(self, *command, only=False, **environment):
-        """Three members with this app, which finds its port in PORT, as with `ringside run`. `only`: state.only."""
+    def start(self, *command, **environment):
+        """Three members with this app, which finds its port in PORT, as with `ringside run`."""
         file = ROOT / "config" / "examples" / command[-1]
         settings = [f"{name}={value}" for name, value in environment.items()]
         for name in "abc":
             self.cluster.add(name, app_command=["env", *settings, "sh", "-c", f"PORT=$1 exec {' '.join(command[:-1])} '{file}'"],
-                             flags=["--state-store", f"file:{self.folder}/state.db", "--state-only", str(only).lower()])
+                             flags=["--state-store", f"file:{self.folder}/state.db"])
         self.cluster.start()
         self.cluster.wait_agreed()
         return self.cluster.hosts
@@ -189,7 +189,7 @@ class Examples(ClusterTest):
 
     def test_players_are_online_while_they_send_heartbeats(self):
         interval = PLAYERS / RATE
-        hosts = self.start("python3", "presence.py", only=True, OFFLINE_AFTER=f"{OFFLINE_AFTER}s")
+        hosts = self.start("python3", "presence.py", OFFLINE_AFTER=f"{OFFLINE_AFTER}s")
         players = Players(hosts)
         self.addCleanup(players.end)
         players.wait_round(WAIT_SECONDS + 3 * interval)

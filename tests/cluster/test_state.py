@@ -360,38 +360,6 @@ class Stores(ClusterTest):
         self.assertIn("text.db: file is not a database", self.refusal(f"file:{self.folder}/text.db"))
 
 
-class StateOnly(ClusterTest):
-    def test_posts_that_change_only_the_state_share_connections_to_the_app(self):
-        """state.only: without it each POST gets a new connection, because it must not run twice."""
-        connections = []
-
-        class App(http.server.BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-
-            def do_POST(self):
-                connections.append(self.client_address)
-                self.send_response(200)
-                self.send_header("Ringside-State", str(len(connections)))
-                self.send_header("Content-Length", "0")
-                self.end_headers()
-
-            def log_message(self, *_):
-                pass
-
-        address, requests, opened = serve(self, App), 20, {}
-        for name, only in ("a", "true"), ("b", "false"):
-            host = self.cluster.add(name, app_address=address, flags=["--state-store", f"file:{self.folder}/{name}.db", "--workers", "1",
-                                                                      "--state-only", only])
-            host.start_daemon()
-            self.cluster.wait_ready(host)
-            connections.clear()
-            for _ in range(requests):
-                self.assertEqual(host.get(route("k", "/"), method="POST").status, 200)
-            opened[only] = len(set(connections))
-        self.assertEqual(opened["false"], requests)
-        self.assertLess(opened["true"], requests // 2)
-
-
 class LastMember(ClusterTest):
     def test_a_handler_that_the_drain_of_the_only_member_waits_for_can_save(self):
         began, drains = threading.Event(), threading.Event()

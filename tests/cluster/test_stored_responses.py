@@ -2,7 +2,9 @@
 import contextlib
 import http.client
 import http.server
+import itertools
 import json
+import re
 import sqlite3
 import subprocess
 import threading
@@ -146,6 +148,82 @@ class Repeats(TwoHosts):
                  "traceparent": f"00-{'1' * 32}-{'2' * 16}-01", "Expect": "100-continue", "Ringside-Timeout": "10s"}
         for host in hosts:
             self.assertEqual(self.send(host, iter([b"1", b"00"]), **again), (200, b"paid 100", "replayed"))
+
+
+class KnownIds(TwoHosts):
+    """A key in memory knows the ids of its stored responses. Up to 32 are read with its row, and more are listed later."""
+
+    STORED = {"few": 3, "most": 32, "one-more": 33, "many": 70}  # responses of each key
+
+    def send(self, key, name):
+        reply = self.host.get(route(key), method="POST", headers={"Idempotency-Key": str(name)}, timeout=WAIT_SECONDS)
+        self.assertEqual(reply.status, 200, reply.body)
+        return int(reply.body), reply["Ringside-Repeat"]
+
+    def store_and_restart(self, stored, store=None):
+        """The request with the name N is the Nth of its key, and gets the answer N."""
+        def count(method, headers, _):
+            number = int(headers.get("Ringside-State", 0)) + 1
+            return ({"Ringside-State": number}, b"%d" % number) if method == "POST" else ({}, b"")
+
+        self.host = self.start(count, names="a", store=store)[0]
+        for key, last in stored.items():
+            for name in range(1, last + 1):
+                self.assertEqual(self.send(key, name), (name, None))
+        self.restart()
+
+    def restart(self):
+        self.host.daemon.stop()
+        self.host.start_daemon()
+        self.cluster.wait_ready(self.host)
+
+    def assert_replayed(self, key, last):
+        names = range(last, 0, -1)
+        self.assertEqual([self.send(key, name) for name in names], [(name, "replayed") for name in names])
+
+    def check_replays(self, store=None):
+        self.store_and_restart(self.STORED, store)
+        for key, last in self.STORED.items():
+            with self.subTest(key, first="a read"):
+                self.assertEqual(self.host.get(route(key), timeout=WAIT_SECONDS).status, 200)
+                self.assert_replayed(key, last)
+        self.restart()
+        for key, last in self.STORED.items():
+            with self.subTest(key, first="a new request"):
+                self.assertEqual(self.send(key, last + 1), (last + 1, None))
+                self.assert_replayed(key, last + 1)
+                self.assertEqual(state(self.host, key).body, b"%d" % (last + 1))
+
+    def test_few_and_many_responses_are_replayed_from_a_file_after_a_restart(self):
+        self.check_replays()
+
+    @unittest.skipUnless(programs(), "PostgreSQL is not installed")
+    def test_few_and_many_responses_are_replayed_from_postgresql_after_a_restart(self):
+        self.check_replays(self.enterContext(Postgres(fsync=False)).store())
+
+    @unittest.skipUnless(programs(), "PostgreSQL is not installed")
+    def test_new_ids_of_a_key_in_memory_read_no_responses_from_postgresql(self):
+        server = self.enterContext(Postgres(fsync=False))
+        subprocess.run([programs() / "psql", server.url, "-qc", "ALTER ROLE ringside SET log_statement = 'all'"], check=True)
+
+        def reads():
+            """The server logs a statement before it runs it. The deletion of expired responses is no part of a request."""
+            statements = re.split(r"\bLOG: ", server.process.log())
+            return sum("FROM ringside_answers" in each and "DELETE FROM ringside_answers" not in each for each in statements)
+
+        def reads_of(key, names, repeat):
+            before = reads()
+            self.assertEqual([self.send(key, name) for name in names], [(name, repeat) for name in names])
+            return reads() - before
+
+        stored = {"none": 0, "few": 3, "many": 40}
+        self.store_and_restart(stored, server.store())
+        for key, last in stored.items():
+            # The first requests read the row and the ids. A process that has stalled reads them again.
+            names = itertools.count(last + 1)
+            wait_until(lambda: reads_of(key, list(itertools.islice(names, 10)), None) == 0, WAIT_SECONDS,
+                       f"ten new requests of {key} in a row read no responses", [self.host.daemon])
+        self.assertGreater(reads_of("many", [1], "replayed"), 0)
 
 
 class Erasure(TwoHosts):

@@ -1,6 +1,6 @@
 """The state of a key is linearizable: clients read and change it at any member, and through the app, while hosts are killed, stopped and
 restarted. porcupine finds out whether one order of all operations explains every answer. A member that is cut off from the others may
-answer reads with a former state; changes have one order also then.
+answer reads with a former state; changes have one order also then. Reads of a key overlap at the app, and some of them change the value.
 
 RINGSIDE_STATE_ROUNDS faults (one of each kind); `scripts/dev nightly linearizable` has more.
 """
@@ -20,6 +20,7 @@ from support import fetch, route, wait_until
 REGISTERS = 8  # in use at the same time; each fault gets new ones, because the check of a long history takes too long
 CLIENTS = 24
 TIMEOUT = 3  # seconds, after which a client takes its operation for one that never returns
+PAUSE = {"X-Pause": "0.01"}  # keeps a GET at the app, so that others meet it
 
 
 class Client:
@@ -37,7 +38,7 @@ class Client:
 
     def run(self):
         while not self.stopping:
-            what = self.dice.choice([self.read, self.read_by_app, self.write, self.swap, self.set_if, self.set_if])
+            what = self.dice.choice([self.read, *[self.read_by_app] * 3, self.write, self.swap, self.swap_by_get, self.set_if, self.set_if])
             what(self.dice.choice(self.registers))
             self.ended += 1
 
@@ -46,7 +47,7 @@ class Client:
         host, answer = self.dice.choice(self.hosts), None
         operation["Call"] = time.monotonic_ns()
         try:
-            answer = fetch(host.api_port, path, method, headers, operation.get("Value"), TIMEOUT)
+            answer = fetch(host.api_port, path, method, headers, None if method == "GET" else operation.get("Value"), TIMEOUT)
         except ConnectionRefusedError:
             return None
         except (OSError, http.client.HTTPException):
@@ -56,6 +57,8 @@ class Client:
             operation |= {"Return": returned, **{name: make(answer) for name, make in fields.items()}}
         elif operation["Do"] == "read" or answer and answer["Ringside-Executed"] == "no":
             return None
+        elif answer and answer["Ringside-Error"] == "state_changed" and headers and headers.get("Ringside-Retry") == "0":
+            return None  # its only run was refused
         self.history.append(operation)
         return answer if answer and answer.status in good else None
 
@@ -66,7 +69,8 @@ class Client:
             self.known[key] = answer.body.decode(), answer["ETag"]
 
     def read_by_app(self, key):
-        self.ask({"Key": key, "Do": "read"}, "GET", route(key), Got=lambda answer: answer.body.decode())
+        self.ask({"Key": key, "Do": "read"}, "GET", route(key), PAUSE, Got=lambda answer: answer.body.decode(),
+                 Beside=lambda answer: int(answer["X-Beside"]))
 
     def write(self, key):
         value = next(self.values)
@@ -76,6 +80,13 @@ class Client:
     def swap(self, key):
         """By the app, whose answer has the new state."""
         self.ask({"Key": key, "Do": "swap", "Value": next(self.values)}, "PATCH", route(key), Got=lambda answer: answer.body.decode())
+
+    def swap_by_get(self, key):
+        """A forwarding member repeats a GET whose answer is lost, and then it would take effect twice. So it either may not be
+        repeated or is not forwarded."""
+        value, way = next(self.values), self.dice.choice([{"Ringside-Retry": "0"}, {"Ringside-Route": "local-only"}])
+        self.ask({"Key": key, "Do": "swap", "Value": value}, "GET", route(key), {"X-Set": value, **PAUSE, **way},
+                 Got=lambda answer: answer.body.decode(), ByGet=lambda _: True)
 
     def set_if(self, key):
         value, (expected, version) = next(self.values), self.known.get(key, ("", None))
@@ -125,11 +136,20 @@ class Linearizable(FaultyCluster):
             client.thread.join()
 
     def test_the_state_of_a_key_is_linearizable_while_hosts_are_killed_stopped_and_restarted(self):
-        self.check(self.operate(self.play))
+        history = self.operate(self.play)
+        self.check(history)
+        self.check_reads_have_met(history)
 
     def test_changes_have_one_order_while_a_member_is_cut_off_from_the_others(self):
         history = self.operate(lambda: [self.cut_off(host) for host in self.cluster.hosts[:2]])
         self.check([each for each in history if each["Do"] != "read"])
+        self.check_reads_have_met(history)
+
+    def check_reads_have_met(self, history):
+        overlapping, changing = (sum(bool(each.get(name)) for each in history) for name in ("Beside", "ByGet"))
+        print(f"{overlapping} reads began beside another GET of their key, and {changing} GETs changed the value")
+        self.assertGreater(overlapping, 0)
+        self.assertGreater(changing, 0)
 
     def check(self, history):
         print(f"\n{len(history)} operations, {sum('Return' not in each for each in history)} of them never returned")

@@ -8,7 +8,7 @@ import time
 import http1
 import http2
 import replies
-from checks import check_arrival, check_fields, check_run
+from checks import Turn, check_arrival, check_fields, check_run
 from choices import PLAIN
 from clients import KEYS, talk
 from context import FORWARD_TIMEOUT
@@ -112,6 +112,7 @@ class App:
 
     async def follow(self, script, channel, method, asked):
         context, key, rng = self.context, asked.get("ringside-key"), random.Random(script.nonce)
+        turn = script.turn = Turn(key, self.member, script)
         if script.app != "early-answer":
             if "expect" in asked and script.stage > 0:
                 await channel.send_interim(100)
@@ -120,7 +121,7 @@ class App:
             check_fields(context, script, channel.trailers)
             if script.route != "alarm":
                 check_run(context, script, asked, body)
-            self.turns.begin(key, self.member, script)
+            self.turns.begin(turn)
         if script.call != PLAIN and script.depth < DEEPEST_CALL and key:
             _, answer = await talk(context, self.member, [self.call_script(script, key, asked, rng)])
             script.call_succeeded = answer.is_ok
@@ -129,7 +130,7 @@ class App:
         if script.interim != PLAIN:
             status, times = rng.choice([100, 102, 103]), rng.choice([1, 1, USUAL_INTERIMS, 40])
             if times > USUAL_INTERIMS:
-                self.turns.end(key, script)
+                self.turns.end(turn)
             for _ in range(times):
                 await channel.send_interim(status)
         message = replies.reply(script, method, asked, rng)
@@ -137,7 +138,9 @@ class App:
         if is_last and script.code != 101:
             message.fields.append(("Connection", "close"))
         whole = await perform(channel, channel.pieces(message), replies.behaviour(script, method, context.choices), script,
-                              on_begin=lambda: self.turns.end(key, script))
+                              on_begin=lambda: self.turns.answer_begins(turn), on_last=lambda: self.turns.end(turn))
+        if turn.is_answering:
+            self.turns.end(turn)
         has_unread_body = script.app == "early-answer" and message.framing and not self.speaks_http2
         if not whole or script.code == 101 or has_unread_body:
             await channel.wait_for_end()  # it is up to ringside to end this

@@ -1,4 +1,6 @@
 """What must hold for each request that an app gets, and for each answer that a client gets."""
+import collections
+import dataclasses
 import json
 import posixpath
 import re
@@ -9,6 +11,7 @@ from choices import PLAIN
 from context import FORWARD_TIMEOUT
 from messages import ALARM_PATH, FORGED
 from replies import FAILED
+from script import TURN_ROUTES, Script
 
 # A slow machine or a full app causes these without any fault of ringside.
 LOAD_ERRORS = ("timeout", "overloaded", "store_unreachable", "state_unconfirmed")
@@ -20,7 +23,7 @@ TIMER_SLACK = 0.5  # seconds by which ringside's time limit may seem early to th
 def identity(script):
     """What a request and its repeats have in common; None if ringside stores no answer for it."""
     is_stored = (script.repeat != PLAIN and script.verb in ("POST", "PUT", "PATCH", "DELETE")
-                 and script.route in (PLAIN, "stay", "held", "upgrade"))
+                 and script.route in (PLAIN, "stay", "held", "upgrade", *TURN_ROUTES))
     return (script.key, script.nonce) if is_stored else None
 
 
@@ -58,6 +61,8 @@ def check_run(context, script, asked, body):
     if body != script.request_body():
         context.fail(f"the app got a wrong body of {len(body)} bytes, with {asked}", script)
     context.check(not script.refused, f"the app ran a request whose client had got {script.refused} with `executed: no`", script)
+    if script.verb in ("POST", "PATCH") and script.repeat == PLAIN and script.route != "scatter":
+        context.check(script.runs == 1, "a request that must not run twice has run again", script)
     first, settled_at = context.settled.get(identity(script), (None, None))
     if first and settled_at < script.sent_at:  # a former owner may run it once more, and its change is refused
         context.fail_if_calm(script.sent_at, "a repeat ran though the response to the first request was stored", first, script)
@@ -107,6 +112,10 @@ def check_answer_of_app(context, script, answer):
     expected = script.answer_body()
     is_right = expected.startswith(answer.body) if may_be_short else expected == answer.body
     context.check(is_right, f"a wrong body of {len(answer.body)} bytes: {answer}", script)
+    if is_complete and script.turn and script.turn.intruder and fields.get("ringside-repeat") != "replayed":
+        intruder = script.turn.intruder
+        context.fail_if_calm(min(script.sent_at, intruder.sent_at), f"a request of {script.key} began during an answer with `turn: body`",
+                             script, intruder)
     if "set-cookie" in fields:
         context.cookies[script.key] = fields["set-cookie"].split(";")[0]
     is_final = answer.status < 500 and answer.status not in ASK_FOR_ANOTHER_ATTEMPT and not script.grpc_code
@@ -123,30 +132,59 @@ def unexpected(context, since, script, answer, what):
         context.fail_if_calm(since, f"{what}, and has not reached the app: {answer}", script)
 
 
+@dataclasses.dataclass(eq=False)
+class Turn:
+    """One arrival of a request at an app."""
+    key: str | None
+    member: object
+    script: Script
+    is_answering: bool = False
+    intruder: Script | None = None  # a request that began during the answer, on a route with `turn: body`
+
+
 class Turns:
-    """Finds two requests of one key that are inside the apps at the same time.
+    """Finds two requests of one key that are inside the apps at the same time, unless both are reads that may share a turn.
 
     A turn lasts until the app begins its response or ends its connection, or until forward.timeout. It goes on when ringside
     closes the connection, because the handler of a real app does not notice that.
+
+    With `turn: body` it lasts until the last piece of the response, unless ringside gives the response up. The app cannot know that
+    in time. So an intruder is only noted here, and is a violation if the client gets the whole response.
     """
 
     def __init__(self, context):
         self.context = context
-        self.holders = {}  # key -> (member, script)
+        self.running = collections.defaultdict(list)  # the turns of each key
 
-    def begin(self, key, member, script):
+    def begin(self, turn):
         """The app has the whole request. An upload that breaks off has no handler that could go on."""
-        if not key or script.is_held or key in script.calling_keys or not self.context.choices.is_on("turns"):
+        key, script = turn.key, turn.script
+        if not key or not script.takes_turn or key in script.calling_keys or not self.context.choices.is_on("turns"):
             return
-        other_member, other = self.holders.get(key, (None, None))
         # The time limit includes the wait for the turn, so it is counted from the moment at which the client began.
-        if other and time.monotonic() < other.sent_at + FORWARD_TIMEOUT - TIMER_SLACK:
-            stays_elsewhere = other_member is not member and "stay" in (script.route, other.route)
-            if not stays_elsewhere:
-                what = f"two requests of {key} are inside the apps, at {other_member.name} and {member.name}"
-                self.context.fail_if_calm(min(other.sent_at, script.sent_at), what, other, script)
-        self.holders[key] = (member, script)
+        expired = time.monotonic() - FORWARD_TIMEOUT + TIMER_SLACK
+        others = [each for each in self.running[key] if each.is_answering or each.script.sent_at > expired]
+        for other in others:
+            self.check_beside(other, turn)
+        self.running[key] = [*others, turn]
 
-    def end(self, key, script):
-        if key in self.holders and self.holders[key][1] is script:
-            del self.holders[key]
+    def check_beside(self, earlier, turn):
+        other, script = earlier.script, turn.script
+        if earlier.member is not turn.member and "stay" in (script.route, other.route):
+            return
+        if earlier.is_answering:
+            earlier.intruder = script
+        elif other.may_share_turn and script.may_share_turn and other is not script:
+            self.context.counts["shared turns"] += 1
+        else:
+            what = f"two requests of {turn.key} are inside the apps, at {earlier.member.name} and {turn.member.name}"
+            self.context.fail_if_calm(min(other.sent_at, script.sent_at), what, other, script)
+
+    def answer_begins(self, turn):
+        turn.is_answering = True
+        if turn.script.route != "turn-body":
+            self.end(turn)
+
+    def end(self, turn):
+        if turn in self.running[turn.key]:
+            self.running[turn.key].remove(turn)

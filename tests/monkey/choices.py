@@ -14,7 +14,6 @@ CLUSTER = {
 MEMBER = {
     "io": "uring epoll",
     "workers": "plain two-workers",
-    "only": "plain state-only",
 }
 # Drawn every few seconds. faults.py has a function for each.
 FAULT = {
@@ -29,7 +28,7 @@ CONNECTION = {
 }
 # Drawn for each request: what the client does (messages.py, clients.py), then what the app does (replies.py, apps.py).
 REQUEST = {
-    "ingress": "plain*10 stay*4 session*2 held*2 upgrade*4 alarm-path actor-path",  # the route on listen.ingress
+    "ingress": "plain*10 stay*4 session*2 held*2 upgrade*4 turn-exclusive*2 turn-body*3 alarm-path actor-path",  # listen.ingress's route
     "api": "plain*6 state-api*3 scatter",  # the same on listen.api
     "erase": "plain erase*2",  # a POST to /v1/state
     "switch": "plain switch*2",  # asks for another protocol where the route allows it
@@ -58,7 +57,7 @@ REQUEST = {
 }
 # Drawn for each story about one rule of keyed state. stories.py has a function for each.
 STORY = {
-    "story": "failed-response unseen-value two-fields repeated-request erasure leaving-clients",
+    "story": "failed-response unseen-value two-fields repeated-request erasure leaving-clients counting-reads routes-with-turns",
 }
 # Drawn for each request to listen.dapr (actors.py).
 ACTOR = {
@@ -73,7 +72,7 @@ SWITCHES = {
     "endless-post": "the event stream or gRPC stream that answers a POST may stay open",
     "unlimited": "a route has no time limit",
     "poison": "glibc overwrites freed memory",
-    "turns": "the check that a key has one request at a time",
+    "turns": "the check that only reads of a key run together",
     "failed-state": "the check that no value of a failed response is stored",
 }
 

@@ -54,7 +54,7 @@ class Context:
 
     def register(self, script):
         """A copy of the script for one sending, with a request id of its own."""
-        sent = script.changed(id=f"monkey-{len(self.scripts)}", sent_at=time.monotonic(), runs=0, refused=False)
+        sent = script.changed(id=f"monkey-{len(self.scripts)}", sent_at=time.monotonic(), runs=0, refused=False, turn=None)
         self.scripts[sent.id] = sent
         return sent
 

@@ -38,6 +38,8 @@ def settings(context, folder, store, certificates):
                    {"match": "/session/**", "session": "cookie"},
                    {"match": "/held/{key}", "key": "{key}", "held": True, **held},
                    {"match": "/upgrade/{key}", "key": "{key}", "upgrade": True},
+                   {"match": "/turn-exclusive/{key}", "key": "{key}", "turn": "exclusive"},
+                   {"match": "/turn-body/{key}", "key": "{key}", "turn": "body"},
                    {"match": "/**", "key": "{header:X-Key}"}],
         "app": {"protocol": "h2c" if context.setup["kind"] == "grpc" else "http1", "alarm_path": ALARM_PATH},
         "forward": {"timeout": f"{FORWARD_TIMEOUT}s", "idle_timeout": f"{FORWARD_TIMEOUT}s"},
@@ -74,8 +76,6 @@ class Member(Host):
             command.append(f"--listen-{listener}=127.0.0.1:{plain},https://127.0.0.1:{tls}")
         if self.context.setup["kind"] == "dapr":
             command.append(f"--listen-dapr=127.0.0.1:{self.ports['dapr', PLAIN]}")
-        if self.chosen["only"] == "state-only":
-            command.append("--state-only=true")
         if self.chosen["io"] == "epoll":  # the default is io_uring where the machine allows it
             command.append("--net-io=epoll")
         return command

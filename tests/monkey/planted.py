@@ -23,7 +23,7 @@ FORGET = ("worker/exchange/attempt.hpp", "  void cancel() {\n", "  void forget()
 FAULTS = {
     "a refused response without a body closes the connection that is reading it": [
         FORGET,
-        ("worker/upstream/app_pool.cpp", "    detach().reply(head, true);\n",
+        ("worker/upstream/app_connection.cpp", "    detach().reply(head, true);\n",
          "    (PLANTED ? *exchange() : detach()).reply(head, true);\n    release();\n"),
         ("worker/exchange/http_exchange.cpp", "  context_.dispatcher->answered(*this);\n",
          "  if (PLANTED && response.end) attempt_.forget();\n  context_.dispatcher->answered(*this);\n"),

@@ -8,6 +8,7 @@ from choices import PLAIN, REQUEST
 PAUSES = [0, 0, 0.001, 0.005, 0.02, 0.1, 0.3]
 OTHER_STATUSES = [201, 206, 302, 401, 404, 408, 421, 429, 500, 503]
 GRPC_ERRORS = [2, 5, 9, 13, 14]
+TURN_ROUTES = ("turn-exclusive", "turn-body")
 DEFAULTS = {
     "listener": "api",
     "protocol": PLAIN,
@@ -27,6 +28,7 @@ DEFAULTS = {
     "sent_at": None,
     "runs": 0,
     "refused": False,
+    "turn": None,  # the checks.Turn of its latest arrival at an app
     "call_succeeded": False,
 }
 
@@ -42,7 +44,7 @@ class Script(types.SimpleNamespace):
         return Script(**{**vars(self), **changes})
 
     def __str__(self):
-        unusual = {name: value for name, value in vars(self).items() if value not in (PLAIN, None, (), 0)}
+        unusual = {name: value for name, value in vars(self).items() if value not in (PLAIN, None, (), 0) and name != "turn"}
         return json.dumps(unusual, default=lambda content: repr(content[:200]))
 
     @property
@@ -56,6 +58,14 @@ class Script(types.SimpleNamespace):
     @property
     def is_held(self):
         return self.verb == "GET" and (self.route == "held" or self.accept != PLAIN)
+
+    @property
+    def takes_turn(self):
+        return not self.is_held or self.route in TURN_ROUTES
+
+    @property
+    def may_share_turn(self):
+        return self.verb in ("GET", "HEAD") and not self.upgrade and self.route not in TURN_ROUTES
 
     @property
     def may_never_end(self):

@@ -8,7 +8,7 @@ import time
 from checks import unexpected
 from choices import PLAIN
 from clients import CREDENTIALS, ask, polite_way, talk
-from script import plain_script
+from script import TURN_ROUTES, plain_script
 
 FIELDS_OF_EACH_TRY = [("traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"), ("Ringside-Timeout", "30s")]
 
@@ -74,6 +74,15 @@ class Story:
         """A disturbed cluster may give another error, but never a success."""
         self.context.check(not self.answer.is_ok, f"{what} has succeeded", self.script)
         self.expect_error(502, "app_error", what)
+
+    async def send_at_once(self, requests):
+        """Sends plain HTTP requests, each on its own connection. Returns the script and the answer of each."""
+        way = {group: self.way[group] for group in ("listener", "protocol", "security")}
+        return await asyncio.gather(*(ask(self.context, self.rng, self.key, **{**way, **fixed}) for fixed in requests))
+
+    def expect_all_served(self, results):
+        for self.script, self.answer in results:
+            self.expect(self.answer.is_ok, "one of several requests of a key has failed")
 
     async def state_api(self, **fixed):
         return await self.send(route="state-api", path=f"/v1/state/{self.key}", **fixed)
@@ -184,8 +193,30 @@ async def leaving_clients(story):
     await story.succeed()
 
 
+async def counting_reads(story):
+    """GETs count in the state, beside a POST that does so and plain reads. They may run twice, but each counts once."""
+    counting = [{"state": "count", "work": 0.05}] * 3 + [{"state": "count", "method": "post"}]
+    results = await story.send_at_once(story.rng.sample([*counting, {"work": 0.05}, {"method": "head"}], 6))
+    steps = [(script, answer.fields["x-value"]) for script, answer in results if script.state == "count" and answer.is_ok]
+    story.context.check(len({value for _, value in steps}) == len(steps), "two confirmed steps have counted from the same value",
+                        *(script for script, _ in steps))
+    story.expect_all_served(results)
+    await story.expect_value(f"{story.key}:{len(counting)}".encode(), "steps were lost, or have counted twice")
+
+
+async def routes_with_turns(story):
+    """Slow requests meet on a route with `turn`, and with a plain read. checks.Turns sees whether each has its turn alone."""
+    rng = story.rng
+    slow = {"listener": "ingress", "route": rng.choice(TURN_ROUTES), "work": 0.02, "app": "slow-body", "pause": 0.02, "answer_units": 3}
+    requests = [{**slow, "answer": rng.choice([PLAIN, "chunked", "event-stream"]), "state": rng.choice([PLAIN, "state"]),
+                 **rng.choice([{}, {"accept": "accept-events"}, {"method": "post"}, {"method": "post", "repeat": "idempotency"}])}
+                for _ in range(3)]
+    story.expect_all_served(await story.send_at_once(rng.sample([*requests, {"work": 0.02}], 4)))
+
+
 STORIES = {"failed-response": failed_response, "unseen-value": unseen_value, "two-fields": two_fields,
-           "repeated-request": repeated_request, "erasure": erasure, "leaving-clients": leaving_clients}
+           "repeated-request": repeated_request, "erasure": erasure, "leaving-clients": leaving_clients,
+           "counting-reads": counting_reads, "routes-with-turns": routes_with_turns}
 
 
 async def tell_stories(context, prefix, seed):

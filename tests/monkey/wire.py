@@ -86,11 +86,11 @@ def end_connection(writer, how):
     writer.transport.abort()
 
 
-async def perform(channel, pieces, behaviour, script, may_continue=None, on_begin=lambda: None):
+async def perform(channel, pieces, behaviour, script, may_continue=None, on_begin=lambda: None, on_last=lambda: None):
     """Sends the pieces of a message: two of the head, then those of the body. Returns whether all were sent.
 
     The behaviour delays some of them, or breaks off at the script's stage. The body waits a while for the event
-    `may_continue`. `on_begin` is called before the other side can notice anything.
+    `may_continue`. `on_begin` is called before the other side can notice anything, and `on_last` before the last piece.
     """
     ending = BREAKS.get(behaviour)
     last_stage = min(script.stage, len(pieces) - (ending == "hang")) if ending else len(pieces)
@@ -106,6 +106,8 @@ async def perform(channel, pieces, behaviour, script, may_continue=None, on_begi
                     await asyncio.wait_for(may_continue.wait(), 1.5)
             if piece:
                 on_begin()
+                if stage == len(pieces) - 1:
+                    on_last()
                 await channel.send(piece)
     except BROKEN:
         return False

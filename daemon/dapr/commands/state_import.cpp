@@ -386,8 +386,7 @@ void write_actors(store::Store& target, const dapr::Import& import, std::span<co
       const Millis lifetime = document.lifetime(now);
       writes.push_back({.key = key,
                         .row = {.version = was->next(rng),
-                                .value = std::make_shared<const keys::Value>(
-                                    keys::Value{dapr::encode(document), std::string(dapr::document_type)}),
+                                .value = keys::Value::make(dapr::encode(document), dapr::document_type),
                                 .expires = lifetime == Millis::zero() ? WallTime{} : now + lifetime,
                                 .alarm = next == nullptr ? WallTime{} : next->due()},
                         .was = *was});

@@ -103,7 +103,7 @@ std::optional<keys::Change> ActorStorage::fail(std::string why) {
 std::optional<keys::Change> ActorStorage::change_within_limit(const Document& document,
                                                               const keys::Seen& seen) {
   auto change = change_to(document, seen, net::wall_now());
-  const auto size = [](const keys::ValuePtr& value) { return value == nullptr ? 0 : value->bytes.size(); };
+  const auto size = [](const keys::ValuePtr& value) { return value == nullptr ? 0 : value->bytes().size(); };
   const auto most = static_cast<std::size_t>(context_.config.state.value_max);
   if (size(*change.value) <= std::max(most, size(seen.value))) return change;
   return fail("the actor's state and reminders would have more than " + std::to_string(most) +
@@ -128,8 +128,8 @@ void ActorStorage::settled(const RowEdit::End& end) {
 std::optional<keys::Change> ActorStorage::read_value(const keys::Seen& seen) {
   answer_.clear();
   if (seen.value == nullptr) return std::nullopt;
-  const auto found = find_value(seen.value->bytes, target_.name, net::wall_now());
-  if (seen.value->type != document_type || !found.readable) return fail(foreign_value(key_));
+  const auto found = find_value(seen.value->bytes(), target_.name, net::wall_now());
+  if (seen.value->type() != document_type || !found.readable) return fail(foreign_value(key_));
   if (found.value) answer_ = *found.value;
   return std::nullopt;
 }

@@ -30,12 +30,10 @@ void AppHistory::write() {
       std::string(key_prefix) + "/" + context_.view->name, RowEdit::Kind::change,
       [this](const keys::Seen& seen) {
         // An unknown (empty) process counts as the same process, because it may still have actor instances.
-        const bool is_same = seen.value != nullptr && (seen.value->bytes == *process_ ||
-                                                       seen.value->bytes.empty() || process_->empty());
+        const bool is_same = seen.value != nullptr && (seen.value->bytes() == *process_ ||
+                                                       seen.value->bytes().empty() || process_->empty());
         if (history_ == History::unknown) history_ = is_same ? History::inherited : History::fresh;
-        return keys::Change{
-            .value = std::make_shared<const keys::Value>(keys::Value{*process_, std::string(keys::own_type)}),
-            .lifetime = lifetime};
+        return keys::Change{.value = keys::Value::make(*process_, keys::own_type), .lifetime = lifetime};
       },
       [this](const RowEdit::End& end) { written(end); });
 }

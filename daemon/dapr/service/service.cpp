@@ -59,18 +59,17 @@ keys::Place place_of_actor(const api::View& view, std::string_view key) {
 
 std::optional<Document> document_in(const keys::Seen& seen) {
   if (seen.value == nullptr) return Document();
-  if (seen.value->type != document_type) return std::nullopt;
-  return decode(seen.value->bytes);
+  if (seen.value->type() != document_type) return std::nullopt;
+  return decode(seen.value->bytes());
 }
 
 keys::Change change_to(const Document& document, const keys::Seen& seen, WallTime now) {
   if (document.empty()) return {.value = keys::ValuePtr(), .over = seen.version};
   const Reminder* const next = document.next_reminder();
-  return {
-      .value = std::make_shared<const keys::Value>(keys::Value{encode(document), std::string(document_type)}),
-      .lifetime = document.lifetime(now),
-      .over = seen.version,
-      .alarm = next == nullptr ? WallTime{} : next->due()};
+  return {.value = keys::Value::make(encode(document), document_type),
+          .lifetime = document.lifetime(now),
+          .over = seen.version,
+          .alarm = next == nullptr ? WallTime{} : next->due()};
 }
 
 }  // namespace ringside::dapr

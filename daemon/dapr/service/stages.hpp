@@ -98,7 +98,7 @@ class InstanceStage final : public Stage {
     using api::Code;
     if (has_entered_) return Next::go;
     const keys::ValuePtr& value = gate_.turn.seen->value;
-    const std::uint64_t stamp = value == nullptr ? 0 : stamp_of(value->bytes);
+    const std::uint64_t stamp = value == nullptr ? 0 : stamp_of(value->bytes());
     const ActorType& type = type_of_actor(*context_.view, request_.key);
     const auto entry = service_.use(request_.key, [&](Actors& actors) {
       return actors.enter(request_.key, request_.timer, stamp, type, Clock::now());

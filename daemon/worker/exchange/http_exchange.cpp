@@ -196,21 +196,16 @@ void HttpExchange::refused_by_app(std::string_view why) {
 }
 
 void HttpExchange::kept_connection_lost(std::string_view why) {
-  if (!may_run_twice()) return failed(forward::Outcome::maybe_executed, why);
-  assert(body_.replayable());
+  assert(may_run_twice() && body_.replayable());
   last_failure_ = why;
   act(forwarding_.stale_connection());
 }
 
-bool HttpExchange::may_use_kept_connection() const {
-  return upstream_head_->wants_kept_connection || may_run_twice();
+bool HttpExchange::may_run_twice() const {
+  return request_.metadata.repeatable && forwarding_.routing().repeats_left() > 0 && can_resend_body();
 }
 
-// Whether the request may reach the app twice: it is repeatable, has retries left, and its body can be
-// resent.
-bool HttpExchange::may_run_twice() const {
-  const bool repeatable = request_.metadata.repeatable || upstream_head_->is_harmless;
-  if (!repeatable || forwarding_.routing().repeats_left() <= 0) return false;
+bool HttpExchange::can_resend_body() const {
   const auto& framing = request_.http().framing;
   return framing.kind == http::BodyKind::none || (body_.ended() && body_.replayable()) ||
          (framing.kind == http::BodyKind::length && framing.length <= context_.replay_bytes());

@@ -68,9 +68,10 @@ class HttpExchange final : public net::Deletable {
   void app_unreachable(const std::string& why, bool nobody_listens);
   void refused_by_app(std::string_view why);  // the app has certainly not run the request
   // Reports that the app closed a reused connection without responding, or that the connection had stray
-  // bytes from an earlier response. Call only if may_use_kept_connection() is true.
+  // bytes from an earlier response. Call only if may_run_twice() is true.
   void kept_connection_lost(std::string_view why);
-  [[nodiscard]] bool may_use_kept_connection() const;
+  [[nodiscard]] bool may_run_twice() const;  // the request is repeatable, has retries left, and can be resent
+  [[nodiscard]] bool can_resend_body() const;  // the whole body fits in the buffer for retries
 
   // --- from stages
 
@@ -112,7 +113,6 @@ class HttpExchange final : public net::Deletable {
   void carry_out(const auto&) {}  // only stages handle the other actions (Stage::on_action)
   void on_timer();
   void pass_on(const Response&);
-  [[nodiscard]] bool may_run_twice() const;
   [[nodiscard]] api::Problem problem_of(const forward::GiveUp&) const;
 
   Context& context_;

@@ -65,6 +65,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   route = wanted.entry;
   if (route != nullptr) {
     metadata.response_timeout = route->rule.timeout;
+    metadata.turn = route->rule.turn;
     metadata.stays = route->rule.stay && wanted.kind == Route::Kind::key;
     const bool less = metadata.response_timeout && metadata.timeout > response_time(context);
     if (less) metadata.timeout = {};  // drops the caller's timeout, because the route's is shorter
@@ -171,7 +172,8 @@ bool IncomingRequest::is_event_stream() const {
 }
 
 bool IncomingRequest::is_held() const {
-  if (is_limited() || !http().upgrade.empty()) return false;
+  // A request that its route gives a turn needs a time limit, whatever it asks for.
+  if (is_limited() || !http().upgrade.empty() || metadata.turn) return false;
   return is_event_stream() || (http().method == "GET" && route != nullptr && route->rule.held);
 }
 

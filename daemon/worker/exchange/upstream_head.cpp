@@ -33,7 +33,7 @@ void UpstreamHead::compose(Towards towards, Context& context, const IncomingRequ
   auto& fields = head_.fields;
   fields.assign(from.fields.begin(), from.fields.end());
   client_fields_ = fields.size();
-  is_harmless = wants_kept_connection = false;
+  wants_kept_connection = false;
   const int hops = metadata.hops + (to_app ? 0 : 1);
   hops_ = std::to_string(hops);
   // HTTP/2 needs an authority; an HTTP/1.0 request may have none.
@@ -69,6 +69,7 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
     add("Ringside-Session", session_);
   }
   if (metadata.held) add("Ringside-Held", "1");
+  if (metadata.turn) add("Ringside-Turn", routes::word_of(*metadata.turn));
   if (!metadata.callers.empty()) add("Ringside-Call-Chain", metadata.callers);
   if (metadata.of_state) {
     add("Ringside-State-Call", "1");

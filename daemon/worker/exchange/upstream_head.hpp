@@ -40,7 +40,6 @@ class UpstreamHead {
   void remove(http::Name);                         // removes a field that the client sent
   void fit() { fit_head(head_, client_fields_); }  // call after the last add() or remove()
 
-  bool is_harmless = false;            // the app may get the request twice, whatever its method
   bool wants_kept_connection = false;  // reuse a connection even if the request cannot be repeated
 
  private:

@@ -120,6 +120,8 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
     metadata.session = routes::parse_session(value);
   } else if (http::equals_ignore_case(name, "ringside-held")) {
     metadata.held = true;
+  } else if (http::equals_ignore_case(name, "ringside-turn")) {
+    metadata.turn = routes::parse_turn(value).value_or(routes::Turn::exclusive);  // a newer ringside's word
   } else if (http::equals_ignore_case(name, "ringside-stay")) {
     metadata.stays = true;
     metadata.to_holder = value == "held";
@@ -260,6 +262,7 @@ void Metadata::clear() {
   repeatable = false;
   max_forwards.clear();
   response_timeout.reset();
+  turn.reset();
   keyless = false;
   session.reset();
   check = config::ForwardCheck::key;

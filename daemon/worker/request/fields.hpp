@@ -45,6 +45,7 @@ struct Metadata {
   std::string max_forwards;  // Max-Forwards of a client's OPTIONS, decremented for the next hop
   // Settings of the entry node's route, where they differ from this node's defaults.
   std::optional<Millis> response_timeout;  // how long to wait for the response head; 0: no limit
+  std::optional<routes::Turn> turn;        // nullopt: reads share the key's turn
   bool keyless = false;                    // the key only serves to choose a node; hidden from the app
   // Instructions of the entry node that override this node's usual behaviour.
   config::ForwardCheck check = config::ForwardCheck::key;

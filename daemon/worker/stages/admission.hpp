@@ -82,7 +82,6 @@ class AdmissionStage final : public Stage, RingWaiter {
     if (count_ != Count::stream && context_.metrics.streams.value() >= context_.config.forward.streams)
       return false;
     count_as(Count::stream);
-    slot_.release();
     return true;
   }
 
@@ -90,8 +89,9 @@ class AdmissionStage final : public Stage, RingWaiter {
   Next lasts_long() {
     const Instant now = Clock::now();
     if (request_.is_own() && now >= forwarding_.deadline()) return act(forward::Abort{});
-    forwarding_.became_stream(now, !request_.is_own() && become_stream(),
-                              exchange_.downstream().reply_backlog());
+    const bool is_stream = !request_.is_own() && become_stream();
+    if (is_stream) slot_.release();
+    forwarding_.became_stream(now, is_stream, exchange_.downstream().reply_backlog());
     exchange_.set_timer();
     count_for_drain();
     return Next::go;

@@ -103,7 +103,11 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   Next on_app() override {
     if (request_.metadata.held) return Next::go;
     const auto& config = context_.config;
-    const auto hash = request_.key.empty() ? std::nullopt : std::optional(forwarding_.routing().key_hash());
+    // The turn queue limits a key's requests, except calls from the app, which may run in their caller's turn.
+    const bool has_queued =
+        request_.has_key() && context_.key_service->gives_turns() && request_.metadata.callers.empty();
+    const auto hash =
+        request_.key.empty() || has_queued ? std::nullopt : std::optional(forwarding_.routing().key_hash());
     switch (context_.app_queue->enter(*this, hash)) {
       case AppQueue::Entry::go: return Next::go;
       case AppQueue::Entry::wait:

@@ -201,6 +201,7 @@ class CommitStage final : public Stage {
       answer({.code = api::Code::state_changed,
               .detail = "the response sets the value, which a call of the same request has changed",
               .remedy = "Let the app change the value either by its call or by Ringside-State."});
+    if (committed == keys::Committed::caller_is_stale) answer(stale_caller());
     return committed;
   }
 
@@ -233,7 +234,7 @@ class CommitStage final : public Stage {
   void run_again() {
     take_pending();
     was_stale_ = true;
-    exchange_.failed(forward::Outcome::maybe_executed, "the key's state had changed");
+    exchange_.failed(gate_.after_conflict(), "the key's state had changed");
   }
 
   GateStage& gate_;

@@ -1,6 +1,6 @@
-// Takes the key's turn, on the node whose app serves the request. The request waits for its body (if small),
-// then for the turn and the key's value. The turn ends with the app's response (commit.hpp), with the app's
-// connection, or with forward.timeout. It does not end when the client leaves (decisions/0078).
+// Takes the key's turn, on the node whose app serves the request. The request waits for the turn and the
+// key's value. Reads share a turn (decisions/0088). The turn ends with the app's response (commit.hpp), with
+// the app's connection, or with forward.timeout. It does not end when the client leaves (decisions/0078).
 #pragma once
 
 #include "daemon/base/hex.hpp"
@@ -48,18 +48,30 @@ class GateStage final : public Stage, keys::Lease::Listener {
     lease_.release();
   }
 
+  // Call when the commit has found a conflict. Returns the outcome of the attempt. The next one runs alone.
+  [[nodiscard]] forward::Outcome after_conflict() {
+    const bool has_shared = may_share();
+    has_had_conflict_ = true;
+    return has_shared ? forward::Outcome::outdated : forward::Outcome::maybe_executed;
+  }
+
   // Whether the request is gRPC. Any client can send gRPC's content type, so the app must also speak HTTP/2.
   [[nodiscard]] bool is_grpc_call() const {
     return context_.view->app_settings.protocol == config::AppProtocol::h2c &&
            is_grpc(request_.http().fields);
   }
 
-  // Returns when the turn would end if the client left now. The turn starts at sent_at_ and normally lasts
-  // `length`, the longer of forward.timeout and the route's timeout. If the request's deadline is later, the
-  // turn lasts until that deadline, but at most until now + `length`.
-  [[nodiscard]] Instant end_of_turn(Instant now) const {
+  // The longer of forward.timeout and the route's timeout, if the route has one.
+  [[nodiscard]] Millis length_of_turn() const {
     const Millis usual = context_.config.forward.timeout, own = request_.response_time(context_);
-    const Millis length = own < limits::timeout_max ? std::max(own, usual) : usual;
+    return own < limits::timeout_max ? std::max(own, usual) : usual;
+  }
+
+  // Returns when the turn would end if the client left now. The turn starts at sent_at_ and normally lasts
+  // length_of_turn(). If the request's deadline is later, the turn lasts until that deadline, but at most that
+  // length from now.
+  [[nodiscard]] Instant end_of_turn(Instant now) const {
+    const Millis usual = context_.config.forward.timeout, length = length_of_turn();
     return std::max<Instant>(sent_at_ + std::max(length, turn.length_factor * usual),
                              std::min<Instant>(forwarding_.deadline(), now + length));
   }
@@ -85,24 +97,11 @@ class GateStage final : public Stage, keys::Lease::Listener {
     // for the upload a client could hold its key indefinitely.
     if (!exchange_.body_finished())
       timer_.after(std::max(request_.response_time(context_), context_.config.forward.timeout));
-  }
-
-  // Calls stop_awaiting_body() through timer_, because the Downstream must not be re-entered from here.
-  Next on_body(std::string_view) override {
-    if (!forwarding_.is<forward::AwaitingBody>() || !body_is_ready(Clock::now())) return Next::go;
-    if (exchange_.request_body().room() == 0)
-      timer_.after({});
-    else if (!timer_.pending())
-      timer_.after(limits::grpc_end_time);
-    return Next::go;
-  }
-
-  Next on_body_end() override {
-    return forwarding_.is<forward::AwaitingBody>() ? stop_awaiting_body() : Next::go;
+    else if (turn.seen && turn.seen->joins_turn)
+      timer_.after(limits::queued_grace);
   }
 
   Next on_timeout(const forward::Facts& facts) override {
-    if (forwarding_.is<forward::AwaitingBody>() && body_is_ready(facts.now)) return stop_awaiting_body();
     // If the client's deadline has passed but not the turn's, the client gets an error and the turn goes on.
     const bool is_uploading = exchange_.body_room() > 0 && !request_.is_limited();
     if (!exchange_.has_client() || is_uploading || facts.now < forwarding_.deadline() || !is_running() ||
@@ -133,19 +132,29 @@ class GateStage final : public Stage, keys::Lease::Listener {
   void on_end() override {
     release();
     turn = {};
+    has_had_conflict_ = false;
   }
 
  private:
+  // A held request waits for a change, so it must not block that change.
+  [[nodiscard]] bool takes_turn() const { return !request_.metadata.held; }
+
+  // Reads do not share if the operator has set a limit for a key's requests. Calls of actors never share.
+  [[nodiscard]] bool may_share() const {
+    return request_.is_read() && takes_turn() && request_.http().upgrade.empty() && !request_.metadata.turn &&
+           context_.config.app.key_concurrency == 0 && turn.has_state_fields && !has_had_conflict_;
+  }
+
   Next acquire() {
-    const bool has_store = context_.store != nullptr, is_held = request_.metadata.held;
+    const bool has_store = context_.store != nullptr;
     if (auto objection = has_store ? objection_to_key(exchange_) : std::nullopt)
       return answer(std::move(*objection));
-    if (!exchange_.body_finished() && !body_is_ready(Clock::now())) return await_body();
 
     ticket_ = turn.chain_ticket != 0 ? turn.chain_ticket : context_.rng.next();
-    if (has_store && turn.has_state_fields && !is_held && context_.config.state.answer_ttl > Millis::zero())
+    if (has_store && turn.has_state_fields && context_.config.state.answer_ttl > Millis::zero())
       turn.repeat = repeat_id(request_.http(), request_.key);
-    const keys::Access access{.takes_turn = !is_held,
+    const keys::Access access{.takes_turn = takes_turn(),
+                              .may_share = may_share(),
                               .reads_only = request_.is_read(),
                               .ticket = ticket_,
                               .callers = request_.metadata.callers,
@@ -193,36 +202,12 @@ class GateStage final : public Stage, keys::Lease::Listener {
     act(forwarding_.key_free(facts));
   }
 
-  // Whether the turn can begin although the body is incomplete. It can once the buffer is full. A large body
-  // with Expect is not awaited, so that the app can refuse it before it is sent. For gRPC at most one message
-  // is awaited, because a streaming client may wait for the response before it sends more.
-  [[nodiscard]] bool body_is_ready(Instant now) const {
-    const RequestBody& body = exchange_.request_body();
-    if (request_.metadata.held || body.room() == 0) return true;
-    if (is_grpc_call())
-      return has_grpc_message(body.kept()) ||
-             (body.kept().empty() && now >= exchange_.started() + limits::continue_time);
-    const http::Framing& framing = request_.http().framing;
-    return forwarding_.awaits_continue() && framing.kind == http::BodyKind::length &&
-           framing.length > body.room();
-  }
-
-  Next await_body() {
-    forwarding_.body_awaited(Clock::now());
-    exchange_.set_timer();
-    if (forwarding_.awaits_continue()) exchange_.send_continue();
-    return Next::stop;
-  }
-
-  Next stop_awaiting_body() {
-    timer_.cancel();
-    return act(forwarding_.body_ready(exchange_.facts()));
-  }
-
-  // Before the turn, stops waiting for the body. In the turn, fails a slow upload if others wait for the key.
+  // Fails a slow upload if others wait for the key. A slow read beside others counts like one in the queue,
+  // so that a slow key has one request in flight, and a few such keys cannot close this node.
   void on_timer() {
-    if (forwarding_.is<forward::AwaitingBody>()) return static_cast<void>(stop_awaiting_body());
-    if (exchange_.body_finished() || !is_running()) return;
+    if (!is_running()) return;
+    if (exchange_.body_finished() && turn.seen && turn.seen->joins_turn) act(forward::CountAsQueued{});
+    if (exchange_.body_finished()) return;
     if (!lease_.has_waiting()) return timer_.after(limits::upload_check_pause);
     answer(
         {.code = api::Code::timeout,
@@ -232,7 +217,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
 
   // Whether the app may be working on the request in its turn.
   [[nodiscard]] bool is_running() const {
-    if (!lease_.is_active() || request_.metadata.held) return false;
+    if (!lease_.is_active() || !takes_turn()) return false;
     return turn.lasts_for_body || (forwarding_.is<forward::Attempting>() && exchange_.attempt().sent());
   }
 
@@ -240,7 +225,8 @@ class GateStage final : public Stage, keys::Lease::Listener {
   std::uint64_t ticket_ = 0;  // identifies this request in call chains (keys::Access::ticket)
   std::string chain_;         // the value of Ringside-Call-Chain
   Instant sent_at_{};         // when the request was sent to the app
-  net::Timer timer_;          // times the wait for the request body, before or during the turn
+  net::Timer timer_;          // times the request during its turn (on_timer)
+  bool has_had_conflict_ = false;
   std::function<void(const keys::Settled&)> on_settled_;
   keys::Lease lease_;
 };

@@ -3,9 +3,11 @@
 #include "daemon/worker/stages/pipeline.hpp"
 
 #include "daemon/worker/stages/admission.hpp"
+#include "daemon/worker/stages/body_turn.hpp"
 #include "daemon/worker/stages/open_ended.hpp"
 #include "daemon/worker/stages/replay.hpp"
 #include "daemon/worker/stages/sessions.hpp"
+#include "daemon/worker/stages/small_body.hpp"
 
 namespace ringside::worker {
 namespace {
@@ -14,12 +16,16 @@ namespace {
 struct TurnStages {
   TurnStages(HttpExchange& exchange, WaitsStage& waits)
       : gate(exchange, waits),
+        small_body(exchange, gate),
+        body_turn(exchange, gate),
         state(exchange, gate),
         commit(exchange, gate, state,
                [this](auto& response, auto& replayable) { return replay.record(response, replayable); }),
         replay(exchange, gate, commit) {}
 
   GateStage gate;
+  SmallBodyStage small_body;
+  BodyTurnStage body_turn;
   StateStage state;
   CommitStage commit;
   ReplayStage replay;
@@ -52,7 +58,9 @@ class Stages {
         is_adapters ? adapter_stages().before_turn.get() : nullptr,
         request.metadata.of_state ? &state_api() : nullptr,
         is_for_app ? &app_ : nullptr,
+        has_turn ? &turn_stages().small_body : nullptr,
         has_turn ? &turn_stages().gate : nullptr,
+        has_turn && request.metadata.turn == routes::Turn::body ? &turn_stages().body_turn : nullptr,
         has_turn ? &turn_stages().commit : nullptr,
         has_turn ? &turn_stages().state : nullptr,
         has_turn && is_adapters ? adapter_stages().in_turn.get() : nullptr,

@@ -48,11 +48,10 @@ class StateStage final : public Stage {
   // If the value is too long or not valid for a field, the app has to read it with GET /v1/state/{key}.
   void on_send(UpstreamHead& head) override {
     if (!has_state()) return;
-    head.is_harmless = context_.config.state.only;  // with state.only, a lost attempt has changed nothing
     version_ = to_string(seen().version);
     head.add("Ringside-State-Version", version_);
     if (!seen().value) return;
-    const std::string& text = seen().value->bytes;
+    const std::string_view text = seen().value->bytes();
     if (fits_header(text, head.get())) return head.add("Ringside-State", text, http::Name::ringside_state);
     length_ = std::to_string(text.size());
     head.add("Ringside-State-Length", length_);
@@ -104,11 +103,11 @@ class StateStage final : public Stage {
   [[nodiscard]] std::optional<RefusedField> objection_to(const keys::Change& change) const {
     const keys::ValuePtr& former = seen().value;
     const bool was_withheld =
-        change.value && former && !former->bytes.empty() && !fits_header(former->bytes, request_.http());
+        change.value && former && !former->bytes().empty() && !fits_header(former->bytes(), request_.http());
     if (was_withheld && !gate_.lease().was_shown())
       return RefusedField{
           "Ringside-State",
-          "would replace a value of " + std::to_string(former->bytes.size()) +
+          "would replace a value of " + std::to_string(former->bytes().size()) +
               " bytes that the app has not seen, because it fits no header (Ringside-State-Length)",
           "Let the app read the value first, by GET /v1/state/{key} with the Ringside-Call-Chain of its "
           "request, or change it by PUT or DELETE."};

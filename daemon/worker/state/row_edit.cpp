@@ -37,6 +37,7 @@ void RowEdit::on_granted(keys::Seen&& seen) {
     case keys::Committed::waits: return;
     case keys::Committed::changed:
     case keys::Committed::changed_by_own_call: return run(true);
+    case keys::Committed::caller_is_stale: return end(stale_caller());
   }
 }
 
@@ -58,6 +59,15 @@ void RowEdit::end(const End& end) {
 
 api::Problem store_unavailable(const Context& context, std::string_view key) {
   return {api::Code::store_unreachable, context.store->trouble(key)};
+}
+
+api::Problem stale_caller() {
+  return {
+      .code = api::Code::state_changed,
+      .detail = "the value has changed since the read that makes this call got it, and reads run together",
+      .remedy =
+          "End that request; ringside runs it again alone. To avoid this, set turn: exclusive on its route, "
+          "or app.key_concurrency: 1."};
 }
 
 api::Problem not_committed(const Context& context, std::string_view key, const keys::Settled& settled) {

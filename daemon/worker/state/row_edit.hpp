@@ -41,6 +41,7 @@ class RowEdit final : keys::Lease::Listener {
 
 // The error for a request that the store cannot serve now.
 [[nodiscard]] api::Problem store_unavailable(const Context&, std::string_view key);
+[[nodiscard]] api::Problem stale_caller();  // the error for keys::Committed::caller_is_stale
 // The error for a commit result that is `unsure`, `late` or `dropped`.
 [[nodiscard]] api::Problem not_committed(const Context&, std::string_view key, const keys::Settled&);
 

@@ -142,8 +142,7 @@ std::optional<keys::Change> StateCall::edit(const keys::Seen& seen) {
   const bool has_any = seen.value != nullptr || seen.has_expired || seen.alarm != WallTime{};
   if (!writes() || differs_ || (method_ == Method::remove && !has_any)) return std::nullopt;
 
-  if (method_ == Method::put && !value_)
-    value_ = std::make_shared<const keys::Value>(keys::Value{std::exchange(body_, {}), type_});
+  if (method_ == Method::put && !value_) value_ = keys::Value::make(std::exchange(body_, {}), type_);
   keys::Change change{.value = value_, .lifetime = lifetime_, .alarm = alarm_, .callers = callers_};
   if (!if_match_.empty() || !if_none_match_.empty()) change.over = seen.version;
   change.erases = method_ == Method::erase;
@@ -164,8 +163,9 @@ void StateCall::reply_settled(Version version) {
   if (method_ == Method::get && !callers_.empty())
     context_.key_service->with_key(key_, [this](keys::Table& table) { table.note_shown(key_, callers_); });
   if (!if_none_match_.empty() && names(if_none_match_, seen_)) return reply_with(304, {}, {}, version);
-  const std::string& type = seen_.value->type;
-  reply_with(200, seen_.value->bytes, type.empty() ? "application/octet-stream" : type, version);
+  const std::string_view type = seen_.value->type();
+  reply_with(200, std::string(seen_.value->bytes()), type.empty() ? "application/octet-stream" : type,
+             version);
 }
 
 void StateCall::reply_with(int status, std::string body, std::string_view type, Version version) {

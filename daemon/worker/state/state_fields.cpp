@@ -43,8 +43,7 @@ Result<keys::Change, RefusedField> change_of(const StateFields& fields, const ke
                           "has " + std::to_string(text->size()) + " bytes, and " +
                               std::to_string(limits::state_header_bytes) + " are taken",
                           "Let the app store larger values by PUT /v1/state/{key}."};
-    change.value =
-        text->empty() ? nullptr : std::make_shared<const keys::Value>(keys::Value{std::string(*text)});
+    change.value = text->empty() ? nullptr : keys::Value::make(*text);
     change.lifetime = default_ttl;
   }
   if (fields.ttl) {

@@ -1,7 +1,8 @@
-// Connections of one worker to this node's app: HTTP/1.1 over TCP or a unix socket. forward/keep_alive
-// decides which requests use a kept (keep-alive) connection, and how long one is kept. The most recently used
-// connection is reused first, because its caches are warm. At most limits::app_connections_idle are kept.
-// Idle connections are still read, so that a close by the app is seen before the next use.
+// Connections of one worker to this node's app: HTTP/1.1 over TCP or a unix socket. forward/keep_alive and
+// forward/write_reuse decide which requests use a kept (keep-alive) connection, and how long one is kept. The
+// most recently used connection is reused first, because its caches are warm. At most
+// limits::app_connections_idle are kept. Idle connections are still read, so that a close by the app is seen
+// before the next use.
 #pragma once
 
 #include <atomic>
@@ -16,7 +17,9 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/forward/keep_alive.hpp"
+#include "daemon/forward/write_reuse.hpp"
 #include "daemon/net/connect.hpp"
+#include "daemon/net/peer_sockets.hpp"
 #include "daemon/net/stream.hpp"
 #include "daemon/worker/exchange/http_exchange.hpp"
 #include "proto/http1/parser.hpp"
@@ -90,6 +93,8 @@ class AppRoom {
     return false;
   }
 
+  forward::WriteReuse write_reuse;
+
  private:
   struct alignas(64) Worker {  // each has its own cache line, because every request writes to it
     std::atomic<std::size_t> open = 0, idle = 0;
@@ -117,9 +122,14 @@ class AppPool {
   [[nodiscard]] const HttpExchange* first_exchange() const;
   // Call when the app's address has changed. Closes idle connections; busy ones close after their response.
   void leave();
+  void on_view();
 
  private:
   friend class AppConnection;
+  using Verdict = forward::WriteReuse::Verdict;
+
+  // Whether the request uses a kept connection. With Verdict::yes, the last idle connection is ready for it.
+  [[nodiscard]] Verdict reuse_for(HttpExchange&);
   // Takes back a connection whose response is complete. Returns false if the connection must be closed.
   [[nodiscard]] bool keep(AppConnection&);
   void discard(AppConnection&);
@@ -131,7 +141,9 @@ class AppPool {
   void served_again(std::optional<Instant> asked_at);  // a kept connection got a response; nullopt: not timed
   // A new connection got a response. `claimed_at`: when its request called AppRoom::claim; nullopt: never.
   void served_new(std::optional<Instant> claimed_at, int trial);
-  void found_spoilt();  // a request found a kept connection unusable
+  void found_spoilt();  // a request found a kept connection unusable, and is sent again
+  void found_closed() { room_->write_reuse.doubt(Clock::now()); }  // the app has ended a kept connection
+  void lost_request(std::string_view why);  // a request that may have run has failed on a kept connection
   void claim_room(bool again) {
     if (!again || !room_->claimed()) room_->claim();
   }
@@ -145,10 +157,14 @@ class AppPool {
   std::shared_ptr<AppRoom> room_;
   std::size_t worker_;
   forward::KeepAlive keep_alive_;
+  net::PeerSockets app_sockets_;
   std::unordered_map<AppConnection*, std::unique_ptr<AppConnection>> connections_;
   std::vector<AppConnection*> idle_;
   std::uint64_t requests_ = 0;  // counts started requests; gives each its AppConnection::number()
   unsigned measured_ = 0;
+  // The last response to a request that must not run twice had no body, like a 204, so its connection could
+  // not be kept. The app is asked to close the next new one, because ringside should not close first (part()).
+  bool writes_get_no_body_ = false;
   int moves_ = 0;  // counts changes of the app's address; connections from before a change are not kept
 };
 
@@ -171,6 +187,9 @@ class AppConnection final : public Upstream,
   // response.
   void start(HttpExchange&, bool end, bool last);
   void close();
+  // Asks the kernel to report how much the app has read when it closes this kept connection. Returns false
+  // if that is impossible, or if this server's count would prove nothing.
+  [[nodiscard]] bool watch_app();
   [[nodiscard]] int moves() const { return moves_; }
   [[nodiscard]] std::uint64_t number() const { return number_; }  // orders the pool's requests by their start
   [[nodiscard]] bool awaits_answer() const { return phase_ == Phase::asked && sent(); }
@@ -199,6 +218,7 @@ class AppConnection final : public Upstream,
     heading,  // the response has begun, but its final head is incomplete
     body,     // the response's head has been passed on; its body is being read
     tunnel,   // upgraded: carries another protocol until both sides have ended it
+    lost,     // the kept connection has ended without a response; waits to learn if the app read the request
     parting,  // request and response are complete; waits for the app to close the connection
     closed,
   };
@@ -209,6 +229,7 @@ class AppConnection final : public Upstream,
   };
 
   void on_connected(Result<net::Socket> socket);
+  void write(const auto& append);
   void write_head();
   void send_gathered();
   void append_body(std::string_view);
@@ -227,6 +248,8 @@ class AppConnection final : public Upstream,
   void rest(Duration idle_time);
   void part();
   void lost(std::string_view why);
+  void lost_while_kept(std::string_view why);
+  void resend_if_unread();
   void out_of_time();
 
   Context& context_;
@@ -239,6 +262,14 @@ class AppConnection final : public Upstream,
   http1::BodyReader body_;
   http::ResponseHead reply_;  // the reply that is being passed on
   Phase phase_ = Phase::idle;
+
+  // --- how much the app has read
+  bool may_watch_ = true;
+  std::unique_ptr<net::PeerSockets::Watch> watch_;
+  std::uint64_t written_ = 0,
+                written_before_ = 0;          // bytes of all requests, and of those before the current one
+  std::optional<std::uint64_t> read_by_app_;  // set once the app has closed its end
+  std::string why_lost_;
 
   // --- state of the current request
   std::uint64_t number_ = 0;
@@ -254,7 +285,8 @@ class AppConnection final : public Upstream,
   forward::Answered answered_;
 
   // Depending on phase_, times the idle connection, the wait for the request body's end, or the wait for the
-  // app to close. On a new connection it also triggers AppRoom::claim() if the response is late.
+  // app to close, or for the kernel's report. On a new connection it also triggers AppRoom::claim() if the
+  // response is late.
   net::Timer timer_;
   Duration idle_time_{};
   int trial_ = 0;        // groups the requests that one stall of the app delays (KeepAlive::trial())

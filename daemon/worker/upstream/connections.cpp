@@ -19,6 +19,7 @@ Connections::Connections(Context& context, std::shared_ptr<AppRoom> room, std::s
 void Connections::on_view() {
   breakers.forget_absent();
   peers.on_view();
+  app.on_view();
   ringpop_.on_view();
 }
 

@@ -108,9 +108,9 @@ TEST_CASE("an error in routes is reported with line, column, number of the route
        R"(r.yaml:2:5: routes: route 1: expected a map; e.g. {match: "/users/{id}/**", key: "user:{id}"})"},
       {"routes:\n  - {mach: /a, key: k}\n",
        "r.yaml:2:6: routes: route 1: unknown option 'mach'; did you mean match?"},
-      {"routes:\n  - {match: /a, key: k, turn: true}\n",
-       "r.yaml:2:25: routes: route 1: unknown option 'turn'; a route has match, methods, key, missing, "
-       "timeout, retry, node, upgrade, held, stay, session, concurrency"},
+      {"routes:\n  - {match: /a, key: k, lock: true}\n",
+       "r.yaml:2:25: routes: route 1: unknown option 'lock'; a route has match, methods, key, missing, "
+       "timeout, retry, node, upgrade, held, stay, session, concurrency, turn"},
       {"routes:\n  - {match: /a, key: k}\n  - {match: /b, key: k, key: l}\n",
        "r.yaml:3:25: routes: route 2: key is given twice; leave one out"},
       {"routes:\n  - {match: /a, key: {id}}\n",
@@ -123,6 +123,13 @@ TEST_CASE("an error in routes is reported with line, column, number of the route
        "r.yaml:2:17: routes: route 1: methods: 'P T' is not a method"},
       {"routes:\n  - {match: /a, key: k, missing: never}\n",
        "r.yaml:2:34: routes: route 1: missing: 'never' is not one of reject, local, random"},
+      {"routes:\n  - {match: /a, key: k, turn: true}\n",
+       "r.yaml:2:31: routes: route 1: turn: 'true' is not one of exclusive, body"},
+      {"routes:\n  - {match: /a, node: b, turn: body}\n",
+       "r.yaml:2:26: routes: route 1: turn is for keys, and the route has none"},
+      {"routes:\n  - {match: /a, key: k, turn: body, held: true}\n",
+       "r.yaml:2:25: routes: route 1: turn: cannot be combined with held: a long poll would block the change "
+       "that it waits for"},
       {"routes:\n  - {match: /a, key: k, timeout: 2}\n",
        "r.yaml:2:34: routes: route 1: timeout: '2' needs a unit, e.g. 2ms or 2s"},
       {"routes:\n  - {match: /a, key: k, timeout: 25h}\n",
@@ -401,6 +408,30 @@ TEST_CASE("a removed option names what replaces it: in the file, as a flag and a
   CHECK(of_variable("RINGSIDE_GOSSIP_LIFEGUARD_BUDDY", "false") ==
         "RINGSIDE_GOSSIP_LIFEGUARD_BUDDY: " + error);
   CHECK_THAT(of_flags({"--gossip-damping-reuse=1"}), Catch::Contains("gossip.damping.enabled: false"));
+  CHECK(of_file("state: {only: true}\n") ==
+        "r.yaml:1:9: state.only: the option was removed; leave it out: POSTs use kept connections to the app "
+        "wherever that "
+        "is safe");
+}
+
+TEST_CASE("a route with turn needs keys that have one turn at a time") {
+  const auto& [arguments, remedy] = GENERATE(table<Arguments, std::string>({
+      {{"--state-store=file"}, ""},
+      {{"--app-key-concurrency=1"}, ""},
+      {Arguments(), "set state.store, or app.key_concurrency: 1"},
+      {{"--state-store=file", "--app-key-concurrency=2"}, "set app.key_concurrency: 1"},
+  }));
+  CAPTURE(arguments);
+  Arguments all{"-c", "r.yaml", "--app-address=127.0.0.1:8080", "--listen-ingress=127.0.0.1:8000"};
+  all.insert(all.end(), arguments.begin(), arguments.end());
+  const std::string text = complaints(all, {}, "routes: [{match: /a, key: k, turn: exclusive}]");
+  if (remedy.empty())
+    CHECK(text == "");
+  else
+    CHECK_THAT(text,
+               Catch::EndsWith(
+                   "routes: route 1 (/a) sets turn, but the app gets several requests for a key at a time; " +
+                   remedy));
 }
 
 TEST_CASE("the profile ringpop switches the additions off, except those that are options") {

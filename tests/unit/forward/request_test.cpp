@@ -288,6 +288,13 @@ TEST_CASE("a request whose client has left gets a new deadline and no further at
   CHECK(request.timeout(at(30s), {.sent = true}) == Action(GiveUp{Failure::no_answer, true}));
 }
 
+TEST_CASE("a response whose client has left is read until a new deadline") {
+  Request request = replying(GENERATE(false, true));
+  request.client_left(start_of_time + 90s);
+  CHECK(request.wake_at() == start_of_time + 90s);
+  CHECK(std::holds_alternative<GiveUp>(request.timeout(at(90s), {.sent = true})));
+}
+
 TEST_CASE("a request that times out during the handover of its key fails with a handover error") {
   for (const Duration late : {Duration(-limits::wait_margin), Duration()}) {
     Request request = new_request(our_key);

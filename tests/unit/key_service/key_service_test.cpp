@@ -170,10 +170,10 @@ TEST_CASE("the store's writer learns of a change whose turn passes to another le
   Request first(worker, "k"), second(worker, "k");
   node.service.with_key("k", [](Table& table) {
     std::vector<std::string_view> keys;
-    table.read(std::vector<Row>(table.take_reads(keys, Clock::now())), net::now());
+    table.read(std::vector<Loaded>(table.take_reads(keys, Clock::now())), net::now());
   });
   worker.poll();
-  const Change change{.value = std::make_shared<const Value>(Value{"new"})};
+  const Change change{.value = Value::make("new")};
   REQUIRE(first.lease.commit(&change) == Committed::waits);
   worker.poll();
   CHECK(second.grants == 1);
@@ -320,7 +320,7 @@ class Visits {
 void use(Table& table, std::string_view key, AccessId id, Now now) {
   Seen seen;
   std::vector<std::string_view> wanted;
-  const Row row;
+  const Loaded row;
   static_cast<void>(table.begin(key, {.id = id, .tenure = 1}, now, seen));
   table.read(std::span(&row, table.take_reads(wanted, now.steady)), now);
   static_cast<void>(table.take_events());
@@ -478,9 +478,8 @@ class Append final : Lease::Listener {
 
  private:
   void on_granted(Seen&& seen) override {
-    const Change change{
-        .value = std::make_shared<const Value>(Value{(seen.value ? seen.value->bytes : "") + text_}),
-        .over = seen.version};
+    const Change change{.value = Value::make(std::string(seen.value ? seen.value->bytes() : "") + text_),
+                        .over = seen.version};
     if (lease_.commit(&change) != Committed::waits) work_.reset();
   }
   void on_store_unavailable() override { work_.reset(); }
@@ -507,7 +506,7 @@ TEST_CASE("a change is stored although its worker has stopped before the end of 
   const auto work = boost::asio::make_work_guard(worker.io);
   while (request.grants == 0) REQUIRE(worker.io.run_one_for(2min) == 1);
 
-  const Change change{.value = std::make_shared<const Value>(Value{"last"})};
+  const Change change{.value = Value::make("last")};
   REQUIRE(request.lease.commit(&change) == Committed::waits);
   store_threads.stop();
   CHECK(node.metrics.writes.value() == 1);
@@ -555,7 +554,8 @@ TEST_CASE("changes that several workers make to the keys of all shards are all s
     REQUIRE(row.value);
     CHECK(row.version.count() == worker_count);
     for (std::size_t worker = 0; worker < worker_count; ++worker)
-      CHECK_THAT(row.value->bytes, Catch::Contains("[" + keys[i] + " " + std::to_string(worker) + "]"));
+      CHECK_THAT(std::string(row.value->bytes()),
+                 Catch::Contains("[" + keys[i] + " " + std::to_string(worker) + "]"));
   }
 }
 

@@ -25,7 +25,7 @@ Judge::Judge(const std::vector<SimulatedKey>& keys, const std::deque<Request>& r
     : keys_(keys), requests_(requests), stored_(keys.size(), {{{}, Instant{}}}) {}
 
 void Judge::on_row(std::size_t key, const keys::Row& before, const keys::Row& row, Instant now) {
-  const std::string value = row.value ? row.value->bytes : "";
+  const std::string value(row.value ? row.value->bytes() : "");
   const std::string& last = stored_[key].back().value;
   if (row.version.count() <= before.version.count()) violated("the version in the store has not grown");
   if (keys_[key].is_counted && (value.size() <= last.size() || !value.starts_with(last)))
@@ -52,7 +52,8 @@ void Judge::on_answer(const Request& request, bool is_latest) {
     violated(name_of(request) + " shows a value that was replaced before it was sent: " + request.shows);
 }
 
-void Judge::on_run(const Request& request) {
+void Judge::on_run(const Request& request, bool is_latest) {
+  if (!is_latest && count_of(request.shows, mark(request.first)) == 0) return;
   for (const Request& each : requests_)
     if (each.first == request.first && each.told == Told::changed && each.ended < request.sent)
       violated(name_of(request) + " runs, although " + name_of(each) + " was answered before it was sent");

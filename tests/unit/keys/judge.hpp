@@ -38,6 +38,7 @@ struct Request {
   Phase phase = Phase::waiting;
   Instant sent{}, ended{};
   bool is_replayed = false;       // it got the stored response of an earlier request
+  bool shares = false;            // it runs in a shared turn
   keys::Version saw{};            // the version that it saw or created
   int changes_before = 0;         // of the key, at its member
   std::string shows{};            // the value that its response shows
@@ -55,8 +56,9 @@ class Judge {
   void on_row(std::size_t key, const keys::Row& before, const keys::Row& row, Instant now);
   // A response arrived. `is_latest`: its value must have been current at some time since the request.
   void on_answer(const Request& request, bool is_latest);
-  // The app gets a request.
-  void on_run(const Request& request);
+  // The app gets a request. Unless `is_latest`, the member's row may be older than the first response, and then
+  // a repeat may run. at_the_end() checks that its change does not count.
+  void on_run(const Request& request, bool is_latest);
   void at_the_end();
   void violated(const std::string& what) { violations_.push_back(what); }
   [[nodiscard]] const std::vector<std::string>& violations() const { return violations_; }

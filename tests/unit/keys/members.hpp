@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <deque>
 #include <functional>
 #include <map>
@@ -40,7 +41,7 @@ inline std::string text_of(Version version) {
   return to_string(version);
 }
 inline std::string text_of(const ValuePtr& value) {
-  return value ? value->bytes : "";
+  return std::string(value ? value->bytes() : "");
 }
 
 [[nodiscard]] std::vector<SimulatedKey> draw_keys(Rng&);
@@ -55,7 +56,9 @@ class World {
     std::int64_t tenure = 0;
     bool is_elsewhere = false;         // its former owner still uses it
     std::vector<std::uint64_t> queue;  // requests that wait for their turn
-    int running = 0;                   // requests that hold the turn
+    int alone = 0, shared = 0;         // requests that hold a turn
+    bool has_changing_reads = false;   // a request that may share has tried to change the key
+    Instant listed_at = never;         // when a listing of its stored responses has first arrived
     int changes = 0;                   // made by its requests
   };
   struct Node {
@@ -64,7 +67,7 @@ class World {
     int life = 0;
     Instant asleep_until{}, cut_off_until{};
     Instant retry_at = never;  // when the next retry of its locked rows is planned
-    bool reading = false, writing = false;
+    bool reading = false, writing = false, listing = false;
     std::vector<OfKey> keys;
   };
 
@@ -92,6 +95,8 @@ class World {
   Request& draw(std::size_t key);
   void begin(Request& request);
   void runs(Request& request, const Seen& seen);
+  void take_turn(Request& request);
+  [[nodiscard]] bool has_room(const Request& request, bool shares);
   void app_answers(Request& request);
   [[nodiscard]] Change change_of(Request& request);
   void give_up(Request& request);
@@ -106,12 +111,18 @@ class World {
   Trip draw_trip(std::size_t node);
   void start_read(std::size_t node);
   void start_lookup(std::size_t node);
+  void check_lookup(const Request& first);
+  void start_listing(std::size_t node);
+  [[nodiscard]] ResponseList response_ids(std::size_t key, std::size_t most) const;
   void start_write(std::size_t node);
   void fail_reads(std::size_t node);
   [[nodiscard]] Instant after_pause() { return now_ + 10ms + up_to(200ms); }  // of a failed store thread
   std::vector<Written> write(const std::vector<std::pair<std::size_t, Write>>& writes);
 
   OfKey& of(const Request& request) { return nodes_[request.node].keys[request.key]; }
+  const Key& record_of(const Request& request) const {
+    return *nodes_[request.node].table->find(keys_[request.key].name);
+  }
   std::size_t key_called(std::string_view name) const {
     return static_cast<std::size_t>(std::ranges::find(keys_, name, &SimulatedKey::name) - keys_.begin());
   }
@@ -133,6 +144,8 @@ class World {
   bool is_traced_;
   bool is_calm_ = rng_.chance(1, 3);
   bool moves_keys_ = rng_.chance(2, 3);
+  bool is_mostly_read_ = rng_.chance(1, 4);
+  std::size_t ids_with_row_ = std::array<std::size_t, 4>{0, 1, 3, limits::response_ids_read}[rng_.below(4)];
   bool is_troubled_ = !is_calm_;
   bool is_probing_ = false;
   std::uint64_t lost_replies_ = 0;  // of 100

@@ -73,7 +73,7 @@ struct Node {
     Seen seen;
     const bool reads = table.begin(key, access, {start, {}}, seen) == Begun::waits;
     std::vector<std::string_view> keys;
-    table.read(std::vector<Row>(table.take_reads(keys, start)), {start, {}});
+    table.read(std::vector<Loaded>(table.take_reads(keys, start)), {start, {}});
     REQUIRE(table.commit(key, access.id, nullptr, {start, {}}) == Committed::stored);
     return reads;
   }

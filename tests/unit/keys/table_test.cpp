@@ -6,132 +6,11 @@
 #include <map>
 #include <optional>
 
-#include "daemon/keys/row.hpp"
+#include "tests/unit/keys/table_node.hpp"
 
 namespace ringside::table_test {
-namespace {
 
-using namespace std::chrono_literals;
-using namespace keys;
-
-// A table, its clock, and a store that holds what it was given.
-struct Node {
-  explicit Node(Settings settings = {}) : table(settings, status, 1) {}
-  explicit Node(StoreStatus& shared) : status(shared), table({}, status, 2) {}
-
-  Begun begin(std::uint64_t id, std::string_view key = "k", Access access = {}) {
-    access.id = {id};
-    if (access.tenure == 0) access.tenure = tenure;
-    const Begun begun = table.begin(key, access, now, seen);
-    if (begun == Begun::runs) saw[id] = seen.version;
-    return begun;
-  }
-  Committed change(std::uint64_t id, const std::string& value, std::string_view key = "k") {
-    const Change change{std::make_shared<const Value>(Value{value}), {}, saw.at(id)};
-    return table.commit(key, {id}, &change, now);
-  }
-  Committed unchanged(std::uint64_t id, std::string_view key = "k") {
-    return table.commit(key, {id}, nullptr, now);
-  }
-  std::vector<Row> take_reads() {
-    std::vector<std::string_view> keys;
-    const std::size_t count = table.take_reads(keys, now.steady);
-    REQUIRE(count == keys.size());
-    std::vector<Row> rows;
-    for (const auto key : keys) rows.push_back(store[std::string(key)]);
-    return rows;
-  }
-  void read() { table.read(take_reads(), now); }
-  std::vector<RepeatId> take_lookups() {
-    std::vector<RepeatId> ids;
-    const std::size_t count = table.take_lookups(ids, now.steady);
-    REQUIRE(count == ids.size());
-    return ids;
-  }
-  std::vector<Write> take() {
-    Batch batch = status.next_batch(now.steady);
-    const std::size_t count = table.take_writes(batch, now.steady);
-    REQUIRE(count == batch.writes.size());
-    return batch.writes;
-  }
-  void write(const std::vector<Write>& writes) { table.written(reach_store(writes), now); }
-  std::vector<Written> reach_store(const std::vector<Write>& writes) {
-    std::vector<Written> results;
-    for (const auto& each : writes) {
-      Row& row = store[std::string(each.key)];
-      if (const auto found = obstacles.find(std::string(each.key)); found != obstacles.end()) {
-        results.push_back({false, row, found->second, "why"});
-        continue;
-      }
-      const bool takes = row.version == each.was;
-      if (takes) row = each.row;
-      results.push_back({takes, takes ? Row{} : row});
-    }
-    return results;
-  }
-  // A request reads the key from the store, and changes it.
-  void put(std::uint64_t id, const std::string& key, const std::string& value) {
-    REQUIRE(begin(id, key) == Begun::waits);
-    read();
-    REQUIRE(events() == std::to_string(id) + " runs");
-    REQUIRE(change(id, value, key) == Committed::waits);
-  }
-  void retry() {
-    REQUIRE(status.retry_at.load() != never);
-    now.steady = status.retry_at.load();
-    write(take());
-  }
-  void others_write(const std::string& value, const std::string& key = "k") {
-    Row& row = store[key];
-    row = {row.version.next(rng), std::make_shared<const Value>(Value{value}), {}};
-  }
-  // What the events since the last call say, as "1 runs, 2 stored".
-  std::string events() {
-    std::string text;
-    for (const auto& event : table.take_events()) {
-      if (!text.empty()) text += ", ";
-      if (const auto* runs = std::get_if<Runs>(&event)) {
-        text += std::to_string(runs->id.value) + " runs";
-        seen = runs->seen;
-        saw[runs->id.value] = seen.version;
-      } else if (const auto* refused = std::get_if<Refused>(&event)) {
-        text += std::to_string(refused->id.value) + " refused";
-      } else {
-        const auto& settled = std::get<Settled>(event);
-        constexpr std::array results{" stored", " void", " unsure", " late", " dropped"};
-        text += std::to_string(settled.id.value) + results[static_cast<std::size_t>(settled.result)];
-        if (!settled.cause.empty()) text += " (" + settled.cause + ")";
-      }
-    }
-    return text;
-  }
-  [[nodiscard]] std::string value() const { return seen.value ? seen.value->bytes : "-"; }
-  std::string scan(Table::List list, std::size_t count) {
-    std::string names;
-    table.scan(list, count, [&](const Key& key) { names += key.name; });
-    return names;
-  }
-  std::vector<std::string> in_use() {
-    std::vector<std::string> names;
-    table.scan(Table::List::in_use, table.size(Table::List::in_use), [&](const Key& key) {
-      if (key.is_in_use()) names.push_back(key.name);
-    });
-    return names;
-  }
-
-  StoreStatus own_status;
-  StoreStatus& status = own_status;
-  Table table;
-  std::map<std::string, Row> store;
-  std::map<std::string, Obstacle> obstacles;
-  Now now{Instant(1h), WallTime(1'000'000ms)};
-  std::int64_t tenure = 7;
-  Rng rng{9};
-  Seen seen;
-  std::map<std::uint64_t, Version> saw;  // by request
-};
-
-}  // namespace
+using namespace table_node;
 
 TEST_CASE("versions count up, are unique, and can be printed") {
   Rng rng(1);
@@ -176,7 +55,7 @@ TEST_CASE("requests for one key take turns, and each sees the change of the prev
   REQUIRE(writes.size() == 1);
   node.write(writes);
   CHECK(node.events() == "1 stored, 2 stored, 3 stored");
-  CHECK(node.store["k"].value->bytes == "b");
+  CHECK(node.store["k"].value->bytes() == "b");
   CHECK(node.store["k"].version.count() == 2);
 }
 
@@ -198,7 +77,7 @@ TEST_CASE("a change that conflicts with another member's is refused, with all ch
   CHECK(node.change(3, "c") == Committed::waits);
   node.write(node.take());
   CHECK(node.events() == "3 stored");
-  CHECK(node.store["k"].value->bytes == "c");
+  CHECK(node.store["k"].value->bytes() == "c");
 }
 
 TEST_CASE("reads are served from memory while the store is unavailable, and other requests are refused") {
@@ -385,7 +264,7 @@ TEST_CASE("a response stops waiting for a failing store, and the change is still
   CHECK(node.events() == "1 late");
   node.write(node.take());
   CHECK(node.events().empty());
-  CHECK(node.store["k"].value->bytes == "a");
+  CHECK(node.store["k"].value->bytes() == "a");
 }
 
 TEST_CASE("a call that outlasts its caller keeps the turn") {
@@ -431,7 +310,7 @@ TEST_CASE("an alarm is part of the row: a response sets it, and deleting the val
     CHECK(node.events() == std::to_string(id) + " stored");
     return node.store["k"];
   };
-  const auto value = std::make_shared<const Value>(Value{"x"});
+  const auto value = Value::make("x");
   const WallTime due = node.now.wall + 30s;
   Row row = change(1, {.value = {}, .alarm = due});
   CHECK((row.value == nullptr && row.alarm == due));
@@ -759,7 +638,7 @@ TEST_CASE("a change whose reply was lost outlasts a lock, and only its key is re
   CHECK(node.events() == "3 stored");
   node.obstacles.clear();
   node.retry();
-  CHECK(node.store["k"].value->bytes == "a");
+  CHECK(node.store["k"].value->bytes() == "a");
   CHECK(node.table.lock_cause("k").empty());
   CHECK(node.begin(4) == Begun::runs);
 }

@@ -33,6 +33,7 @@ World::World(std::uint64_t seed, bool is_traced) : rng_(seed), is_traced_(is_tra
   settings_.stored = !rng_.chance(1, 20);
   if (rng_.chance(1, 4)) settings_.concurrency = static_cast<int>(rng_.below(4));
   if (rng_.chance(1, 4)) settings_.queue = 1 + rng_.below(4);
+  if (rng_.chance(1, 4)) settings_.sharing = 1 + rng_.below(3);
   if (rng_.chance(1, 3)) settings_.memory = rng_.below(2) * 600;
   if (rng_.chance(1, 3)) batch_bytes_ = rng_.below(2) * 600;
   if (rng_.chance(1, 2)) lost_replies_ = rng_.below(20);
@@ -220,10 +221,12 @@ void World::pump(std::size_t node) {
     if (std::exchange(local.retry_at, retry_at) != retry_at) at(node, retry_at, [] {});
     return;
   }
-  for (const OfKey& key : local.keys)
-    if (!key.queue.empty() && !key.is_elsewhere &&
-        (settings_.concurrency == 0 || key.running < settings_.concurrency) && !runs_same(key.queue.front()))
+  for (const OfKey& key : local.keys) {
+    if (key.queue.empty() || key.is_elsewhere || runs_same(key.queue.front())) continue;
+    const Request& next = requests_[key.queue.front() - 1];
+    if (has_room(next, next.access.may_share && !record_of(next).reads_change))
       judge_.violated("a request waits for nothing");
+  }
 }
 
 // The request repeats one that is at the app of the same member.
@@ -262,10 +265,12 @@ void World::start_read(std::size_t node) {
   queue_.plan(now_ + trip.there,
               [this, node, back = trip.back, keys = std::move(keys), life = nodes_[node].life] {
                 if (nodes_[node].life != life) return;
-                std::vector<Row> rows;
-                for (const std::size_t key : keys) rows.push_back(store_[key]);
+                std::vector<Loaded> rows;
+                for (const std::size_t key : keys)
+                  rows.push_back({store_[key], response_ids(key, ids_with_row_)});
                 at(node, now_ + back, [this, node, rows = std::move(rows)] {
-                  for (const Row& row : rows) say(node, "has read ", row.version);
+                  for (const Loaded& each : rows)
+                    say(node, "has read ", each.row.version, each.responses ? " with ids" : "");
                   nodes_[node].reading = false;
                   nodes_[node].table->read(rows, now());
                 });
@@ -276,6 +281,8 @@ void World::start_lookup(std::size_t node) {
   std::vector<RepeatId> ids;
   if (nodes_[node].table->take_lookups(ids, now_) == 0) return;
   nodes_[node].reading = true;
+  for (const RepeatId id : ids) check_lookup(requests_[id.high - 1]);
+  if (!nodes_[node].listing) start_listing(node);
   const Trip trip = draw_trip(node);
   if (!trip.is_answered)
     return at(node, now_ + trip.back, [this, node] {
@@ -292,6 +299,47 @@ void World::start_lookup(std::size_t node) {
       nodes_[node].table->looked_up(found, now());
     });
   });
+}
+
+// If a key never changes its owner, the owner keeps the ids that it has got. Then a new id needs no lookup.
+void World::check_lookup(const Request& first) {
+  if (!is_calm_ || moves_keys_) return;
+  const bool is_listed = settings_.memory == Settings().memory && of(first).listed_at < first.sent;
+  const bool is_new = std::ranges::none_of(requests_, [&](const Request& each) {
+    return each.first == first.first && each.told != Told::not_changed;
+  });
+  if (is_new && (is_listed || response_ids(first.key, ids_with_row_)))
+    judge_.violated("a new id is looked up, although the member knows all ids of its key");
+}
+
+// The listing runs beside reads and lookups. It may fail even in a calm run, because it may be too long.
+void World::start_listing(std::size_t node) {
+  const auto listing = nodes_[node].table->take_listing();
+  if (!listing) return;
+  nodes_[node].listing = true;
+  const Trip trip = draw_trip(node);
+  const Duration back = trip.back + up_to(rng_.chance(1, 2) ? 10ms : 1s);
+  if (!trip.is_answered || rng_.chance(1, 10))
+    return at(node, now_ + back, [this, node] { nodes_[node].listing = false; });
+  queue_.plan(now_ + trip.there, [this, node, back, listing = *listing, life = nodes_[node].life] {
+    if (nodes_[node].life != life) return;
+    const std::size_t key = key_called(listing.key);
+    const ResponseIds::Generation ids(*response_ids(key, limits::response_ids));
+    at(node, now_ + back, [this, node, key, listing, ids] {
+      say(node, "has listed ", ids.ids.size(), " ids of ", listing.key, " since ", listing.since);
+      Node& local = nodes_[node];
+      local.listing = false;
+      local.keys[key].listed_at = std::min(local.keys[key].listed_at, now_);
+      local.table->listed(listing, ids);
+    });
+  });
+}
+
+ResponseList World::response_ids(std::size_t key, std::size_t most) const {
+  std::vector<ResponseId> ids;
+  for (const auto& [id, answer] : answers_)
+    if (requests_[id.high - 1].key == key) ids.push_back({id, answer->expires});
+  return ids.size() <= most ? ResponseList(std::move(ids)) : std::nullopt;
 }
 
 void World::start_write(std::size_t node) {

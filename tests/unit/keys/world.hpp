@@ -18,6 +18,7 @@ enum class Ending : std::uint8_t {
   stored_at_once,
   stored_later,
   changed,
+  outdated,  // like `changed`, in a shared turn
   refused,
   unsure,
   dropped,
@@ -29,8 +30,8 @@ enum class Ending : std::uint8_t {
   count_
 };
 inline constexpr std::array<std::string_view, static_cast<std::size_t>(Ending::count_)> ending_names{
-    "stored at once", "stored later", "changed",          "refused", "unsure",     "dropped",
-    "queue full",     "store away",   "store away later", "gave up", "member died"};
+    "stored at once", "stored later", "changed",    "outdated",         "refused", "unsure",
+    "dropped",        "queue full",   "store away", "store away later", "gave up", "member died"};
 
 struct Played {
   std::vector<std::string> violations;  // empty: a good run

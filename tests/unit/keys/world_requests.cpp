@@ -42,10 +42,11 @@ Request& World::draw(std::size_t key) {
   request.first = requests_.size();
   request.runs_for = up_to(20ms);
   request.app_fails = rng_.chance(1, 20);
-  const auto kind = rng_.below(100);
+  const auto kind = is_mostly_read_ && rng_.chance(2, 3) ? 80 + rng_.below(10) : rng_.below(100);
   request.changes = settings_.stored && (kind < 65 || kind >= 88);
   request.access.takes_turn = kind < 50 || kind >= 80;
   request.access.reads_only = kind >= 65 && kind < 90;
+  request.access.may_share = request.access.reads_only && request.access.takes_turn && rng_.chance(7, 8);
   if (kind >= 75 && kind < 80) request.runs_for = up_to(2s);  // a long poll
   if (kind >= 50 && kind < 65)
     request.over = rng_.chance(1, 2) ? Request::Over::earlier
@@ -92,7 +93,7 @@ void World::runs(Request& request, const Seen& seen) {
   request.phase = Phase::running;
   request.saw = seen.version;
   request.changes_before = of(request).changes;
-  request.shows = seen.value ? seen.value->bytes : "";
+  request.shows = text_of(seen.value);
   if (seen.response) {
     say(request, "was answered before");
     request.is_replayed = true;
@@ -100,10 +101,8 @@ void World::runs(Request& request, const Seen& seen) {
     request.shows = seen.response->response;
     return at(request.node, now_, [this, &request] { app_answers(request); });
   }
-  judge_.on_run(request);
-  if (request.access.takes_turn && ++of(request).running > settings_.concurrency &&
-      settings_.concurrency != 0)
-    judge_.violated("too many requests run at once");
+  judge_.on_run(request, is_calm_);
+  if (request.access.takes_turn) take_turn(request);
   if (seen.unchecked && (is_calm_ || !request.access.reads_only)) judge_.violated("the value was not read");
   if (!keys_[request.key].is_counted)
     for (const Request& each : requests_)
@@ -111,6 +110,26 @@ void World::runs(Request& request, const Seen& seen) {
           mark(each.access.id.value) == request.shows)
         judge_.violated("a request sees a value that has expired");
   at(request.node, now_ + request.runs_for, [this, &request] { app_answers(request); });
+}
+
+// The table decides whether a read shares its turn. It needs a reason not to.
+void World::take_turn(Request& request) {
+  const auto& running = record_of(request).traffic->running;
+  request.shares = std::ranges::find(running, request.access.id, &Traffic::Running::id)->shares;
+  OfKey& local = of(request);
+  if (request.shares && !request.access.may_share) judge_.violated("an exclusive request shares its turn");
+  if (!request.shares && request.access.may_share && !local.has_changing_reads)
+    judge_.violated("a read runs alone, although no read has changed the key");
+  if (!has_room(request, request.shares)) judge_.violated("too many requests run at once");
+  ++(request.shares ? local.shared : local.alone);
+}
+
+// Shared and exclusive turns never overlap, and each kind has its limit.
+bool World::has_room(const Request& request, bool shares) {
+  const OfKey& local = of(request);
+  if (settings_.concurrency == 0) return true;
+  if (shares) return local.alone == 0 && std::cmp_less(local.shared, settings_.sharing);
+  return local.shared == 0 && local.alone < settings_.concurrency;
 }
 
 void World::app_answers(Request& request) {
@@ -124,6 +143,7 @@ void World::app_answers(Request& request) {
   }
   std::optional<Change> change;
   if (request.changes && !request.is_replayed) change = change_of(request);
+  if (change && request.access.may_share) of(request).has_changing_reads = true;
   switch (table.commit(key, request.access.id, change ? &*change : nullptr, now())) {
     case Committed::stored:
       if (change) judge_.violated("a change is stored before it was written");
@@ -139,7 +159,8 @@ void World::app_answers(Request& request) {
       if (is_calm_ && !moves_keys_ && request.over != Request::Over::earlier &&
           request.changes_before == of(request).changes)
         judge_.violated("the key has not changed");
-      return end(request, Ending::changed);
+      return end(request, request.shares ? Ending::outdated : Ending::changed);
+    case Committed::caller_is_stale: return judge_.violated("a request without a caller has a stale one");
   }
 }
 
@@ -148,7 +169,7 @@ Change World::change_of(Request& request) {
   const bool is_earlier = request.over == Request::Over::earlier;
   std::string value = keys_[request.key].is_counted ? (is_earlier ? known_value : request.shows) : "";
   value += mark(request.first);
-  Change change{std::make_shared<const Value>(Value{value}), request.lifetime};
+  Change change{Value::make(value), request.lifetime};
   if (request.access.repeat)
     change.response = std::make_shared<const StoredResponse>(
         StoredResponse{request.access.repeat, value, now().wall + 24h});
@@ -167,7 +188,7 @@ void World::give_up(Request& request) {
 }
 
 void World::leave_app(Request& request) {
-  if (request.access.takes_turn) --of(request).running;
+  if (request.access.takes_turn) --(request.shares ? of(request).shared : of(request).alone);
 }
 
 void World::end(Request& request, Ending ending) {

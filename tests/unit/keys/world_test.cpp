@@ -38,7 +38,7 @@ TEST_CASE("whatever fails, no confirmed change is lost or counted twice, and eve
 }
 
 TEST_CASE("a read that changes the value while its key moves is seen by the new owner") {
-  CHECK(play(81462).violations.empty());
+  CHECK(play(4609).violations.empty());
 }
 
 TEST_CASE("a seed gives the same run each time") {

@@ -516,8 +516,8 @@ class World {
   void read_rows(Node& node) {
     std::vector<std::string_view> wanted;
     node.table.take_reads(wanted, now_);
-    std::vector<keys::Row> rows;
-    for (const std::string_view name : wanted) rows.push_back(key_named(name).row);
+    std::vector<keys::Loaded> rows;
+    for (const std::string_view name : wanted) rows.push_back({key_named(name).row});
     node.reads = true;
     after(latency(), node, [this, &node, rows = std::move(rows)] {
       node.reads = false;

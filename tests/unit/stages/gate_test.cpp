@@ -66,15 +66,131 @@ TEST_CASE("a client that leaves gives up its place in the queue, but its turn la
   CHECK(rig.held() == "");
 }
 
-TEST_CASE("a request does not take the turn while its small body is incomplete") {
-  Rig rig(with_turns);
-  Caller& slow = rig.send({.path = "/slow", .body = "ab", .missing = 1});
-  rig.send({.path = "/quick"});
+TEST_CASE("GET and HEAD share a turn, and wait behind a write") {
+  Rig rig(with_store);
+  rig.send({.method = "GET", .path = "/1"});
+  rig.send({.method = "HEAD", .path = "/2"});
+  rig.send({.method = "PUT", .path = "/3"});
+  for (const auto* path : {"/4", "/5"}) rig.send({.method = "GET", .path = path});
   rig.at(0).respond();
-  CHECK(rig.sent() == "app/quick");
-  slow.exchange->body("c");
-  slow.exchange->body_end({});
-  CHECK(rig.at(1).body == "abc");
+  CHECK(rig.sent() == "app/1 app/2");
+  rig.at(1).respond();
+  CHECK(rig.sent() == "app/1 app/2 app/3");
+  rig.at(2).respond();
+  CHECK(rig.sent() == "app/1 app/2 app/3 app/4 app/5");
+}
+
+TEST_CASE("reads do not share if their route has a turn, or if app.key_concurrency is set") {
+  using Configure = void (*)(Config&);
+  const Configure exclusive = [](Config& config) {
+    with_store(config);
+    config.routes = {{.match = "/**", .key = "k", .turn = routes::Turn::exclusive}};
+  };
+  const Configure limited = [](Config& config) {
+    with_store(config);
+    with_turns(config);
+  };
+  Rig rig(GENERATE(0, 1) == 0 ? exclusive : limited);
+  for (const auto* path : {"/1", "/2"}) rig.send({.method = "GET", .path = path});
+  CHECK(rig.sent() == "app/1");
+  rig.at(0).begin();
+  CHECK(rig.sent() == "app/1 app/2");
+}
+
+TEST_CASE("an upgrade does not share a turn") {
+  Rig rig(with_store);
+  rig.send({.method = "GET", .path = "/1"});
+  rig.send({.method = "GET",
+            .path = "/2",
+            .fields = {{"Sec-WebSocket-Key", "dGhlIHNhbXBsZSBub25jZQ=="}, {"Sec-WebSocket-Version", "13"}},
+            .upgrade = "websocket"});
+  CHECK(rig.sent() == "app/1");
+  rig.at(0).respond();
+  rig.send({.method = "GET", .path = "/3"});
+  CHECK(rig.sent() == "app/1 app/2");
+}
+
+TEST_CASE("the turn of a route is passed to the owner, which also obeys a word that it does not know") {
+  Rig entry([](Config& config) {
+    with_store(config);
+    config.routes = {{.match = "/**", .key = "k", .turn = routes::Turn::body}};
+  });
+  entry.set_ring("b");
+  entry.send();
+  CHECK(entry.at(0)["Ringside-Turn"] == "body");
+
+  Rig owner(with_store);
+  const bool from_peer = GENERATE(true, false);  // a client cannot ask for a turn
+  const std::string word = GENERATE("exclusive", "newer");
+  for (const auto* path : {"/1", "/2"})
+    owner.send({.method = "GET", .path = path, .fields = {{"Ringside-Turn", word}}, .from_peer = from_peer});
+  CHECK(owner.sent() == (from_peer ? "app/1" : "app/1 app/2"));
+}
+
+TEST_CASE("a read whose change comes too late runs again at once, and alone") {
+  Rig rig([](Config& config) {
+    with_store(config);
+    config.forward.retry.backoff = 1min;
+  });
+  Caller &first = rig.send({.method = "GET", .path = "/1"}),
+         &second = rig.send({.method = "GET", .path = "/2"});
+  rig.send({.method = "GET", .path = "/3"});
+  rig.at(0).respond(200, {{"Ringside-State", "1"}}, "one");
+  rig.send({.method = "GET", .path = "/4"});  // it will change nothing, so later reads may share again
+  rig.at(1).respond(200, {{"Ringside-State", "1"}}, "stale");
+  rig.send({.method = "GET", .path = "/5"});
+  rig.at(2).respond();
+  rig.at(3).respond();
+  CHECK(rig.sent() == "app/1 app/2 app/3 app/4 app/2");
+  CHECK(rig.at(4)["Ringside-State"] == "1");
+  rig.at(4).respond(200, {{"Ringside-State", "2"}}, "two");
+  rig.at(5).respond();
+  rig.serve_writes();
+  CHECK(rig.value() == "2");
+  CHECK(first.body == "one");
+  CHECK(second.body == "two");
+  CHECK(rig.held() == "");
+}
+
+TEST_CASE("a read whose call would overwrite the change of another read runs again") {
+  Rig rig(with_store);
+  for (const auto* path : {"/1", "/2"}) rig.send({.method = "GET", .path = path});
+  rig.at(0).respond(200, {{"Ringside-State", "1"}});
+  const std::string chain = rig.at(1)["Ringside-Call-Chain"];
+  const Caller& call = rig.send({.key = "",
+                                 .method = "PUT",
+                                 .path = "/v1/state/k",
+                                 .fields = {{"Ringside-Call-Chain", chain}},
+                                 .body = "x"});
+  CHECK(call["Ringside-Error"] == "state_changed");
+  rig.at(1).respond(GENERATE(200, 500));
+  CHECK(rig.sent() == "app/1 app/2 app/2");
+  rig.serve_writes();
+  CHECK(rig.value() == "1");
+}
+
+TEST_CASE("the response to a call from an outdated read cannot change the value") {
+  Rig rig(with_store);
+  for (const auto* path : {"/1", "/2"}) rig.send({.method = "GET", .path = path});
+  rig.at(0).respond(200, {{"Ringside-State", "1"}});
+  const std::string chain = rig.at(1)["Ringside-Call-Chain"];
+  const Caller& call = rig.send({.path = "/call", .fields = {{"Ringside-Call-Chain", chain}}});
+  rig.at(2).respond(200, {{"Ringside-State", "x"}});
+  CHECK(call["Ringside-Error"] == "state_changed");
+  rig.at(1).respond();
+  rig.at(3).respond();
+  rig.serve_writes();
+  CHECK(rig.value() == "1");
+  CHECK(rig.held() == "");
+}
+
+TEST_CASE("slow reads that have joined a turn count as queued, and the first one as in flight") {
+  Rig rig(with_store);
+  for (int i = 0; i < 3; ++i) rig.send({.method = "GET"});
+  rig.run_until([&] { return rig.metrics.streams.value() == 2; });
+  CHECK(rig.metrics.in_flight.value() == 1);
+  for (std::size_t i = 0; i < 3; ++i) rig.at(i).respond();
+  CHECK(rig.held() == "");
 }
 
 }  // namespace gate_test

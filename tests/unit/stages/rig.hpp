@@ -279,12 +279,12 @@ class Rig : worker::Dispatcher, worker::Control {
   // --- the store
 
   // Changes a row as another member would.
-  void put(const std::string& key, std::string value) {
+  void put(const std::string& key, std::string_view value) {
     keys::Row& row = rows[key];
-    row = {row.version.next(context.rng), std::make_shared<const keys::Value>(keys::Value{std::move(value)})};
+    row = {row.version.next(context.rng), keys::Value::make(value)};
   }
   std::string value(const std::string& key = "k") {
-    return rows[key].value ? rows[key].value->bytes : "none";
+    return std::string(rows[key].value ? rows[key].value->bytes() : "none");
   }
   // Answers the writes that wait, and returns their number.
   std::size_t serve_writes() {
@@ -346,9 +346,9 @@ class Rig : worker::Dispatcher, worker::Control {
   void serve_reads() {
     in_tables([this](keys::Table& table) {
       std::vector<std::string_view> names;
-      std::vector<keys::Row> found;
+      std::vector<keys::Loaded> found;
       table.take_reads(names, Clock::now());
-      for (const auto name : names) found.push_back(rows[std::string(name)]);
+      for (const auto name : names) found.push_back({rows[std::string(name)]});
       if (!found.empty()) table.read(found, net::now());
 
       std::vector<keys::RepeatId> ids;

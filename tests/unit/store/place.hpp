@@ -117,10 +117,8 @@ inline keys::StoredResponsePtr store_answer(std::uint64_t id, std::string respon
       keys::StoredResponse{{id, id}, std::move(response), store_now + std::chrono::hours(1)});
 }
 
-inline keys::Row store_row(std::int64_t count, std::string bytes) {
-  return {keys::Version{count << keys::Version::random_bits | 5},
-          std::make_shared<const keys::Value>(keys::Value{std::move(bytes), "text/plain"}),
-          {}};
+inline keys::Row store_row(std::int64_t count, std::string_view bytes) {
+  return {keys::Version{count << keys::Version::random_bits | 5}, keys::Value::make(bytes, "text/plain"), {}};
 }
 
 }  // namespace ringside::test

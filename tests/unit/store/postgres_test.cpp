@@ -197,7 +197,7 @@ TEST_CASE("rows that the server cannot index or decode are rejected, also in a b
   while (keys.back().size() < 4000) keys.back() += store::new_id();  // random, so that it is not compressed
   std::vector<Write> writes;
   for (const auto& key : keys) writes.push_back({key, row(1, "a"), {}});
-  writes.front().row.value = std::make_shared<const keys::Value>(keys::Value{"a", "text/\xff"});
+  writes.front().row.value = keys::Value::make("a", "text/\xff");
   const auto written = store->write(writes, now);
   REQUIRE(test::outcomes(written) == "r" + std::string(1198, 's') + "r");
   CHECK_THAT(written->front().cause, Catch::Contains("encoding"));

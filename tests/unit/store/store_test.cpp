@@ -82,7 +82,7 @@ TEST_CASE("rows are written if they replace the version that they name, and read
   CHECK(written->at(0).stored);
   CHECK_FALSE(written->at(1).stored);  // it did not know of the first one
   CHECK(written->at(1).now.version == first.version);
-  CHECK(written->at(1).now.value->bytes == bytes);
+  CHECK(written->at(1).now.value->bytes() == bytes);
   rows = one->read(keys);
   REQUIRE(rows.has_value());
   CHECK(rows->at(0).version == second.version);
@@ -338,7 +338,7 @@ TEST_CASE("rows that the database rejects are named, and the others of their bat
                                       {"g", row(2, "stale"), {}}},
                    now);
   REQUIRE(test::outcomes(written) == "srrsrrv");
-  CHECK(written->at(1).now.value->bytes == "good");
+  CHECK(written->at(1).now.value->bytes() == "good");
   CHECK_THAT(written->at(1).cause, Catch::Contains("no_bad"));
   CHECK_THAT(written->at(2).cause, Catch::Contains("no_alarm"));
   CHECK_THAT(written->at(4).cause, Catch::Contains("no_answer"));

@@ -7,14 +7,18 @@ const http = require('http');
 const PROCESSES = 2;
 
 if (cluster.isPrimary) {
-  const start = () => new Promise((resolve) => cluster.fork().once('listening', resolve));
-  const fill = () => Promise.all(Array.from({ length: PROCESSES }, start));
-  process.on('SIGHUP', async () => {
-    const old = Object.values(cluster.workers);
-    await fill();
-    for (const worker of old) worker.send('finish');
+  const start = () => new Promise((resolve) => {
+    const worker = cluster.fork().once('listening', () => resolve(worker));
   });
-  fill();
+  const fill = () => Promise.all(Array.from({ length: PROCESSES }, start));
+  // cluster.workers would still list those that are finishing, and a second message to them ends this process.
+  let serving = fill();
+  process.on('SIGHUP', async () => {
+    const old = serving;
+    serving = fill();
+    await serving;
+    for (const worker of await old) worker.send('finish');
+  });
 } else {
   let finishing = false;
   const server = http.createServer((request, response) => {

@@ -1,0 +1,74 @@
+// Waits for a request's body before the request asks for its key's turn, so that a stalled upload does not hold
+// the key. Only what fits in forward.retry.buffer is awaited (decisions/0078).
+#pragma once
+
+#include "daemon/worker/stages/gate.hpp"
+
+namespace ringside::worker {
+
+class SmallBodyStage final : public Stage {
+ public:
+  SmallBodyStage(HttpExchange& exchange, const GateStage& gate)
+      : Stage(exchange), gate_(gate), timer_(context_.timers, [this] {
+          if (forwarding_.is<forward::AwaitingBody>()) static_cast<void>(stop_awaiting_body());
+        }) {}
+
+  Next on_app() override {
+    if (exchange_.body_finished() || gate_.lease().is_active() || body_is_ready(Clock::now()))
+      return Next::go;
+    return await_body();
+  }
+
+  // Calls stop_awaiting_body() through timer_, because the Downstream must not be re-entered from here.
+  Next on_body(std::string_view) override {
+    if (!forwarding_.is<forward::AwaitingBody>() || !body_is_ready(Clock::now())) return Next::go;
+    if (exchange_.request_body().room() == 0)
+      timer_.after({});
+    else if (!timer_.pending())
+      timer_.after(limits::grpc_end_time);
+    return Next::go;
+  }
+
+  Next on_body_end() override {
+    return forwarding_.is<forward::AwaitingBody>() ? stop_awaiting_body() : Next::go;
+  }
+
+  Next on_timeout(const forward::Facts& facts) override {
+    return forwarding_.is<forward::AwaitingBody>() && body_is_ready(facts.now) ? stop_awaiting_body()
+                                                                               : Next::go;
+  }
+
+  void on_end() override { timer_.cancel(); }
+
+ private:
+  // Whether the turn can begin although the body is incomplete. It can once the buffer is full. A large body
+  // with Expect is not awaited, so that the app can refuse it before it is sent. For gRPC at most one message
+  // is awaited, because a streaming client may wait for the response before it sends more.
+  [[nodiscard]] bool body_is_ready(Instant now) const {
+    const RequestBody& body = exchange_.request_body();
+    if (request_.metadata.held || body.room() == 0) return true;
+    if (gate_.is_grpc_call())
+      return has_grpc_message(body.kept()) ||
+             (body.kept().empty() && now >= exchange_.started() + limits::continue_time);
+    const http::Framing& framing = request_.http().framing;
+    return forwarding_.awaits_continue() && framing.kind == http::BodyKind::length &&
+           framing.length > body.room();
+  }
+
+  Next await_body() {
+    forwarding_.body_awaited(Clock::now());
+    exchange_.set_timer();
+    if (forwarding_.awaits_continue()) exchange_.send_continue();
+    return Next::stop;
+  }
+
+  Next stop_awaiting_body() {
+    timer_.cancel();
+    return act(forwarding_.body_ready(exchange_.facts()));
+  }
+
+  const GateStage& gate_;
+  net::Timer timer_;
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,511 @@
+// AppConnection, which app_pool.hpp declares.
+#include <algorithm>
+#include <cassert>
+#include <charconv>
+
+#include "daemon/worker/upstream/app_pool.hpp"
+#include "proto/http/syntax.hpp"
+
+namespace ringside::worker {
+namespace {
+
+constexpr std::size_t reply_buffer_max = limits::head_bytes + limits::read_ahead_bytes;
+
+// Returns the timeout, in seconds, of a field like "Keep-Alive: timeout=5, max=100" (RFC 2068 19.7.1.1).
+std::optional<std::chrono::seconds> announced_timeout(const std::vector<http::Field>& fields) {
+  constexpr std::string_view parameter = "timeout=";
+  auto list = http::find(fields, http::Name::keep_alive);
+  while (list && !list->empty()) {
+    const auto element = http::next_element(*list);
+    if (!http::equals_ignore_case(element.substr(0, parameter.size()), parameter)) continue;
+    std::uint32_t seconds = 0;
+    const auto digits = element.substr(parameter.size());
+    if (std::from_chars(digits.data(), digits.data() + digits.size(), seconds).ec == std::errc())
+      return std::chrono::seconds(seconds);
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+AppConnection::AppConnection(Context& context, AppPool& pool, int moves)
+    : context_(context), pool_(pool), moves_(moves), parser_(http_limits), timer_(context.timers, [this] {
+        out_of_time();
+      }) {}
+
+AppConnection::~AppConnection() = default;
+
+void AppConnection::connect(const std::vector<Address>& app) {
+  connector_.emplace(
+      context_.io, context_.timers, app, context_.config.app.connect_timeout,
+      [this](Result<net::Socket> socket) { on_connected(std::move(socket)); },
+      limits::out_of_descriptors_pause);
+}
+
+void AppConnection::on_connected(Result<net::Socket> socket) {
+  if (!socket) {
+    const auto error = socket.error();
+    HttpExchange& served = detach();
+    close();
+    return served.app_unreachable(error.message(), net::nobody_listens(error));
+  }
+  stream_.emplace(std::move(*socket), *this, reply_buffer_max);
+  stream_->read();
+  stream_->out().swap(waiting_output_);
+  wants_flush();
+}
+
+bool AppConnection::watch_app() {
+  if (watch_ || !may_watch_) return may_watch_;
+  watch_ = pool_.app_sockets_.watch(stream_->descriptor(), [this](std::uint64_t bytes_read) {
+    read_by_app_ = bytes_read;
+    if (phase_ == Phase::lost) resend_if_unread();
+  });
+  return may_watch_ = watch_ != nullptr;
+}
+
+void AppConnection::start(HttpExchange& exchange, bool end, bool last) {
+  assert(phase_ == Phase::idle);
+  attach(exchange.attempt());
+  phase_ = Phase::asked;
+  number_ = ++pool_.requests_;
+  kept_ = stream_.has_value();
+  last_ = last;
+  written_before_ = written_;
+  request_ended_ = end;
+  interim_ = 0;
+  answered_ = {};
+  if (kept_ && pool_.measures()) since_.asked = Clock::now();
+  http::RequestHead& head = exchange.head();
+  head.keep_alive = !last;
+  if (end && head.framing.kind == http::BodyKind::chunked) head.framing = {};  // the body was empty
+  chunked_request_ = head.framing.kind == http::BodyKind::chunked;
+  if (chunked_request_ && !exchange.forwarding().awaits_continue()) {
+    request_ = Request::gathered;
+  } else {
+    write_head();
+  }
+  wants_flush();
+}
+
+// Lets `append` add to the output, and counts those bytes.
+void AppConnection::write(const auto& append) {
+  const std::size_t before = out().size();
+  append(out());
+  written_ += out().size() - before;
+}
+
+void AppConnection::write_head() {
+  write([this](std::string& out) { http1::write(out, exchange()->head()); });
+  request_ = Request::written;
+}
+
+void AppConnection::wants_flush() {
+  if (stream_) context_.batch.flush(*this);
+}
+
+void AppConnection::send_body(std::string_view data) {
+  if (request_ == Request::gathered) {
+    gathered_.append(data);
+    if (exchange()->body_finished() || exchange()->body_room() > 0) return;
+    send_gathered();  // the exchange's body buffer is full, so the body's end cannot be awaited
+  } else {
+    append_body(data);
+  }
+  wants_flush();
+}
+
+void AppConnection::append_body(std::string_view data) {
+  if (chunked_request_) return write([data](std::string& out) { http1::write_chunk(out, data); });
+  written_ += data.size();
+  if (request_ == Request::sent && data.size() >= limits::long_piece_bytes)
+    return stream_->send_through(data);
+  out().append(data);
+}
+
+// Sends the held-back head and the body so far. The head gets a Content-Length if the body is complete.
+void AppConnection::send_gathered() {
+  if (request_ended_) {
+    http::RequestHead& head = exchange()->head();
+    head.framing = {gathered_.empty() ? http::BodyKind::none : http::BodyKind::length, gathered_.size()};
+    chunked_request_ = false;
+  }
+  write_head();
+  append_body(gathered_);
+  std::string().swap(gathered_);
+}
+
+void AppConnection::send_end(const http::Trailers& trailers) {
+  if (phase_ == Phase::tunnel) {
+    request_ended_ = true;
+    stream_->end_output();
+    if (reply_over_) end_tunnel();
+    return;
+  }
+  // Trailers need a chunked body, which send_gathered() chooses only while request_ended_ is still false.
+  if (request_ == Request::gathered && !trailers.empty()) send_gathered();
+  request_ended_ = true;
+  if (request_ == Request::gathered) {
+    send_gathered();
+  } else if (chunked_request_) {
+    write([&trailers](std::string& out) { http1::write_last_chunk(out, trailers); });
+  } else {
+    return;
+  }
+  wants_flush();
+}
+
+std::size_t AppConnection::body_backlog() const {
+  return stream_ ? stream_->backlog() : waiting_output_.size();
+}
+
+void AppConnection::more_reply() {
+  if (exchange() == nullptr || (phase_ != Phase::body && phase_ != Phase::tunnel)) return;
+  read_reply();
+  // Do not read while the client's buffer is full: reading a TCP reset would abort the undelivered reply.
+  if (phase_ != Phase::closed && (exchange() == nullptr || exchange()->reply_room() > 0)) stream_->read();
+}
+
+void AppConnection::cancel() {
+  if (phase_ == Phase::tunnel) stream_->flush();  // the app still gets what the client sent before it left
+  close();                                        // nobody awaits the rest of the reply
+}
+
+// Tells the app that the request's body is cut short, by half-closing the connection. That waits for the next
+// flush(), so that no write error is reported during this call. The connection is not reused.
+bool AppConnection::break_off_body() {
+  breaks_off_ = true;
+  wants_flush();
+  return true;
+}
+
+void AppConnection::head_leaves() {
+  if (request_ != Request::written) return;
+  request_ = Request::sent;
+  if (kept_) return;
+  trial_ = pool_.trial();
+  timer_.after(pool_.room_timeout());
+}
+
+net::Stream* AppConnection::stream_to_flush() {
+  if (!stream_ || phase_ == Phase::closed || exchange() == nullptr) return nullptr;
+  head_leaves();
+  return &*stream_;
+}
+
+void AppConnection::flush() {
+  if (!stream_ || phase_ == Phase::closed) return;
+  if (phase_ == Phase::asked && request_ == Request::gathered) {
+    if (exchange()->body_room() > 0) return timer_.after(limits::app_body_time);
+    send_gathered();
+  }
+  if (std::exchange(breaks_off_, false)) stream_->end_output();
+  if (phase_ != Phase::closed) stream_->flush();
+  if (phase_ == Phase::tunnel && exchange() == nullptr) return end_tunnel();
+  if (phase_ == Phase::closed || exchange() == nullptr) return;
+  head_leaves();
+  if (request_ended_) return;
+  // The app has the head and may execute the request. accepted() can end the attempt, hence the next check.
+  exchange()->accepted();
+  if (phase_ != Phase::closed && exchange() != nullptr && stream_->backlog() == 0) exchange()->body_drained();
+}
+
+void AppConnection::on_drained() {
+  if (phase_ == Phase::tunnel && exchange() == nullptr) return end_tunnel();
+  if (phase_ != Phase::closed && exchange() != nullptr && !request_ended_) exchange()->body_drained();
+}
+
+// --- the response
+
+void AppConnection::on_bytes() {
+  context_.metrics.app_reads.add();
+  switch (phase_) {
+    case Phase::closed: return;
+    case Phase::idle: return lost({});  // unrequested bytes must never be taken for a later request's reply
+    case Phase::lost:
+    case Phase::parting: return stream_->consume(stream_->buffered().size());
+    case Phase::asked: answer_begins(); break;
+    case Phase::heading:
+    case Phase::body:
+    case Phase::tunnel: break;
+  }
+  read_reply();
+  if (exchange() != nullptr && phase_ != Phase::closed) stream_->expect_more();
+}
+
+void AppConnection::answer_begins() {
+  phase_ = Phase::heading;
+  if (kept_) return pool_.served_again(std::exchange(since_.asked, std::nullopt));
+  timer_.cancel();
+  pool_.served_new(std::exchange(since_.claimed, std::nullopt), trial_);
+}
+
+void AppConnection::read_reply() {
+  while (exchange() != nullptr && phase_ != Phase::closed && phase_ != Phase::lost) {
+    const bool again = phase_ == Phase::heading ? read_head() : read_body();
+    if (!again) return;
+  }
+}
+
+// Returns true to continue reading; false if more bytes are needed, or the reply has ended or failed.
+bool AppConnection::read_head() {
+  // Bytes that arrive before the request was sent cannot be its reply. If they were accepted, the real reply
+  // would be paired with the next request.
+  if (request_ != Request::sent) return spoilt("the app spoke before it was asked");
+  auto step = parser_.next(stream_->buffered(), exchange()->request().to_head());
+  if (std::holds_alternative<http1::NeedMore>(step)) return false;
+  if (const auto* refusal = std::get_if<http1::Refusal>(&step))
+    return spoilt("the app's reply is malformed: " + std::string(refusal->reason));
+  const auto& complete = std::get<http1::Complete<http::ResponseHead>>(step);
+  reply_ = *complete.head;
+  http::ResponseHead& head = reply_;
+  if (head.status < 200) {
+    if (head.status == 101 && !exchange()->head().upgrade.empty()) return read_switch(head, complete.length);
+    if (head.status == 101) return refuse_head("the app switched protocols without being asked");
+    if (++interim_ > limits::interim_replies) return refuse_head("the app sent too many interim replies");
+    exchange()->interim(head);
+    if (phase_ != Phase::closed) stream_->consume(complete.length);
+    return exchange() != nullptr;
+  }
+  // The app sent this 408 to close the idle connection, not in reply to this request (RFC 9110 15.5.9). If
+  // the request may not run twice, its client decides what the 408 means.
+  if (head.status == 408 && kept_ && !head.keep_alive) {
+    if (exchange()->may_run_twice()) return spoilt("the app closed the connection");
+    pool_.found_closed();
+  }
+  if (!kept_) may_watch_ = !forward::discards_requests(http::find(head.fields, "server").value_or(""));
+  answered_.persistent = head.keep_alive && !last_;
+  answered_.bounded = head.framing.kind != http::BodyKind::none;
+  if (!exchange()->request().metadata.repeatable) pool_.writes_get_no_body_ = !answered_.bounded;
+  answered_.timeout = announced_timeout(head.fields);
+  const bool empty = head.framing.kind == http::BodyKind::none ||
+                     (head.framing.kind == http::BodyKind::length && head.framing.length == 0);
+  // The head's views point into the buffer: pass the head on before consuming the bytes.
+  if (empty) {
+    detach().reply(head, true);
+    stream_->consume(complete.length);
+    finished();
+    return false;
+  }
+  phase_ = Phase::body;
+  body_ = http1::BodyReader(head.framing, http_limits);
+  exchange()->reply(head, false);
+  if (phase_ != Phase::closed) stream_->consume(complete.length);
+  return exchange() != nullptr;
+}
+
+bool AppConnection::refuse_head(std::string why) {
+  HttpExchange& served = detach();
+  close();
+  served.answer({api::Code::app_error, std::move(why)});
+  return false;
+}
+
+// Closes the connection after an invalid reply. On a reused connection the bytes may be left over from the
+// previous request, so the exchange may retry. On a new connection, or after a 1xx, the client gets an error.
+bool AppConnection::spoilt(std::string why) {
+  if (!kept_ || interim_ > 0) return refuse_head(std::move(why));
+  lost_while_kept(why);
+  return false;
+}
+
+// The app has accepted the upgrade. From here on the connection is a tunnel.
+bool AppConnection::read_switch(http::ResponseHead& head, std::size_t length) {
+  if (!http::equals_ignore_case(head.upgrade, exchange()->head().upgrade))
+    return refuse_head("the app switched to another protocol than it was asked for");
+  phase_ = Phase::tunnel;
+  reply_over_ = request_ended_ = chunked_request_ = false;
+  body_ = http1::BodyReader({http::BodyKind::until_close, 0});
+  exchange()->reply(head, false);
+  if (phase_ != Phase::closed) stream_->consume(length);
+  return exchange() != nullptr;
+}
+
+// Called when both sides have ended the tunnel. Closes the connection once all output has been written.
+void AppConnection::end_tunnel() {
+  release();
+  if (stream_->backlog() == 0) close();
+}
+
+bool AppConnection::read_body() {
+  const std::size_t room = exchange()->reply_room();
+  if (room == 0) {
+    stream_->pause();
+    return false;
+  }
+  auto step = body_.next(stream_->buffered().substr(0, room));
+  const auto* piece = std::get_if<http1::BodyReader::Piece>(&step);
+  if (piece == nullptr) {
+    lost("the app's reply is malformed");
+    return false;
+  }
+  if (!piece->data.empty()) exchange()->reply_body(piece->data);
+  if (phase_ == Phase::closed) return false;
+  stream_->consume(piece->consumed);
+  if (!piece->finished) return piece->consumed > 0;
+  HttpExchange& served = detach();
+  finished();
+  served.reply_end(body_.trailers(http::TrailersOf::app));
+  return false;
+}
+
+// Returns how many body bytes may bypass read_body() by splice(2). read_body() needs the last byte to finish.
+std::size_t AppConnection::passes_on() const {
+  if (phase_ != Phase::body || exchange() == nullptr || body_.announced() == 0) return 0;
+  return static_cast<std::size_t>(std::min<std::uint64_t>(exchange()->reply_room(), body_.announced() - 1));
+}
+
+void AppConnection::on_piped(net::Pipe& pipe) {
+  context_.metrics.app_reads.add();
+  body_.skip(pipe.size());
+  exchange()->reply_body_of(pipe);
+  if (phase_ != Phase::closed) stream_->expect_more();
+}
+
+// --- between requests, and closing
+
+void AppConnection::finished() {
+  answered_.whole =
+      request_ended_ && stream_->backlog() == 0 && stream_->buffered().empty() && !stream_->half_closed();
+  const Duration idle_time = forward::KeepAlive::idle_time(answered_);
+  if (idle_time > Duration::zero() && pool_.keep(*this)) return rest(idle_time);
+  part();
+}
+
+// Makes the connection idle. out_of_time() closes it if it stays unused between two expiries of the timer.
+void AppConnection::rest(Duration idle_time) {
+  phase_ = Phase::idle;
+  idle_time_ = idle_time;
+  rested_ = false;
+  if (!timer_.pending()) timer_.after(idle_time / 2);
+  stream_->read();
+}
+
+// Ends a connection that will not be reused. If the app is about to close it, the app goes first. Closing
+// first would block a local port for a minute (TIME-WAIT), and ringside could run out of ports.
+void AppConnection::part() {
+  if (answered_.persistent || !request_ended_ || stream_->half_closed()) return close();
+  phase_ = Phase::parting;
+  stream_->consume(stream_->buffered().size());
+  stream_->read();
+  timer_.after(limits::app_parting_time);
+}
+
+void AppConnection::out_of_time() {
+  switch (phase_) {
+    case Phase::idle:
+      if (rested_) return close();
+      rested_ = true;
+      return timer_.after(idle_time_ / 2);
+    case Phase::asked:
+      if (request_ == Request::gathered) {
+        send_gathered();
+        return wants_flush();
+      }
+      if (kept_) return;  // not a timeout: the idle timer was still running when the connection was reused
+      pool_.claim_room(since_.claimed.has_value());
+      since_.claimed = Clock::now();
+      return timer_.after(pool_.room_timeout());
+    case Phase::lost: return resend_if_unread();
+    case Phase::parting: return close();
+    case Phase::heading:
+    case Phase::body:
+    case Phase::tunnel:
+    case Phase::closed: return;
+  }
+}
+
+void AppConnection::on_eof() {
+  switch (phase_) {
+    case Phase::closed: return;
+    case Phase::parting: return close();
+    case Phase::tunnel:
+      if (exchange() == nullptr) return close();
+      reply_over_ = true;
+      if (request_ended_) {
+        HttpExchange& served = detach();
+        end_tunnel();
+        return served.reply_end({});
+      }
+      return exchange()->reply_end({});
+    case Phase::body:
+      if (!body_.at_eof()) break;
+      {
+        HttpExchange& served = detach();
+        close();
+        return served.reply_end({});
+      }
+    case Phase::idle:
+    case Phase::asked:
+    case Phase::lost:
+    case Phase::heading: break;
+  }
+  lost("the app closed the connection");
+}
+
+void AppConnection::on_broken(boost::system::error_code error) {
+  lost(error.message());
+}
+
+void AppConnection::lost(std::string_view why) {
+  if (phase_ == Phase::closed || phase_ == Phase::lost) return;
+  if (phase_ == Phase::asked && kept_) return lost_while_kept(why);
+  if (phase_ == Phase::idle) pool_.found_closed();
+  HttpExchange* const served = exchange();
+  release();
+  const Phase phase = phase_;
+  close();
+  if (served == nullptr) return;
+  switch (phase) {
+    case Phase::asked: return served->failed(forward::Outcome::maybe_executed, why);
+    case Phase::heading:
+      return served->answer({api::Code::app_error, "the app's reply broke off: " + std::string(why)});
+    case Phase::body:
+    case Phase::tunnel: return served->reply_broken();
+    case Phase::idle:
+    case Phase::lost:
+    case Phase::parting:
+    case Phase::closed: return;
+  }
+}
+
+void AppConnection::lost_while_kept(std::string_view why) {
+  if (exchange()->may_run_twice()) {
+    HttpExchange& served = detach();
+    close();
+    pool_.found_spoilt();
+    return served.kept_connection_lost(why);
+  }
+  phase_ = Phase::lost;
+  why_lost_ = why;
+  pool_.found_closed();
+  if (!sent()) read_by_app_ = written_before_;  // the request must not leave any more
+  if (!watch_ || read_by_app_) return resend_if_unread();
+  timer_.after(limits::app_close_report_time);
+  breaks_off_ = true;  // an app that has only ended its output closes its socket when it gets this FIN
+  wants_flush();
+}
+
+// A count of 0 proves nothing, because the kernel resets it. An app may well close on an incomplete request, so
+// such a loss says nothing about reuse.
+void AppConnection::resend_if_unread() {
+  HttpExchange& served = detach();
+  close();
+  if (read_by_app_ > 0U && read_by_app_ <= written_before_) {
+    pool_.found_spoilt();
+    return served.refused_by_app(why_lost_);
+  }
+  if (request_ended_) pool_.lost_request(why_lost_);
+  served.failed(forward::Outcome::maybe_executed, why_lost_);
+}
+
+void AppConnection::close() {
+  if (std::exchange(phase_, Phase::closed) == Phase::closed) return;
+  timer_.cancel();
+  connector_.reset();
+  watch_.reset();
+  if (since_.claimed) pool_.withdraw_claim();
+  pool_.discard(*this);  // the stream is destroyed with this object, at the end of the loop iteration
+}
+
+}  // namespace ringside::worker

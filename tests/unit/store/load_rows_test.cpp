@@ -1,0 +1,110 @@
+// Rows together with the ids of their stored responses, for both engines.
+#include <algorithm>
+
+#include "daemon/base/limits.hpp"
+#include "tests/unit/store/place.hpp"
+
+namespace ringside::load_rows_test {
+namespace {
+
+using Keys = std::vector<std::string_view>;
+using Ids = std::vector<std::uint64_t>;
+
+constexpr std::size_t most = limits::response_ids_read;
+
+// Writes a key whose value is its name, with `count` responses. Their ids begin at `first`, and are returned.
+Ids write_key(store::Store& store, std::string_view key, std::uint64_t first, std::size_t count) {
+  keys::Write write{key, test::store_row(1, key), {}};
+  Ids ids;
+  while (ids.size() < count) {
+    ids.push_back(first + ids.size());
+    write.answers.push_back(test::store_answer(ids.back(), "done"));
+  }
+  REQUIRE(test::outcomes(store.write({&write, 1}, test::store_now)) == "s");
+  return ids;
+}
+
+Ids ids_of(const keys::ResponseList& list) {
+  REQUIRE(list.has_value());
+  Ids ids;
+  for (const keys::ResponseId& each : *list) {
+    const auto written = test::store_answer(each.id.low, "");
+    CHECK((each.id == written->id && each.expires == written->expires));
+    ids.push_back(each.id.low);
+  }
+  std::ranges::sort(ids);
+  return ids;
+}
+
+}  // namespace
+
+TEST_CASE("a row is loaded with the ids of its responses, unless they are too many") {
+  const test::StorePlace place(GENERATE(from_range(test::engines())));
+  const auto store = test::open_store(place.where());
+  write_key(*store, "none", 0, 0);
+  const Ids of_odd = write_key(*store, "a b\xff", 1, 2), of_full = write_key(*store, "a", 100, most);
+  write_key(*store, "many", 200, most + 1);
+  const Keys keys{"many", "a", "missing", "none", "a b\xff"};
+  const auto loaded = store->load(keys);
+  const auto rows = store->read(keys);
+  REQUIRE((loaded && rows && loaded->size() == keys.size()));
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const keys::Row& row = loaded->at(i).row;
+    CHECK(row.version == rows->at(i).version);
+    CHECK((row.value ? row.value->bytes() : "missing") == keys[i]);
+    if (row.value) CHECK(row.value->type() == "text/plain");
+  }
+  CHECK_FALSE(loaded->at(0).responses.has_value());
+  CHECK(ids_of(loaded->at(1).responses) == of_full);
+  CHECK(ids_of(loaded->at(2).responses).empty());
+  CHECK(ids_of(loaded->at(3).responses).empty());
+  CHECK(ids_of(loaded->at(4).responses) == of_odd);
+}
+
+TEST_CASE("the ids of responses are loaded even if their key's row has been removed") {
+  const test::StorePlace place(GENERATE(from_range(test::engines())));
+  const auto store = test::open_store(place.where());
+  const Ids ids = write_key(*store, "k", 1, 2);
+  place.run("DELETE FROM ringside_state");
+  const auto loaded = store->load(Keys{"k"});
+  REQUIRE(loaded.has_value());
+  CHECK(loaded->at(0).row.version == keys::Version{});
+  CHECK(ids_of(loaded->at(0).responses) == ids);
+}
+
+TEST_CASE("the ids of a key's responses are listed completely or not at all") {
+  const test::StorePlace place(GENERATE(from_range(test::engines())));
+  const auto store = test::open_store(place.where());
+  const Ids ids = write_key(*store, "a b", 1, 40);
+  write_key(*store, "other", 100, 1);
+  const auto list = [&](std::string_view key, std::size_t limit) {
+    auto answer = store->response_ids(key, limit);
+    REQUIRE(answer.has_value());
+    return *answer;
+  };
+  CHECK(ids_of(list("a b", 40)) == ids);
+  CHECK_FALSE(list("a b", 39).has_value());
+  CHECK(ids_of(list("missing", 40)).empty());
+}
+
+TEST_CASE("PostgreSQL lists no ids until the table of answers has its index by key") {
+  if (test::is_without_postgres()) return;
+  test::PostgresSchema schema;
+  const Ids ids = write_key(*test::open_store(schema.url()), "k", 1, 2);
+  schema.ask("DROP INDEX ringside_answers_key");
+  const auto store = test::open_store(schema.url());
+  auto loaded = store->load(Keys{"k", "missing"});
+  REQUIRE(loaded.has_value());
+  CHECK(loaded->at(0).row.value->bytes() == "k");
+  CHECK_FALSE(loaded->at(0).responses.has_value());
+  CHECK_FALSE(loaded->at(1).responses.has_value());
+  const auto listed = store->response_ids("k", 40);
+  CHECK((listed.has_value() && !listed->has_value()));
+
+  REQUIRE(store->maintain(test::store_now).has_value());
+  loaded = store->load(Keys{"k"});
+  REQUIRE(loaded.has_value());
+  CHECK(ids_of(loaded->at(0).responses) == ids);
+}
+
+}  // namespace ringside::load_rows_test
