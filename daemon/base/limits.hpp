@@ -323,8 +323,8 @@ inline constexpr auto store_pause = 100ms;  // delay before a store that has fai
 inline constexpr auto store_timeout = 1s;   // a store that is silent this long counts as unavailable
 inline constexpr auto state_pause = 750ms;  // if the process stalls longer, its keys may have moved
 inline constexpr auto state_doubt = 1s;     // time to distrust cached state after a stall (state_pause)
-// While this many requests wait for the keys of a write, writes begin at most once in commit_period. PostgreSQL's
-// commit_siblings and commit_delay do the same.
+// While this many other requests are about to change keys, transactions begin at most once in commit_period.
+// PostgreSQL's commit_siblings and commit_delay do the same.
 inline constexpr std::size_t commit_siblings = 8;
 inline constexpr auto commit_period = 1ms;
 inline constexpr std::size_t response_ids = 200'000;  // most ids of stored responses in memory, per key

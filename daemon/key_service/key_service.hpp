@@ -26,6 +26,7 @@ class PendingShards {
   void add(ShardSet);
   // Waits until a shard has work or `until` passes. Returns and clears the pending set.
   [[nodiscard]] ShardSet take(Instant until = never);
+  [[nodiscard]] bool any() const { return shards_ != 0; }
 
  private:
   std::atomic<ShardSet> shards_ = 0;

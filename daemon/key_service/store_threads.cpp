@@ -172,11 +172,11 @@ void StoreThreads::serve_writes(Connection connection) {
     if (results) {
       auto alarms = report(batch.writes, *results);
       works(writer, connection);
+      const bool had_more = service_.to_write.any();  // before any client can react to this batch
       shares.give(*results, &Table::written);
       service_.store.end_batch(batch, Clock::now());
       if (!alarms.empty()) take_alarms_(std::move(alarms));
-      // A popular key would otherwise get a transaction for each change, and those take the processor from its app.
-      if (batch.queued >= limits::commit_siblings)
+      if (Clock::now() < begun + limits::commit_period && expects_changes(batch, had_more))
         std::this_thread::sleep_until(begun + limits::commit_period);
       continue;
     }
@@ -184,6 +184,18 @@ void StoreThreads::serve_writes(Connection connection) {
     service_.in_shards(all_shards, [](Table& table, std::size_t) { table.write_failed(net::now()); });
     if (stops_within(limits::store_pause)) return;
   }
+}
+
+// Whether many changes are about to come, so that the next transaction should wait for them. Otherwise nearly
+// each change gets its own, and those take the processor from the app. A lone writer must not wait, however
+// many other keys are in use: its batches have one row, and its next change comes only after the result.
+bool StoreThreads::expects_changes(const Batch& last, bool had_more) {
+  if (last.queued >= limits::commit_siblings) return true;
+  if (last.writes.size() == 1 && !had_more) return false;
+  std::size_t in_use = 0;
+  service_.in_shards(all_shards,
+                     [&](Table& table, std::size_t) { in_use += table.size(Table::List::in_use); });
+  return in_use >= limits::commit_siblings;
 }
 
 // Sorts the writes by key, as all members do; otherwise two transactions could deadlock. The results are in

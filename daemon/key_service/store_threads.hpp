@@ -71,6 +71,7 @@ class StoreThreads {
   [[nodiscard]] store::Answer<void> read_responses(Connection&, ShardSet);
   [[nodiscard]] store::Answer<void> probe_reads(Connection&);
   void serve_writes(Connection);
+  [[nodiscard]] bool expects_changes(const Batch& last, bool had_more);
   [[nodiscard]] store::Answer<std::vector<Written>> write(Connection&, std::span<const Write>);
   [[nodiscard]] std::vector<Alarm> report(std::span<const Write>, std::span<const Written>);
   template <class Run, class OnResult>

@@ -362,26 +362,26 @@ class KeptConnections(ClusterTest):
         self.start(fields="Server: Apache/2.4\r\n")
         self.check_only_gets_share()
 
-    def send_until_ended(self, ending):
+    def send_until_ended(self, ending, body):
         """Returns what send() does, for the POST that meets `ending`. On a slow machine a kept connection can expire before that."""
         self.start()
         self.wait_until_shared()
         self.endings.append(ending)
 
         def ended():
-            sent = self.send()
+            sent = self.send("POST", body)
             return not self.endings and sent
 
         return wait_until(ended, WAIT_SECONDS, "a POST uses a kept connection", [self.host.daemon])
 
     def test_a_post_that_the_app_has_not_read_is_sent_again(self):
-        answer, arrivals = self.send_until_ended(lambda connection: None)
+        answer, arrivals = self.send_until_ended(lambda connection: None, b"hello")
         self.assertEqual((answer.status, answer.body, [each.is_on_kept for each in arrivals]), (200, b"ok", [False]))
         self.assertNotIn("app_reuse_paused", self.host.daemon.log())
 
     def check_post_is_lost(self, ending):
         """Returns, for each time that the app has read the whole POST, whether it came on a kept connection."""
-        answer, _ = self.send_until_ended(ending)
+        answer, _ = self.send_until_ended(ending, b"")  # an app that closes before a late body pauses reuse only briefly
         self.assertEqual((answer.status, answer["Ringside-Executed"]), (502, "maybe"))
         self.assert_logs(self.host.daemon, "app_reuse_paused")
         lost = next(self.numbers) - 1

@@ -482,11 +482,14 @@ class StoreAway(ClusterTest):
         self.assertEqual([count(self.host, "known") for _ in range(2)], [2, 3])
 
     def test_requests_that_are_queued_behind_a_failing_read_are_refused(self):
-        self.assertEqual(count(self.host, "known"), 1)
+        """A new key needs its row. A repeat needs its stored response."""
+        def post(key, number):
+            return self.host.get(route(key), method="POST", timeout=WAIT_SECONDS, headers={"Idempotency-Key": str(number)})
+
+        self.assertEqual([post("known", n).status for n in range(0, 8, 2)], [200] * 4)
         self.server.pause()
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
-            answers = pool.map(lambda n: self.host.get(route(f"new{n}" if n % 2 else "known"), method="POST", timeout=WAIT_SECONDS,
-                                                       headers={"Idempotency-Key": str(n)}), range(8))
+            answers = pool.map(lambda n: post(f"new{n}" if n % 2 else "known", n), range(8))
             self.assertEqual([answer["Ringside-Error"] for answer in answers], ["store_unreachable"] * 8)
 
     def test_a_value_that_cannot_be_read_again_is_marked_as_unchecked(self):

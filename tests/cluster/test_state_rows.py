@@ -170,7 +170,9 @@ class Server(Rows):
             return metric(self.host, "ringside_state_store_failures_total")
 
         self.stores("k", b"1")
+        wait_until(lambda: self.post("k", b"2", **{"Idempotency-Key": "1"}).status == 200, WAIT_SECONDS, "the response is stored")
         self.sql("ALTER TABLE ringside_answers RENAME answer TO renamed")
+        self.fails(lambda: self.post("k", b"3", **{"Idempotency-Key": "new"}), "answer")  # only a repeat needs a read
         self.assertEqual(self.post("k", b"2", **{"Idempotency-Key": "1"})["Ringside-Error"], "store_unreachable")
         before = failures()
         wait_until(lambda: failures() >= before + 3, WAIT_SECONDS, "the probes fail", [self.host.daemon])
