@@ -50,7 +50,7 @@ struct Seen {
 // - The value: the key's version differs from `over`. `over` is ignored for the other kinds of change.
 // - The lifetime, but no value: an unrelated request has changed the value while this request ran.
 // - Only the alarm or the stored response: another member has changed the key while this request ran.
-// In a shared turn any change is stale once an unrelated request has changed the value.
+// Any change by a read in a shared turn is stale once an unrelated request has changed the value.
 struct Change {
   std::optional<ValuePtr> value{};  // new value; null: deletes the value and the alarm; nullopt: unchanged
   // Time until the value expires; 0: never. nullopt: the expiry is unchanged, or removed if `value` is set.

@@ -26,7 +26,7 @@ bool Traffic::Running::is_among(std::string_view callers) const {
 // Whether the change must be refused because the key has changed meanwhile. The rules are at struct Change.
 bool Traffic::Running::comes_too_late(const Change& change, Version latest) const {
   if (is_erased && change.alarm) return true;  // an alarm would recreate the erased key
-  if (shares && changed > Changed::by_own_call) return true;
+  if (may_share && is_outdated()) return true;
   if (!change.value && change.lifetime) return changed > Changed::by_own_call;
   if (!change.value) return changed == Changed::elsewhere;  // another member may have stored a response
   return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);
@@ -71,8 +71,7 @@ bool Traffic::mark_stale_callers(const Change& change) {
   if (!change.value) return false;
   bool has_marked = false;
   for (Running& run : running)
-    if (run.shares && run.changed > Changed::by_own_call && run.is_among(change.callers))
-      has_marked = run.is_stale = true;
+    if (run.is_outdated() && run.is_among(change.callers)) has_marked = run.is_stale = true;
   return has_marked;
 }
 

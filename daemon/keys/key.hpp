@@ -71,6 +71,8 @@ struct Traffic {
     bool was_shown = false;  // the app has read the value by GET /v1/state while serving this request
 
     [[nodiscard]] bool is_among(std::string_view callers) const;
+    // Whether the request is in a shared turn, and an unrelated request has changed the value that it saw.
+    [[nodiscard]] bool is_outdated() const { return shares && changed > Changed::by_own_call; }
     [[nodiscard]] bool comes_too_late(const Change&, Version latest) const;
   };
   struct Turns {  // counts the requests that have the key's turn

@@ -123,6 +123,12 @@ bool Table::was_shown(std::string_view key, AccessId id) const {
                              [id](const auto& run) { return run.id == id && run.was_shown; });
 }
 
+bool Table::has_outdated_caller(std::string_view key, std::string_view callers) const {
+  return std::ranges::any_of(traffic_of(key).running, [callers](const auto& run) {
+    return run.is_outdated() && run.is_among(callers);
+  });
+}
+
 bool Table::has_waiting(std::string_view key) const {
   return !traffic_of(key).waiting.empty();
 }

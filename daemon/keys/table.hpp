@@ -39,7 +39,9 @@ class Table {
   // Records that the app has read the value by GET /v1/state, for the running accesses listed in `callers`.
   void note_shown(std::string_view key, std::string_view callers);
   [[nodiscard]] bool was_shown(std::string_view key, AccessId) const;  // as recorded by note_shown()
-  [[nodiscard]] bool has_waiting(std::string_view key) const;          // whether requests wait for the key
+  // Whether a change of the value by a call with these callers would get Committed::caller_is_stale.
+  [[nodiscard]] bool has_outdated_caller(std::string_view key, std::string_view callers) const;
+  [[nodiscard]] bool has_waiting(std::string_view key) const;  // whether requests wait for the key
   // The tickets of the requests that must all end before a waiting request gets the key's turn. Empty if the
   // end of any of several would do (Settings::concurrency).
   [[nodiscard]] std::vector<std::uint64_t> turn_tickets(std::string_view key) const;

@@ -318,6 +318,28 @@ class ReadsThatWrite(TwoHosts):
         self.assertEqual(state(self.hosts[0], "k", "PUT", b"0").status, 204)
         self.check_no_update_is_lost("k")
 
+    def test_only_one_read_takes_a_value_that_it_deletes_by_a_call(self):
+        def take(headers, _):
+            state(self.hosts[0], "k", "DELETE", Ringside_Call_Chain=headers["Ringside-Call-Chain"])
+            return {}, headers.get("Ringside-State", "").encode()
+
+        self.start_counting(take)
+        self.assertEqual(state(self.hosts[0], "k", "PUT", b"7").status, 204)
+        self.assertCountEqual([each.body for each in self.meet("k")], [b"7"] + [b""] * (self.CLIENTS - 1))
+
+    def test_a_call_that_changes_no_value_runs_once_although_the_value_changes_meanwhile(self):
+        runs = []
+
+        def answer(method, headers, _):
+            if method == "POST":
+                runs.append(state(host, "k", "PUT", b"1").status)
+                return {}, b""
+            chain = {"Ringside-Call-Chain": headers["Ringside-Call-Chain"], "Idempotency-Key": "1"}
+            return {}, b"", host.get(route("k"), method="POST", headers=chain, timeout=WAIT_SECONDS).status
+
+        host = self.start_alone(answer, *PATIENT)
+        self.assertEqual((host.get(route("k"), timeout=WAIT_SECONDS).status, runs), (200, [204]))
+
     def check_all_but_one_are_refused(self):
         answers = self.meet("200", {"Ringside-Retry": "0"})
         self.assertCountEqual([(each.status, each["Ringside-Error"]) for each in answers],

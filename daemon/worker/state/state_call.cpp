@@ -140,7 +140,13 @@ std::optional<keys::Change> StateCall::edit(const keys::Seen& seen) {
   seen_ = seen;
   differs_ = writes() && !allowed(seen);
   const bool has_any = seen.value != nullptr || seen.has_expired || seen.alarm != WallTime{};
-  if (!writes() || differs_ || (method_ == Method::remove && !has_any)) return std::nullopt;
+  if (!writes() || differs_) return std::nullopt;
+  // A read that deletes the value must be refused if another read has deleted it first, or both would use it.
+  const auto is_outdated = [this](const keys::Table& table) {
+    return table.has_outdated_caller(key_, callers_);
+  };
+  if (method_ == Method::remove && !has_any && !context_.key_service->with_key(key_, is_outdated))
+    return std::nullopt;
 
   if (method_ == Method::put && !value_) value_ = keys::Value::make(std::exchange(body_, {}), type_);
   keys::Change change{.value = value_, .lifetime = lifetime_, .alarm = alarm_, .callers = callers_};
