@@ -33,20 +33,16 @@ WaitPaths CallWaits::of(std::uint64_t ticket) const {
 // If there are too many paths, those of requests that wait for nothing are dropped first: they are in no cycle.
 WaitPaths CallWaits::from(std::span<const Hold> holds) const {
   WaitPaths all;
-  for (const Hold& hold : holds) {
-    WaitPaths found = of(hold.ticket);
-    if (found.empty()) found.emplace_back();
-    for (WaitPath& path : found) {
+  for (const Hold& hold : holds)
+    for (WaitPath& path : of(hold.ticket)) {
       path.erase(std::ranges::find(path, hold.ticket, &Hold::ticket), path.end());
       path.insert(path.begin(), hold);
       if (path.size() > longest) path.resize(longest);
       all.push_back(std::move(path));
     }
-  }
-  if (all.size() <= most) return all;
-  std::ranges::stable_partition(all,
-                                [this](const WaitPath& path) { return !of(path.front().ticket).empty(); });
-  all.resize(most);
+  for (const Hold& hold : holds)
+    if (of(hold.ticket).empty()) all.push_back({hold});
+  if (all.size() > most) all.resize(most);
   return all;
 }
 
