@@ -66,7 +66,7 @@ TEST_CASE("a call that waits behind a shared turn waits for each of its reads") 
   CHECK(waits.from({}).empty());
   waits.set(3, 1, {{a}});
   const WaitPaths paths = waits.from(std::vector{b, c, d});
-  CHECK(paths == WaitPaths{{b}, {c, a}, {d}});
+  CHECK(paths == WaitPaths{{c, a}, {b}, {d}});
   CHECK(find_deadlock(paths, chain({1})).keys == std::vector<std::string>{"a", "c"});
 }
 
