@@ -163,9 +163,9 @@ Failures failures;
 // A bounded queue, and the thread that writes it to the sinks. Destruction writes what is queued.
 class AsyncWriter {
  public:
-  AsyncWriter(const char* name, spdlog::sinks_init_list sinks)
-      : logger_(std::make_shared<spdlog::async_logger>(name, sinks, pool_,
-                                                       spdlog::async_overflow_policy::overrun_oldest)) {
+  AsyncWriter(const char* name, spdlog::sinks_init_list sinks) {
+    logger_ = std::make_shared<spdlog::async_logger>(name, sinks, pool_,
+                                                     spdlog::async_overflow_policy::overrun_oldest);
     logger_->set_pattern("%v");
     logger_->set_level(spdlog::level::trace);  // each sink filters by its own level
   }
@@ -174,9 +174,11 @@ class AsyncWriter {
   [[nodiscard]] std::uint64_t dropped() const { return pool_->overrun_counter(); }
 
  private:
+  // The logger outlives the pool's thread. Otherwise that thread may free it, after a count in spdlog's
+  // library that ThreadSanitizer cannot see.
+  std::shared_ptr<spdlog::async_logger> logger_;
   std::shared_ptr<spdlog::details::thread_pool> pool_ =
       std::make_shared<spdlog::details::thread_pool>(queue_writes, 1);
-  std::shared_ptr<spdlog::async_logger> logger_;
 };
 
 struct Log {
