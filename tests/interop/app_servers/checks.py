@@ -19,7 +19,7 @@ COOKIES = 3600  # bytes; uWSGI takes a head of 4 KiB by its own count, which lea
 LARGE = random.Random(18).randbytes(1 << 20)
 METHODS = ("GET", "HEAD", "POST")
 RENEWALS, RENEWAL_CLIENTS = 2, 8
-LOST_BY_SERVER = "renewal, lost by the server"  # a kind of failure that no proxy can prevent
+REPEATS_LOST = "renewal, repeats lost too"  # a kind of failure that no proxy can prevent
 
 
 class Wrong(Exception):
@@ -28,10 +28,6 @@ class Wrong(Exception):
 
 class RepeatsLost(Wrong):
     """ringside has repeated the request, and the server has broken the last connection too."""
-
-
-class OwnError(Wrong):
-    """The server has answered with a bare 500 in place of the app. Puma 5.6.5 does if its thread pool has just shut down."""
 
 
 class UnixConnection(http.client.HTTPConnection):
@@ -70,8 +66,6 @@ class Client:
         if self.fresh:
             self.connection.close()
         if answer.status != status:
-            if answer.status == 500 and not body and "Ringside-Error" not in answer.headers:
-                raise OwnError("status 500 without a body")
             was_repeated = answer.headers.get("Ringside-Error") == "app_error" and int(answer.headers["Ringside-Attempts"]) > 1
             raise (RepeatsLost if was_repeated else Wrong)(f"status {answer.status}, {reason(answer, body)}")
         line, _, rest = body.partition(b"\n")
@@ -129,8 +123,8 @@ class Trial:
         try:
             pid = client.ask(method, path, **options)
         except (OSError, http.client.HTTPException, Wrong) as error:
-            by_server = isinstance(error, (RepeatsLost, OwnError)) and self.check == "renewal" and self.server.renews_badly
-            failure = (LOST_BY_SERVER if by_server else self.check, f"{method} {path}", f"{type(error).__name__}: {error}")
+            by_server = isinstance(error, RepeatsLost) and self.check == "renewal" and self.server.renews_badly
+            failure = (REPEATS_LOST if by_server else self.check, f"{method} {path}", f"{type(error).__name__}: {error}")
         with self.lock:
             self.asked += 1
             if failure:

@@ -22,7 +22,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent.parent
 sys.path[:0] = [str(ROOT / "scripts" / "lib"), str(HERE.parent)]
 import namespaces  # noqa: E402
-from checks import CHECKS, RENEWAL_CLIENTS, RENEWALS, LOST_BY_SERVER, Trial  # noqa: E402
+from checks import CHECKS, RENEWAL_CLIENTS, RENEWALS, REPEATS_LOST, Trial  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from processes import Process, Timeout, accepts, free_port, wait_until  # noqa: E402
 from servers import SERVERS  # noqa: E402
@@ -147,7 +147,7 @@ def worse(outcome):
     """Whether ringside loses more requests of any kind than another way, apart from those whose loss is chance."""
     lost = {way: collections.Counter(check for check, _, _ in result["failures"]) for way, result in outcome.items()}
     ours = lost.pop("ringside", {})
-    if ours.pop(LOST_BY_SERVER, 0) > RENEWALS * RENEWAL_CLIENTS:  # more than were in flight
+    if ours.pop(REPEATS_LOST, 0) > RENEWALS * RENEWAL_CLIENTS:  # more than were in flight
         return True
     return any(count > of_other[check] for check, count in ours.items() for of_other in lost.values())
 
