@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 
-from processes import Process, free_port, wait_until
+from processes import Process, accepts, free_port, wait_until
 
 
 def programs():
@@ -38,8 +38,12 @@ def children(pid):
 class Postgres:
     """Runs from `with` to its end. `url` stays the same when it is stopped and started again."""
 
-    def __init__(self, fsync=True):
-        self.fsync, self.port, self.password = fsync, free_port(), secrets.token_hex(8)
+    def __init__(self, fsync=True, settings=None, standby_of=None, folder_of_programs=None, password=None):
+        """`settings`: more of postgresql.conf. `standby_of`: a running Postgres that this one copies and follows, under the
+        application_name `standby`."""
+        self.settings, self.standby_of = {"fsync": "on" if fsync else "off", **(settings or {})}, standby_of
+        self.programs = folder_of_programs or programs()
+        self.port, self.password = free_port(), standby_of.password if standby_of else password or secrets.token_hex(8)
         self.url = f"postgres://ringside:{self.password}@127.0.0.1:{self.port}/postgres"
         self.user = "postgres" if os.getuid() == 0 else None  # the server refuses to run as root
         self.folder = self.process = None
@@ -52,8 +56,12 @@ class Postgres:
             if self.user:
                 for path in (self.folder, password):
                     shutil.chown(path, self.user, self.user)
-            self.run("initdb", "--pgdata", self.folder / "data", "--username=ringside", "--pwfile", password,
-                     "--auth=scram-sha-256", "--encoding=UTF8", "--locale=C", "--no-sync")
+            if self.standby_of:
+                self.run("pg_basebackup", "--pgdata", self.folder / "data", "--write-recovery-conf", "--checkpoint=fast", "--no-sync",
+                         "--dbname", f"{self.standby_of.url}?application_name=standby")
+            else:
+                self.run("initdb", "--pgdata", self.folder / "data", "--username=ringside", "--pwfile", password,
+                         "--auth=scram-sha-256", "--encoding=UTF8", "--locale=C", "--no-sync")
             self.start()
         except BaseException:
             self.__exit__()
@@ -74,15 +82,26 @@ class Postgres:
         return f"postgres://ringside@127.0.0.1:{port or self.port}/postgres?passfile={file}"
 
     def run(self, program, *arguments):
-        subprocess.run([programs() / program, *arguments], cwd=self.folder, user=self.user, group=self.user,
+        subprocess.run([self.programs / program, *arguments], cwd=self.folder, user=self.user, group=self.user,
                        extra_groups=[] if self.user else None, check=True, stdout=subprocess.DEVNULL)
+
+    def sql(self, text):
+        """Runs statements in a session of their own. Returns the rows, each on a line with `|` between its columns."""
+        done = subprocess.run([self.programs / "psql", "--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--command", text, self.url],
+                              capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise RuntimeError(f"{text}: {done.stderr}")
+        return done.stdout.strip()
+
+    def promote(self):
+        self.sql("SELECT pg_promote()")
 
     def start(self):
         self.process = Process("postgres", [
-            programs() / "postgres", "-D", self.folder / "data", "-p", self.port, "-c", "listen_addresses=127.0.0.1",
-            "-c", f"unix_socket_directories={self.folder}", "-c", f"fsync={'on' if self.fsync else 'off'}",
+            self.programs / "postgres", "-D", self.folder / "data", "-p", self.port, "-c", "listen_addresses=127.0.0.1",
+            "-c", f"unix_socket_directories={self.folder}", *(f"--{name}={value}" for name, value in self.settings.items()),
         ], self.folder / "log", cwd=self.folder, user=self.user)
-        ready = [programs() / "pg_isready", "--quiet", "--host=127.0.0.1", f"--port={self.port}"]
+        ready = [self.programs / "pg_isready", "--quiet", "--host=127.0.0.1", f"--port={self.port}"]
         wait_until(lambda: subprocess.run(ready, check=False).returncode == 0, 60, "PostgreSQL takes connections",
                    [self.process])
 
@@ -107,6 +126,42 @@ class Postgres:
                 os.kill(pid, sig)
             except ProcessLookupError:
                 pass
+
+
+class PgBouncer:
+    """Debian's PgBouncer in front of a Postgres, from `with` to its end. `server.store(pool.port)` reaches it."""
+    PROGRAM = pathlib.Path("/usr/sbin/pgbouncer")
+
+    def __init__(self, server, **settings):
+        self.server, self.settings, self.port = server, {"pool_mode": "transaction", **settings}, free_port()
+        self.folder = self.process = None
+
+    def __enter__(self):
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="ringside-pgbouncer-"))
+        if self.server.user:
+            shutil.chown(self.folder, self.server.user, self.server.user)
+        (self.folder / "users").write_text(f'"ringside" "{self.server.password}"\n', encoding="ascii")
+        self.point_to(self.server.port)
+        self.start()
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill(signal.SIGKILL)
+        self.process.wait(60)
+        shutil.rmtree(self.folder)
+
+    def point_to(self, port):
+        """New transactions go to the server at this port. Clients keep their connections."""
+        settings = {"listen_addr": "127.0.0.1", "listen_port": self.port, "unix_socket_dir": "", "auth_type": "scram-sha-256",
+                    "auth_file": self.folder / "users", **self.settings}
+        (self.folder / "ini").write_text(f"[databases]\npostgres = host=127.0.0.1 port={port}\n[pgbouncer]\n" + "".join(
+            f"{name} = {value}\n" for name, value in settings.items()), encoding="ascii")
+        if self.process:
+            self.process.kill(signal.SIGHUP)
+
+    def start(self):
+        self.process = Process("pgbouncer", [self.PROGRAM, self.folder / "ini"], self.folder / "log", cwd=self.folder, user=self.server.user)
+        wait_until(lambda: accepts(self.port), 60, "PgBouncer takes connections", [self.process])
 
 
 def main():
