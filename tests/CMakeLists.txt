@@ -74,6 +74,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
   check(benchmark_state alone 120 python3 tests/bench/state.py ${briefly} --only hot,cold)
   check(benchmark_writes alone 120 python3 tests/bench/writes.py --build ${CMAKE_BINARY_DIR} --rounds 1 --seconds 0.15
         --warmup 0 --keys 2000)
+  check(benchmark_store alone 120 python3 tests/bench/store.py ${briefly} --only against --against $<TARGET_FILE:ringside>)
   check(benchmark_keys alone 120 python3 tests/bench/keys.py ${briefly} --only alarms,calls --alarms 1000)
   check(benchmark_against alone 120 python3 tests/bench/against.py $<TARGET_FILE:ringside> ${briefly} --starts 1
         --only two-hops,tchannel,reads,hot-file,calls)

@@ -40,6 +40,10 @@ tests:
       - {series: 'ringside_state_store_failures_total{job="ringside", instance="b"}', values: "0+5x80"}
       - {series: 'ringside_state_store_up{job="ringside", instance="c"}', values: "0x80"}
       - {series: 'ringside_state_store_failures_total{job="ringside", instance="c"}', values: "0x80"}
+      - {series: 'ringside_state_lost_total{job="ringside", instance="a"}', values: "0x20 3x60"}
+      - {series: 'ringside_state_lost_total{job="ringside", instance="b"}', values: "0x80"}
+      - {series: 'ringside_state_clock_offset_seconds{job="ringside", instance="a"}', values: "1x80"}
+      - {series: 'ringside_state_clock_offset_seconds{job="ringside", instance="b"}', values: "-600x80"}
     promql_expr_test:
       - expr: ringside:errors:ratio5m{instance="a"}
         eval_time: 15m
@@ -59,6 +63,20 @@ tests:
             exp_annotations:
               summary: The app beside b does not answer
               runbook: Its keys have moved to other members. /v1/app has the cause; look at the app.
+      - eval_time: 15m
+        alertname: RingsideStateLost
+        exp_alerts:
+          - exp_labels: {severity: page, job: ringside, instance: a}
+            exp_annotations:
+              summary: The store of a has lost confirmed changes
+              runbook: The log lines state_lost name the keys. Check their data. To prevent it, use a synchronous standby.
+      - eval_time: 15m
+        alertname: RingsideClockDiffers
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: ringside, instance: b}
+            exp_annotations:
+              summary: The clocks of b and its store differ
+              runbook: Lifetimes and alarms follow the store's clock. Synchronize both.
       - eval_time: 15m
         alertname: RingsideStoreDown
         exp_alerts:

@@ -46,6 +46,21 @@ groups:
           summary: "{{ $labels.instance }} cannot reach the store of its keys' state"
           runbook: Requests that change state get 503 store_unreachable. The log line store_failed has the cause and the remedy.
 
+      - alert: RingsideStateLost
+        expr: increase(ringside_state_lost_total[1h]) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "The store of {{ $labels.instance }} has lost confirmed changes"
+          runbook: The log lines state_lost name the keys. Check their data. To prevent it, use a synchronous standby.
+
+      - alert: RingsideClockDiffers
+        expr: abs(ringside_state_clock_offset_seconds) > 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The clocks of {{ $labels.instance }} and its store differ"
+          runbook: Lifetimes and alarms follow the store's clock. Synchronize both.
+
       - alert: RingsideErrors
         expr: ringside:errors:ratio5m > 0.01
         for: 5m

@@ -201,10 +201,11 @@ class Agent final : public control::Workers, public worker::Control, public Conf
     if (config_.state.store.empty()) return {};
     const store::Options options{
         .where = store_of(config_), .app = config_.app.id, .fsync = config_.state.fsync};
-    return shared_->store.emplace(shared_->key_service, options, metrics_.state)
-        .start([this](std::string id, std::string trouble) {
-          control_->set_store(std::move(id), std::move(trouble));
-        });
+    const auto on_health = [this](const keys::StoreHealth::Report& report) {
+      control_->set_store(report.id, report.trouble, report.lacks_connections);
+    };
+    return shared_->store.emplace(shared_->key_service, store::connector(options), metrics_.state, on_health)
+        .start();
   }
 
   // --- control::Workers

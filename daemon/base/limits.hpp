@@ -319,10 +319,12 @@ inline constexpr std::size_t keys_memory = 4 * 1024 * 1024;  // memory limit for
 inline constexpr std::size_t state_header_bytes = 4 * 1024;
 // Longest key with state, as written in Ringside-Key; a PostgreSQL index allows no more.
 inline constexpr std::size_t state_key_bytes = 2600;
-inline constexpr auto store_pause = 100ms;  // delay before a store that has failed is tried again
-inline constexpr auto store_timeout = 1s;   // a store that is silent this long counts as unavailable
-inline constexpr auto state_pause = 750ms;  // if the process stalls longer, its keys may have moved
-inline constexpr auto state_doubt = 1s;     // time to distrust cached state after a stall (state_pause)
+inline constexpr auto store_pause = 100ms;   // delay before a store that has failed is tried again
+inline constexpr auto store_timeout = 1s;    // a store that is silent this long counts as unavailable
+inline constexpr auto store_check = 1s;      // interval of the checks of a server and its connections
+inline constexpr auto clock_tolerance = 1s;  // a larger difference to the store's clock is logged
+inline constexpr auto state_pause = 750ms;   // if the process stalls longer, its keys may have moved
+inline constexpr auto state_doubt = 1s;      // time to distrust cached state after a stall (state_pause)
 // While this many other requests are about to change keys, transactions begin at most once in commit_period.
 // PostgreSQL's commit_siblings and commit_delay do the same.
 inline constexpr std::size_t commit_siblings = 8;
@@ -339,9 +341,10 @@ inline constexpr std::size_t alarms_at_once = 64;  // most alarm calls in flight
 inline constexpr auto alarm_slow_time = 5s;
 // Most alarm calls older than alarm_slow_time. Adding alarms_at_once gives half of forward.in_flight.
 inline constexpr std::size_t alarms_slow = 448;
-inline constexpr auto alarm_poll = 1s;   // interval at which the store is polled for alarms
-inline constexpr auto alarm_ahead = 2s;  // a poll fetches alarms due within this time
-inline constexpr int alarm_page = 1000;  // most alarms per poll, and per page of GET /v1/alarms
+inline constexpr auto alarm_poll = 1s;    // interval at which the store is polled for alarms
+inline constexpr auto alarm_ahead = 2s;   // a poll fetches alarms due within this time
+inline constexpr auto alarm_sweep = 30s;  // longest time between two reads of the overdue alarms
+inline constexpr int alarm_page = 1000;   // most alarms per poll, and per page of GET /v1/alarms
 // A sweep (a scan of stored alarms, oldest first) pauses while this many alarms await their first attempt.
 inline constexpr std::size_t alarms_untried = 20'000;
 

@@ -145,8 +145,11 @@ node at --addr; without a node it is unknown. Exit code 1 if the request would b
   -H, --header 'NAME: VALUE'  request header; can be repeated
 )",
             .settings = true},
-    Command{.run = state, .text = R"(state get|set|rm|ls|copy|import [KEY|PREFIX] [VALUE...]
-read or change the state of keys, copy a store, or take over the actors of Dapr
+    Command{.run = state, .text = R"(state get|set|rm|ls|check|copy|import [KEY|PREFIX] [VALUE...]
+read or change the state of keys, check or copy a store, or take over the actors of Dapr
+
+`check` takes a store as state.store names it, and needs no node. It says whether members can use the store from this host
+and as this user, and whether a failover can lose changes. Exit code 1 if the store is not fit for use.
 
 `copy` takes two stores as state.store names them, and needs no node. It moves the state from a file into a database, and
 makes a backup while the store is in use: each key is copied as it is at that moment. Before a backup is taken back, stop
@@ -162,6 +165,7 @@ changed. If something cannot be taken over, `import` lists all of it, writes not
   ringside state rm user:42
   ringside state rm --all user:42
   ringside state ls user:
+  ringside state check postgres://app@db/shop
   ringside state copy file:/var/lib/ringside/shop/state.db postgres://app@db/shop
   ringside state copy file:/var/lib/ringside/shop/state.db file:/backup/monday.db
   ringside state import dapr-redis://localhost:6379 file:/var/lib/ringside/shop/state.db --dapr-app shop
@@ -172,7 +176,7 @@ changed. If something cannot be taken over, `import` lists all of it, writes not
       --replace               with copy: make a target that has keys already the same as the source; with import:
                               replace actors that it has already
       --dapr-app ID           with import: the app, as Dapr knows it (app-id)
-      --write                 with import: write the actors into the store
+      --write                 with import: write the actors into the store; with check: create or convert its tables first
       --incomplete            with import: write what can be taken over although there are problems; it fails all the same
       --no-reminders          with import: the app has no reminders, so no scheduler is named
       --value-max SIZE        with import: state.value_max of the ringsides (default 1MiB)

@@ -1,14 +1,14 @@
-// `ringside state` reads and changes the state of keys through a node. `state copy` opens stores directly.
+// `ringside state` reads and changes the state of keys through a node. `check` and `copy` open stores directly.
 #include "daemon/cli/state.hpp"
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <random>
 
 #include "daemon/base/text.hpp"
 #include "daemon/cli/http_client.hpp"
 #include "daemon/config/syntax.hpp"
-#include "daemon/net/clock.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::cli {
@@ -77,7 +77,7 @@ struct Copy {
   using Rows = std::vector<store::Listed>;
   store::Store &from, &to;
   bool replaces;
-  WallTime now = net::wall_now();
+  WallTime now = time_of(from);
   Rng rng{std::random_device{}()};
   std::uint64_t copied = 0;
 
@@ -137,11 +137,33 @@ void copy_store(const Context& cli) {
     throw Stop(not_found, "the source " + from.substr(file.size()) + " does not exist");
   const auto source = open_store(from), target = open_store(to);
   const std::uint64_t copied = Copy{*source, *target, cli.has("--replace")}.run();
-  must(target->maintain(net::wall_now()));
+  must(target->maintain(time_of(*target), keys::all_slices));
   cli.err << "copied " << plural(copied, "key") << "\n";
 }
 
+void check_store(const Context& cli) {
+  expect_words(cli, 1, "check STORE [--write]");
+  const std::string& where = cli.words[1];
+  check_store_name(where);
+  std::vector<store::Finding> findings;
+  if (cli.has("--write"))
+    if (const auto opened = store::open({.where = where}); !opened)
+      findings.push_back({store::Finding::Level::error, opened.error().text});
+  if (findings.empty()) findings = store::check(where);
+  bool is_fit = true;
+  for (const auto& [level, text] : findings) {
+    constexpr std::array names{"ok       ", "warning  ", "error    "};
+    cli.out << names[static_cast<std::size_t>(level)] << text << "\n";
+    is_fit = is_fit && level != store::Finding::Level::error;
+  }
+  if (!is_fit) throw Stop(failed, "the store is not fit for use");
+}
+
 }  // namespace
+
+WallTime time_of(store::Store& store) {
+  return std::chrono::floor<Millis>(must(store.status()).clock);
+}
 
 bool has_state(const keys::Row& row, WallTime now) {
   return row.value_at(now) != nullptr || row.alarm != WallTime{};
@@ -182,9 +204,10 @@ void state(const Context& cli) {
   if (what == "ls" && words.size() <= 2)
     return list_all(cli, "/v1/state?prefix=" + http::percent_encode(words.size() == 2 ? words[1] : ""),
                     "keys", {{"KEY", "key"}, {"VERSION", "version"}, {"BYTES", "bytes"}});
+  if (what == "check") return check_store(cli);
   if (what == "copy") return copy_store(cli);
   if (what == "import") return import_state(cli);
-  throw Stop(usage, "ringside state takes get, set, rm, ls, copy or import, not '" + what + "'");
+  throw Stop(usage, "ringside state takes get, set, rm, ls, check, copy or import, not '" + what + "'");
 }
 
 }  // namespace ringside::cli

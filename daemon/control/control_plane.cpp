@@ -183,7 +183,8 @@ TicketId ControlPlane::ticket(TaskDone done) {
 
 void ControlPlane::on_app() {
   const bool absent = app->app().state == api::AppState::none && !config.ring.without_app;
-  const bool has_state = store.differs.empty() && (config.state.store.empty() || !store.id.empty());
+  const bool has_state =
+      store.differs.empty() && !store.lacks_connections && (config.state.store.empty() || !store.id.empty());
   const auto place = absent                          ? swim::App::none
                      : app->has_place() && has_state ? swim::App::ready
                                                      : swim::App::down;
@@ -317,8 +318,9 @@ void ControlPlane::run(api::Command command, api::Reply reply) {
   post([this, command = std::move(command), reply = std::move(reply)] { command(*this, reply); });
 }
 
-void ControlPlane::set_store(std::string id, std::string trouble) {
-  post([this, id = std::move(id), trouble = std::move(trouble)] {
+void ControlPlane::set_store(std::string id, std::string trouble, bool lacks_connections) {
+  post([this, id = std::move(id), trouble = std::move(trouble), lacks_connections] {
+    store.lacks_connections = lacks_connections;
     store.trouble = trouble;
     if (!id.empty() && config.ring.identity == config::Identity::name) step(&swim::Node::set_store, id);
     if (!id.empty()) store.id = id;

@@ -98,6 +98,7 @@ struct ControlState {
   api::Words words{config.node.labels, config.node.weight};  // the current labels and weight
   struct {
     std::string id, trouble;
+    bool lacks_connections = false;
     std::string differs;  // name of a member whose different store keeps this node out of the ring, or ""
   } store;
   bool has_sessions = false;  // whether any current route has the option `session`

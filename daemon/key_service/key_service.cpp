@@ -1,6 +1,7 @@
 #include "daemon/key_service/key_service.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <deque>
 #include <iterator>
 
@@ -45,8 +46,11 @@ void KeyService::unlock(std::size_t index, Wakeups& wakeups) {
   Shard& shard = *shards_[index];
   Table& table = shard.table;
   if (table.has_events()) std::ranges::move(table.take_events(), std::back_inserter(wakeups.events));
-  if (table.has_reads() || table.has_lookups()) wakeups.reads |= ShardSet{1} << index;
-  if (table.has_writes()) wakeups.writes |= ShardSet{1} << index;
+  const ServerSet readers = table.servers_with_reads(), writers = table.servers_with_writes();
+  if (readers != 0) wakeups.reads |= ShardSet{1} << index;
+  if (writers != 0) wakeups.writes |= ShardSet{1} << index;
+  wakeups.readers |= readers;
+  wakeups.writers |= writers;
   publish(shard.counts, table.counts());
   bool is_sooner = false;
   for (const Lane lane : lanes) {
@@ -95,8 +99,12 @@ void KeyService::send_events(Wakeups& wakeups, std::optional<std::size_t> except
 }
 
 void KeyService::wake_store(Wakeups& wakeups) {
-  to_read.add(std::exchange(wakeups.reads, 0));
-  to_write.add(std::exchange(wakeups.writes, 0));
+  const auto wake = [](auto& pending, ServerSet& servers, ShardSet shards) {
+    for (; servers != 0; servers &= servers - 1)
+      pending[static_cast<std::size_t>(std::countr_zero(servers))].add(shards);
+  };
+  wake(to_read, wakeups.readers, std::exchange(wakeups.reads, 0));
+  wake(to_write, wakeups.writers, std::exchange(wakeups.writes, 0));
 }
 
 void KeyService::in_shards(ShardSet set, const std::function<void(Table&, std::size_t)>& use,
@@ -122,6 +130,22 @@ void KeyService::scan(Table::List list, const std::function<void(Table&, Key&)>&
 }
 
 // --- workers
+
+Now KeyService::now() const {
+  const Duration lead = clock_lead_;
+  if (lead == Duration::min()) return net::now();
+  const Instant steady = Clock::now();
+  return {steady, WallTime(std::chrono::floor<Millis>(steady.time_since_epoch() + lead))};
+}
+
+// Moves the clock only as far as the measurement proves necessary, so that the network's jitter does not move it.
+void KeyService::set_clock(std::chrono::sys_time<Duration> time, Instant asked, Instant answered) {
+  Duration lead = clock_lead_;
+  if (lead == Duration::min())
+    lead = std::chrono::system_clock::now().time_since_epoch() - Clock::now().time_since_epoch();
+  const Duration shown = time.time_since_epoch();
+  clock_lead_ = std::clamp(lead, shown - answered.time_since_epoch(), shown - asked.time_since_epoch());
+}
 
 bool KeyService::was_paused(Instant now) const {
   return now - awake_.load() > limits::state_pause || now < doubts_until_.load();
@@ -152,6 +176,13 @@ void KeyService::set_waits(std::uint64_t caller, std::uint64_t call, WaitPaths p
 }
 
 // --- holders
+
+Slices KeyService::slices_with_stays() {
+  Slices slices;
+  if (has_stays_)
+    in_shards(all_shards, [&](const Table& table, std::size_t) { slices |= table.slices_with_stays(); });
+  return slices;
+}
 
 Holder KeyService::holder(std::string_view name, StayUse use, Instant now) {
   if (!has_stays_) return {};
@@ -220,7 +251,7 @@ void KeyService::set_handover(std::vector<std::string> keys, Handover handover) 
   std::vector<std::vector<std::string>> parts(shards_.size());
   for (std::string& key : keys) parts[shard_of(ring::fingerprint32(key))].push_back(std::move(key));
   in_shards(all_shards,
-            [&](Table& table, std::size_t shard) { table.set_handover(parts[shard], handover, net::now()); });
+            [&](Table& table, std::size_t shard) { table.set_handover(parts[shard], handover, now()); });
 }
 
 // --- timers

@@ -38,7 +38,8 @@ class PendingShards {
 // after the shards are unlocked, because a woken thread would block on the shards' locks.
 struct Wakeups {
   std::vector<Event> events{};
-  ShardSet reads = 0, writes = 0;  // the shards that have work for the store
+  ShardSet reads = 0, writes = 0;      // the shards that have work for the store
+  ServerSet readers = 0, writers = 0;  // the servers that this work is for
 
   [[nodiscard]] bool empty() const { return events.empty() && reads == 0 && writes == 0; }
 };
@@ -82,6 +83,9 @@ class KeyService {
 
   // --- workers
 
+  // The time for all that is stored with keys. `wall` is the store's clock once that is known, so that all
+  // members agree on it. It then advances with the steady clock, so a step of this host's clock has no effect.
+  [[nodiscard]] Now now() const;
   // Sets the callback that gets a worker's events, on any thread. Call before that worker's first access.
   void connect(std::size_t worker, std::function<void(std::vector<Event>)> take) {
     workers_[worker] = std::move(take);
@@ -102,6 +106,7 @@ class KeyService {
   // --- holders (keys/stay.hpp)
 
   [[nodiscard]] bool has_stays() const { return has_stays_; }  // false: no key has ever had a holder
+  [[nodiscard]] Slices slices_with_stays();
   [[nodiscard]] Holder holder(std::string_view key, StayUse, Instant now);
   void use_stay(std::string_view key, const std::function<void(Stay&)>& use);
 
@@ -120,12 +125,15 @@ class KeyService {
   void on_sooner(std::function<void()> sooner);
   [[nodiscard]] Instant next_due(Lane);
   [[nodiscard]] std::optional<Due> take_due(Lane, Now);  // earliest due timer of all shards, if any
+  [[nodiscard]] bool has_due(Lane lane, Instant now) const { return earliest(lane).first <= now; }
   [[nodiscard]] std::size_t untried_alarms() const { return untried_alarms_; }
 
   // --- the store's threads
 
   StoreStatus store;
-  PendingShards to_read, to_write;
+  std::array<PendingShards, most_servers> to_read, to_write;  // by ServerId
+  // Reports that the store's clock has shown `time` at a moment between `asked` and `answered`.
+  void set_clock(std::chrono::sys_time<Duration> time, Instant asked, Instant answered);
 
  private:
   static constexpr int worker_shift = 48;
@@ -161,6 +169,8 @@ class KeyService {
   std::vector<std::function<void(std::vector<Event>)>> workers_;
   std::atomic<bool> has_stays_ = false;
   std::atomic<Instant> awake_ = never;  // time of the last note_awake(); never: no store thread has started
+  std::atomic<Duration> clock_lead_ =
+      Duration::min();  // the store's clock minus the steady one; min: unknown
   std::atomic<Instant> doubts_until_ = Instant();
   std::atomic<std::size_t> untried_alarms_ = 0;
   PerLane<std::atomic<Instant>> armed_{{never, never}};  // when the scheduler next checks for due timers

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <cassert>
 
-#include "daemon/net/clock.hpp"
-
 namespace ringside::keys {
 
 Leases::Leases(net::WriteBatch& batch, KeyService& service, std::size_t worker)
@@ -64,7 +62,7 @@ Begun Lease::acquire(std::string_view key, Access access, bool reread, Seen& see
   assert(!is_active());
   KeyService& service = all_.service_;
   const std::uint32_t hash = ring::fingerprint32(key);
-  const Now now = net::now();
+  const Now now = all_.service_.now();
   owned_since_ = all_.tenure_->since(hash);
   const bool is_unsure =
       reread || owned_since_ == 0 || all_.alone_since_ == 0 || service.was_paused(now.steady);
@@ -90,7 +88,7 @@ void Lease::inherit(const Lease& running) {
 
 Committed Lease::commit(const Change* change) {
   assert(is_active());
-  const Now now = net::now();
+  const Now now = all_.service_.now();
   Committed committed{};
   all_.in_shard(shard_, [&](Table& table) { committed = table.commit(key_, access_, change, now); });
   if (committed == Committed::waits)
@@ -105,7 +103,7 @@ void Lease::release() {
   if (!is_active()) return;
   const AccessId id = std::exchange(access_, {});
   all_.waiting_.erase(id.value);
-  all_.service_.in_shard(shard_, [&](Table& table) { table.end(key_, id, net::now()); });
+  all_.service_.in_shard(shard_, [&](Table& table) { table.end(key_, id, all_.service_.now()); });
 }
 
 bool Lease::was_shown() const {

@@ -7,14 +7,26 @@
 
 namespace ringside::keys {
 
-Batch StoreStatus::next_batch(Instant now) {
-  if (retry_at.load() > now) return {};
+Slices StoreStatus::slices_of(ServerId server) const {
+  Slices slices;
+  for (std::size_t slice = 0; slice < slice_count; ++slice) slices[slice] = map[slice] == server;
+  return slices;
+}
+
+Batch StoreStatus::next_batch(Instant now, ServerId server) {
+  std::atomic<Instant>& retry_at = servers[server].retry_at;
+  if (retry_at.load() > now) return {.server = server};
   retry_at = never;
-  return {.retries_locked = true};
+  return {.server = server, .retries_locked = true};
+}
+
+void StoreStatus::end_batch(const Batch& batch, Instant now) {
+  std::atomic<Instant>& retry_at = servers[batch.server].retry_at;
+  if (batch.retries_locked && retry_at.load() != never) retry_at = now + lock_pause;
 }
 
 void CommitQueue::retry_soon(Instant now) {
-  store_.retry_at = std::min(store_.retry_at.load(), now + store_.lock_pause);
+  server_.retry_at = std::min(server_.retry_at.load(), now + store_.lock_pause);
 }
 
 void CommitQueue::add_locked(Key& key, Instant now) {
@@ -35,18 +47,18 @@ std::size_t CommitQueue::take(Batch& batch, Instant now) {
   }
   from.erase(from.begin(), from.begin() + std::ssize(writing_));
   if (!locked_.empty()) retry_soon(now);
-  if (!writing_.empty()) store_.writing_since = now;
+  if (!writing_.empty()) server_.writing_since = now;
   return writing_.size();
 }
 
 std::vector<Key*> CommitQueue::written() {
-  store_.writing_since = store_.writes_fail_since = never;
+  server_.writing_since = server_.writes_fail_since = never;
   return std::exchange(writing_, {});
 }
 
 std::vector<Key*> CommitQueue::failed(Instant now) {
-  store_.writes_fail_since = std::min({store_.writes_fail_since.load(), store_.writing_since.load(), now});
-  store_.writing_since = never;
+  server_.writes_fail_since = std::min({server_.writes_fail_since.load(), server_.writing_since.load(), now});
+  server_.writing_since = never;
   return std::exchange(writing_, {});
 }
 

@@ -4,6 +4,7 @@
 // for a limited time. After that, or at once if the store rejects the row, its unstored changes are dropped.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <span>
 #include <vector>
@@ -17,6 +18,7 @@ struct Key;
 
 // The rows of one transaction, from all shards. Each Write::key is valid until the result is reported.
 struct Batch {
+  ServerId server = 0;
   // True: the batch retries only rows that were found locked, so that their locks cannot fail other rows.
   bool retries_locked = false;
   std::vector<Write> writes{};  // not sorted
@@ -24,35 +26,47 @@ struct Batch {
   std::size_t queued = 0;  // requests that wait for the turns of these keys, and may soon change them again
 };
 
-// How the store has responded lately. All shards share one StoreStatus, so the fields that change are atomic.
-struct StoreStatus {
-  Duration timeout = limits::store_timeout;              // a slower store is treated as unavailable
-  Duration lock_pause = std::chrono::milliseconds(100);  // the pause before a locked row is retried
-  std::size_t batch_bytes = 8 << 20;  // size limit of a Batch; a larger write is sent alone
-
+// How one server of the store has responded lately.
+struct ServerStatus {
   std::atomic<Instant> reading_since = never, writing_since = never;  // start of the batch in flight, if any
   std::atomic<bool> read_failed = false;                              // true until a read succeeds again
   std::atomic<Instant> writes_fail_since = never;                     // `never` again once a write succeeds
   std::atomic<Instant> retry_at = never;  // next retry of locked rows; never: none
+};
 
+// The store's servers and their slices. All shards share one StoreStatus, so the fields that change are atomic.
+struct StoreStatus {
+  Duration timeout = limits::store_timeout;              // a slower server is treated as unavailable
+  Duration lock_pause = std::chrono::milliseconds(100);  // the pause before a locked row is retried
+  std::size_t batch_bytes = 8 << 20;  // size limit of a Batch; a larger write is sent alone
+
+  std::array<ServerStatus, most_servers> servers{};
+  // May change at any time, and may be outdated: each server passes on the work for slices that it lacks.
+  std::array<std::atomic<ServerId>, slice_count> map{};
+
+  [[nodiscard]] ServerId server_of(std::uint32_t hash) const {
+    return map[static_cast<std::size_t>(slice_of(hash))];
+  }
+  [[nodiscard]] Slices slices_of(ServerId) const;
   [[nodiscard]] bool is_late(Instant since, Instant now) const {
     return since != never && now - since > timeout;
   }
-  [[nodiscard]] bool cannot_read(Instant now) const { return read_failed || is_late(reading_since, now); }
-  [[nodiscard]] bool cannot_write(Instant now) const {
-    return writes_fail_since.load() != never || is_late(writing_since, now);
+  [[nodiscard]] bool cannot_read(Instant now, ServerId server = 0) const {
+    return servers[server].read_failed || is_late(servers[server].reading_since, now);
+  }
+  [[nodiscard]] bool cannot_write(Instant now, ServerId server = 0) const {
+    return servers[server].writes_fail_since.load() != never || is_late(servers[server].writing_since, now);
   }
   // Returns an empty batch. If it has `retries_locked`, fill it from all shards: any may have locked rows.
-  [[nodiscard]] Batch next_batch(Instant now);
+  [[nodiscard]] Batch next_batch(Instant now, ServerId = 0);
   // Call after a batch's result. Restarts lock_pause, so that retrying locked rows cannot starve other rows.
-  void end_batch(const Batch& batch, Instant now) {
-    if (batch.retries_locked && retry_at.load() != never) retry_at = now + lock_pause;
-  }
+  void end_batch(const Batch&, Instant now);
 };
 
+// The changes of one table for one server.
 class CommitQueue {
  public:
-  explicit CommitQueue(StoreStatus& store) : store_(store) {}
+  CommitQueue(StoreStatus& store, ServerId server) : store_(store), server_(store.servers[server]) {}
 
   void add(Key& key) { waiting_.push_back(&key); }
   void add_locked(Key&, Instant now);
@@ -69,7 +83,8 @@ class CommitQueue {
  private:
   void retry_soon(Instant now);
 
-  StoreStatus& store_;
+  const StoreStatus& store_;
+  ServerStatus& server_;
   std::vector<Key*> waiting_, writing_, locked_;
 };
 

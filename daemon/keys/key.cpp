@@ -17,6 +17,12 @@ std::unique_ptr<ResponseIds> all_responses(std::span<const ResponseId> list) {
 
 }  // namespace
 
+ServerQueue& KeyContext::queue(ServerId server) {
+  while (queues.size() <= server)
+    queues.push_back({CommitQueue(store, static_cast<ServerId>(queues.size()))});
+  return queues[server];
+}
+
 // --- Traffic
 
 bool Traffic::Running::is_among(std::string_view callers) const {
@@ -131,7 +137,9 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   if (access.takes_turn) wish.turn = caller == nullptr ? access.ticket : caller->turn;
 
   const StoreStatus& store = context.store;
-  const bool is_valid = is_valid_for(access, context.settings), cannot_read = store.cannot_read(now.steady);
+  const ServerId server = store.server_of(hash);
+  const bool is_valid = is_valid_for(access, context.settings);
+  const bool cannot_read = store.cannot_read(now.steady, server);
   wish.unchecked = !is_valid && cannot_read;
   const bool needs_lookup = access.repeat && (!is_valid || may_have_response(access.repeat, now.wall)) &&
                             !traffic->response_to(access.repeat);
@@ -140,7 +148,7 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   const bool needs_write = !access.reads_only || has_unstored();
   // If the row stays locked after an unanswered write, new requests are refused: their changes would pile up.
   const bool is_stuck = traffic->in_doubt && store.is_late(traffic->locked_since, now.steady);
-  if (lacks_data || is_stuck || (needs_write && store.cannot_write(now.steady)))
+  if (lacks_data || is_stuck || (needs_write && store.cannot_write(now.steady, server)))
     return Begun::store_unavailable;
   if (!is_valid && !wish.unchecked) want_read(wish, context);
 
@@ -312,10 +320,22 @@ void Key::end_handover_wait(Now now, KeyContext& context) {
 
 // --- reads of the row
 
+// The key keeps its server while it has reads or lookups, because only one of them may be in flight.
+ServerQueue& Key::reads_queue(KeyContext& context) {
+  if (!traffic->read_wanted && !traffic->reading && !traffic->lookup_wanted && traffic->looking_up == 0)
+    traffic->reader = context.store.server_of(hash);
+  return context.queue(traffic->reader);
+}
+
+void Key::want_read(KeyContext& context) {
+  if (!traffic->read_wanted) reads_queue(context).to_read.push_back(this);
+  traffic->read_wanted = true;
+}
+
 void Key::want_read(Traffic::Waiting& access, KeyContext& context) {
   access.read = traffic->reads_taken + 1;
   traffic->tenure_wanted = std::max(traffic->tenure_wanted, access.tenure);
-  if (!std::exchange(traffic->read_wanted, true)) context.to_read.push_back(this);
+  want_read(context);
 }
 
 void Key::start_read() {
@@ -332,7 +352,7 @@ void Key::read(const Loaded& loaded, Now now, KeyContext& context) {
   // The read may have run before a write that has completed meanwhile; its row is then outdated.
   const bool is_older = traffic->written_since && found.version.count() < stored.count();
   if (!has_unstored() && !is_older) {
-    take(found, traffic->tenure_reading);
+    take(found, traffic->tenure_reading, now.wall, context);
     take_responses(loaded.responses);
   }
   // If the store's row has a version unknown to this node, the unstored change conflicts with it. Waiting
@@ -359,8 +379,37 @@ void Key::read_failed(Now now, KeyContext& context) {
   give_turns(now, context);
 }
 
+// Like read_failed() and lookup_failed(), but the reads and lookups go on without their requests.
+void Key::reads_are_late(Now now, KeyContext& context) {
+  std::erase_if(traffic->waiting, [&](Traffic::Waiting& next) {
+    const bool awaits_lookup =
+        !next.response && (next.wants_lookup || (next.lookup != 0 && !next.is_looked_up));
+    if (next.read <= traffic->reads_done && !awaits_lookup) return false;
+    next.read = 0;
+    next.unchecked = next.reads_only && known && !awaits_lookup;
+    if (!next.unchecked) context.events.emplace_back(Refused{next.id});
+    return !next.unchecked;
+  });
+  give_turns(now, context);
+}
+
+// Versions in the store only grow, unless the row is deleted as a tombstone.
+void Key::check_for_loss(Version found, WallTime now, KeyContext& context) const {
+  if (found != stored && found.count() <= stored.count() && now < kept_until)
+    context.losses.push_back({name, stored, found});
+}
+
+// From now on any member may delete the value. The hour allows for the difference between clocks.
+void Key::note_stored(Version version, WallTime now) {
+  stored = version;
+  const WallTime ends = row.expires == WallTime{} ? now : std::min(row.expires, now);
+  kept_until =
+      std::chrono::floor<decltype(kept_until)::duration>(ends + tombstone_time - std::chrono::hours(1));
+}
+
 // Replaces the cached row with the store's row.
-void Key::take(const Row& found, std::int64_t valid_in) {
+void Key::take(const Row& found, std::int64_t valid_in, WallTime now, KeyContext& context) {
+  check_for_loss(found.version, now, context);
   if (row.version != found.version) {
     ++traffic->others_changes;
     traffic->note(Traffic::Changed::elsewhere);
@@ -374,7 +423,7 @@ void Key::take(const Row& found, std::int64_t valid_in) {
     }
   }
   row = found;
-  stored = found.version;
+  note_stored(found.version, now);
   tenure = valid_in;
   known = true;
 }
@@ -391,7 +440,8 @@ void Key::take_responses(const ResponseList& list) {
 
 void Key::want_lookup(Traffic::Waiting& access, KeyContext& context) {
   access.wants_lookup = true;
-  if (!std::exchange(traffic->lookup_wanted, true)) context.to_look_up.push_back(this);
+  if (!traffic->lookup_wanted) reads_queue(context).to_look_up.push_back(this);
+  traffic->lookup_wanted = true;
 }
 
 void Key::start_lookups(std::vector<Lookup>& into) {
@@ -427,7 +477,8 @@ void Key::lookup_failed(const Lookup& lookup, KeyContext& context) {
 // --- writes of the row
 
 void Key::want_write(KeyContext& context) {
-  if (!traffic->writing && !std::exchange(traffic->write_wanted, true)) context.commits.add(*this);
+  if (!traffic->writing && !std::exchange(traffic->write_wanted, true))
+    context.queue(context.store.server_of(hash)).commits.add(*this);
 }
 
 std::size_t Key::write_bytes() const {
@@ -457,24 +508,26 @@ void Key::written(const Written& result, Now now, KeyContext& context) {
     traffic->lock_cause = result.cause;
     if (is_late) settle_all(CommitResult::late, result.cause, context);
     traffic->write_wanted = true;
-    return context.commits.add_locked(*this, now.steady);
+    return context.queue(context.store.server_of(hash)).commits.add_locked(*this, now.steady);
   }
 
   traffic->forget_lock();
+  if (result.was_missing) check_for_loss({}, now.wall, context);
   const Version has = result.stored ? traffic->tried.back() : result.now.version;
   if (traffic->has_tried(has))
-    confirm(has, context);
+    confirm(has, now.wall, context);
   else if (result.obstacle == Obstacle::none)  // another member has changed the key
-    drop_changes(result.now, in_doubt ? CommitResult::unsure : CommitResult::refused, {}, context);
+    drop_changes(result.now, in_doubt ? CommitResult::unsure : CommitResult::refused, {}, now.wall, context);
   else
-    drop_changes(result.now, in_doubt ? CommitResult::late : CommitResult::dropped, result.cause, context);
+    drop_changes(result.now, in_doubt ? CommitResult::late : CommitResult::dropped, result.cause, now.wall,
+                 context);
 
   if (has_unstored()) {
     want_write(context);
   } else if (traffic->replaced_by && !traffic->reading) {
     // Caches the row that read() has set aside, unless the write's result is at least as new.
     const Row found = *std::exchange(traffic->replaced_by, std::nullopt);
-    if (found.version.count() > stored.count()) take(found, 0);
+    if (found.version.count() > stored.count()) take(found, 0, now.wall, context);
     traffic->reads_done = traffic->reads_taken;
   }
   give_turns(now, context);
@@ -493,8 +546,8 @@ void Key::settle_all(CommitResult result, const std::string& cause, KeyContext& 
 }
 
 // Records that the store has `version`, and releases the responses that waited for it or an earlier version.
-void Key::confirm(Version version, KeyContext& context) {
-  stored = version;
+void Key::confirm(Version version, WallTime now, KeyContext& context) {
+  note_stored(version, now);
   traffic->tried.clear();
   traffic->in_doubt = false;
   if (traffic->erasure && traffic->erasure->count() <= version.count()) {
@@ -521,14 +574,15 @@ void Key::confirm(Version version, KeyContext& context) {
 }
 
 // Discards the unstored changes, marks the requests that saw them as stale, and adopts the store's row.
-void Key::drop_changes(const Row& now, CommitResult result, const std::string& cause, KeyContext& context) {
+void Key::drop_changes(const Row& found, CommitResult result, const std::string& cause, WallTime now,
+                       KeyContext& context) {
   traffic->tried.clear();
   traffic->in_doubt = false;
   settle_all(result, cause, context);
   for (auto& run : traffic->running) run.is_stale = run.is_stale || run.saw.count() > stored.count();
   std::erase_if(traffic->recorded, [](const auto& each) { return each.first_lookup == 0; });
   traffic->erasure.reset();
-  take(now, 0);  // tenure 0 forces a new read, because another member may also serve the key
+  take(found, 0, now, context);  // tenure 0 forces a new read, because another member may also serve the key
 }
 
 }  // namespace ringside::keys

@@ -20,6 +20,7 @@
 #pragma once
 
 #include <boost/intrusive/list_hook.hpp>
+#include <deque>
 #include <memory>
 #include <vector>
 
@@ -41,14 +42,33 @@ struct Settings {
   std::size_t failing_alarms = 100'000;  // most retrying alarms per table; others wait for the next poll
 };
 
+// The lookup of one waiting request's stored response.
+struct Lookup {
+  Key* key;
+  AccessId id;
+  RepeatId repeat;
+  std::uint64_t others_changes;  // Traffic::others_changes when the lookup began
+};
+
+// The work of one table for one server of the store.
+struct ServerQueue {
+  CommitQueue commits;
+  std::vector<Key*> to_read{}, to_look_up{};
+  std::vector<std::string> to_verify{};  // keys whose cached rows are to be compared with the store
+  std::vector<Key*> reading{};           // the batch in flight: these, or `looking_up`
+  std::vector<Lookup> looking_up{};
+};
+
 // State shared by the keys of one table. Keys queue their store operations and events here for the table.
 struct KeyContext {
   Settings settings;
   StoreStatus& store;
   Rng rng;
-  CommitQueue commits{store};
-  std::vector<Key*> to_read{}, to_look_up{};
+  std::deque<ServerQueue> queues{};  // by ServerId; a deque, because it may grow while a queue is in use
   std::vector<Event> events{};
+  std::vector<Loss> losses{};
+
+  [[nodiscard]] ServerQueue& queue(ServerId);
 };
 
 // The requests and store operations in progress for a key. A key that is not in use has no Traffic.
@@ -115,6 +135,7 @@ struct Traffic {
   int looking_up = 0;
 
   // --- reads of the row
+  ServerId reader = 0;  // the server whose queue has the key's reads and lookups
   std::uint64_t reads_taken = 0, reads_done = 0;
   bool read_wanted = false, reading = false;
   bool written_since = false;      // a write has completed since the read began
@@ -156,14 +177,6 @@ enum class Handover : std::uint8_t {
   overdue,  // the wait has timed out: requests run, but each reads the row again
 };
 
-// The lookup of one waiting request's stored response.
-struct Lookup {
-  Key* key;
-  AccessId id;
-  RepeatId repeat;
-  std::uint64_t others_changes;  // Traffic::others_changes when the lookup began
-};
-
 // Asks the store for the ids of all stored responses of a key (ResponseIds::start_listing()).
 struct Listing {
   std::string key;
@@ -181,7 +194,9 @@ struct Key {
   Version stored{};                          // the version of the row in the store, as far as this node knows
   std::int64_t tenure = 0;                   // the Access::tenure for which the cached row is valid; 0: none
   std::unique_ptr<ResponseIds> responses{};  // null: the key has no stored responses
-  bool known = false;                        // the row has been read from the store
+  // Until then the store cannot have deleted the row as a tombstone, so an older version there is a Loss.
+  std::chrono::sys_time<std::chrono::duration<std::int32_t, std::ratio<60>>> kept_until{};
+  bool known = false;       // the row has been read from the store
   bool was_served = false;  // this node's app has served the key; only recorded for drain.app_path
   // The last read has changed the value. The next ones run alone, or most of them would have to run twice.
   bool reads_change = false;
@@ -216,6 +231,8 @@ struct Key {
   void start_read();
   void read(const Loaded&, Now, KeyContext&);
   void read_failed(Now, KeyContext&);
+  void reads_are_late(Now, KeyContext&);
+  void want_read(KeyContext&);  // reads the row although no request waits for it
   void start_lookups(std::vector<Lookup>& into);
   void looked_up(const Lookup&, const StoredResponsePtr&);
   void lookup_failed(const Lookup&, KeyContext&);
@@ -238,9 +255,12 @@ struct Key {
   void want_read(Traffic::Waiting&, KeyContext&);
   void want_lookup(Traffic::Waiting&, KeyContext&);
   void want_write(KeyContext&);
-  void confirm(Version, KeyContext&);
-  void drop_changes(const Row& now, CommitResult, const std::string& cause, KeyContext&);
-  void take(const Row&, std::int64_t valid_in);
+  [[nodiscard]] ServerQueue& reads_queue(KeyContext&);
+  void confirm(Version, WallTime now, KeyContext&);
+  void drop_changes(const Row& found, CommitResult, const std::string& cause, WallTime now, KeyContext&);
+  void take(const Row&, std::int64_t valid_in, WallTime now, KeyContext&);
+  void check_for_loss(Version found, WallTime now, KeyContext&) const;
+  void note_stored(Version, WallTime now);
   void take_responses(const ResponseList&);
 };
 

@@ -13,6 +13,7 @@
 
 #include "daemon/base/rng.hpp"
 #include "daemon/base/time.hpp"
+#include "daemon/keys/slice.hpp"
 
 namespace ringside::keys {
 
@@ -61,6 +62,9 @@ class Value {
 // Value::type() of the daemon's own rows. Key listings omit these rows, so exports do too.
 inline constexpr std::string_view own_type = "application/vnd.ringside.own";
 
+// The store deletes a row without an alarm this long after its value has expired or was deleted.
+inline constexpr auto tombstone_time = std::chrono::hours(24);
+
 struct Row {
   Version version;
   ValuePtr value;
@@ -81,6 +85,11 @@ struct RepeatId {
 };
 [[nodiscard]] std::string to_string(RepeatId);  // 32 hex digits
 [[nodiscard]] std::optional<RepeatId> parse_repeat_id(std::string_view);
+
+struct WantedResponse {  // where the store looks for the response to a request
+  RepeatId id;
+  Slice slice;  // of the request's key
+};
 
 struct ResponseId {  // identifies a stored response
   RepeatId id;
@@ -130,7 +139,16 @@ struct Written {
   bool stored = false;
   Row now{};  // the store's current row; set if `stored` is false
   Obstacle obstacle = Obstacle::none;
-  std::string cause{};  // describes the obstacle in a sentence that names the remedy
+  std::string cause{};       // describes the obstacle in a sentence that names the remedy
+  bool was_missing = false;  // the row is stored, but the store had no row at all in place of Write::was
+};
+
+// The store has lost a change that it had confirmed, as when a lagging replica was promoted.
+struct Loss {
+  std::string key;
+  Version had, has;
+
+  friend bool operator==(const Loss&, const Loss&) = default;
 };
 
 // An alarm as the store lists it.
@@ -139,6 +157,22 @@ struct Alarm {
   WallTime due;
 
   friend bool operator==(const Alarm&, const Alarm&) = default;
+};
+
+// A scan of the alarms of some slices. The store reads them by slice, time and key, and includes unknown_slice.
+struct AlarmScan {
+  struct Position {
+    Slice slice;  // as stored
+    Alarm alarm;
+  };
+
+  Slices slices{};
+  WallTime from{}, until{};         // from <= due < until
+  std::optional<Position> after{};  // nullopt: the first page
+};
+struct AlarmPage {
+  std::vector<Alarm> alarms{};
+  std::optional<AlarmScan::Position> last{};  // nullopt: the scan is complete
 };
 
 }  // namespace ringside::keys

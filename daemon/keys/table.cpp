@@ -10,6 +10,7 @@ namespace {
 
 constexpr std::size_t record_overhead = 240;  // bytes in addition to key and value: Key, Value and Entry
 constexpr std::size_t spare_traffic = 64;
+constexpr std::size_t verified_at_once = 16;  // per table and batch; more would delay the reads of requests
 
 }  // namespace
 
@@ -147,41 +148,79 @@ std::string Table::lock_cause(std::string_view key) const {
 
 // --- the store
 
-std::size_t Table::take_reads(std::vector<std::string_view>& keys, Instant now) {
-  assert(reading_.empty());
-  reading_.swap(context_.to_read);
-  for (Key* key : reading_) {
+ServerSet Table::servers_with_reads() const {
+  ServerSet servers = 0, bit = 1;
+  for (const ServerQueue& queue : context_.queues) {
+    if (!queue.to_read.empty() || !queue.to_look_up.empty() || !queue.to_verify.empty()) servers |= bit;
+    bit <<= 1;
+  }
+  return servers;
+}
+
+ServerSet Table::servers_with_writes() const {
+  ServerSet servers = 0, bit = 1;
+  for (const ServerQueue& queue : context_.queues) {
+    if (!queue.commits.waiting().empty()) servers |= bit;
+    bit <<= 1;
+  }
+  return servers;
+}
+
+std::size_t Table::take_reads(std::vector<std::string_view>& keys, Instant now, ServerId server) {
+  ServerQueue& queue = context_.queue(server);
+  assert(queue.reading.empty());
+  for (std::size_t i = 0; i < verified_at_once && !queue.to_verify.empty(); ++i, queue.to_verify.pop_back())
+    if (const Key* const key = find(queue.to_verify.back()); key != nullptr && key->known)
+      open(key->name).want_read(context_);
+  if (queue.to_verify.empty()) queue.to_verify.shrink_to_fit();
+
+  queue.reading.swap(queue.to_read);
+  for (Key* key : queue.reading) {
     key->start_read();
     keys.push_back(key->name);
   }
-  if (!reading_.empty()) context_.store.reading_since = now;
-  return reading_.size();
+  if (!queue.reading.empty()) context_.store.servers[server].reading_since = now;
+  return queue.reading.size();
 }
 
-void Table::read(std::span<const Loaded> rows, Now now) {
-  assert(rows.size() == reading_.size());
-  context_.store.reading_since = never;
-  context_.store.read_failed = false;
+void Table::read(std::span<const Loaded> rows, Now now, ServerId server) {
+  ServerQueue& queue = context_.queue(server);
+  assert(rows.size() == queue.reading.size());
+  context_.store.servers[server].reading_since = never;
+  context_.store.servers[server].read_failed = false;
   auto row = rows.begin();
-  for (Key* key : std::exchange(reading_, {})) {
+  for (Key* key : std::exchange(queue.reading, {})) {
     key->read(*row++, now, context_);
     rest(*key);
   }
 }
 
-std::size_t Table::take_lookups(std::vector<RepeatId>& ids, Instant now) {
-  assert(looking_up_.empty());
-  for (Key* key : std::exchange(context_.to_look_up, {})) {
-    key->start_lookups(looking_up_);
-    rest(*key);  // the key may be idle now, if all its waiting requests have ended
-  }
-  for (const Lookup& lookup : looking_up_) ids.push_back(lookup.repeat);
-  if (!looking_up_.empty()) context_.store.reading_since = now;
-  return looking_up_.size();
+// The least recently used key is read first, so that the reads keep the order of eviction.
+void Table::verify(ServerId server) {
+  std::vector<std::string>& names = context_.queue(server).to_verify;
+  names.clear();
+  for (auto* list : {&busy_, &cached_})
+    for (auto key = list->rbegin(); key != list->rend(); ++key) {
+      if (context_.store.server_of(key->hash) != server) continue;
+      key->doubt();
+      names.push_back(key->name);
+    }
 }
 
-std::optional<Listing> Table::take_listing() {
-  for (const Lookup& lookup : looking_up_) {
+std::size_t Table::take_lookups(std::vector<WantedResponse>& wanted, Instant now, ServerId server) {
+  ServerQueue& queue = context_.queue(server);
+  assert(queue.looking_up.empty());
+  for (Key* key : std::exchange(queue.to_look_up, {})) {
+    key->start_lookups(queue.looking_up);
+    rest(*key);  // the key may be idle now, if all its waiting requests have ended
+  }
+  for (const Lookup& lookup : queue.looking_up) wanted.push_back({lookup.repeat, slice_of(lookup.key->hash)});
+  if (!queue.looking_up.empty()) context_.store.servers[server].reading_since = now;
+  return queue.looking_up.size();
+}
+
+std::optional<Listing> Table::take_listing(ServerId server) {
+  for (const Lookup& lookup : context_.queue(server).looking_up) {
     const Key& key = *lookup.key;
     if (const auto since = key.responses ? key.responses->start_listing() : std::nullopt)
       return Listing{key.name, *since};
@@ -196,18 +235,19 @@ void Table::listed(const Listing& listing, const ResponseIds::Generation& ids) {
   rest(key);
 }
 
-void Table::looked_up(std::span<const StoredResponsePtr> responses, Now now) {
-  assert(responses.size() == looking_up_.size());
-  context_.store.reading_since = never;
-  context_.store.read_failed = false;
+void Table::looked_up(std::span<const StoredResponsePtr> responses, Now now, ServerId server) {
+  ServerQueue& queue = context_.queue(server);
+  assert(responses.size() == queue.looking_up.size());
+  context_.store.servers[server].reading_since = never;
+  context_.store.servers[server].read_failed = false;
   auto response = responses.begin();
-  for (const Lookup& lookup : looking_up_) lookup.key->looked_up(lookup, *response++);
-  end_lookups(now);
+  for (const Lookup& lookup : queue.looking_up) lookup.key->looked_up(lookup, *response++);
+  end_lookups(queue, now);
 }
 
 // Resumes each key of the finished batch once. The lookups of one key are adjacent, so unique() suffices.
-void Table::end_lookups(Now now) {
-  auto all = std::exchange(looking_up_, {});
+void Table::end_lookups(ServerQueue& queue, Now now) {
+  auto all = std::exchange(queue.looking_up, {});
   all.erase(std::ranges::unique(all, {}, &Lookup::key).begin(), all.end());
   for (const Lookup& lookup : all) {
     lookup.key->give_turns(now, context_);
@@ -216,25 +256,40 @@ void Table::end_lookups(Now now) {
 }
 
 // Also fails the reads queued behind the batch; their requests would otherwise wait until the store is back.
-void Table::reads_failed(Now now) {
-  context_.store.read_failed = true;
+void Table::reads_failed(Now now, ServerId server) {
+  ServerQueue& queue = context_.queue(server);
+  context_.store.servers[server].read_failed = true;
+  std::vector<std::string> unverified = std::exchange(queue.to_verify, {});
   std::vector<std::string_view> keys;
-  std::vector<RepeatId> ids;
-  while (!reading_.empty() || !looking_up_.empty() || has_reads() || has_lookups()) {
-    if (reading_.empty()) take_reads(keys, now.steady);
-    for (Key* key : std::exchange(reading_, {})) {
+  std::vector<WantedResponse> wanted;
+  while (!queue.reading.empty() || !queue.looking_up.empty() || !queue.to_read.empty() ||
+         !queue.to_look_up.empty()) {
+    if (queue.reading.empty()) take_reads(keys, now.steady, server);
+    for (Key* key : std::exchange(queue.reading, {})) {
+      if (key->known) unverified.push_back(key->name);
       key->read_failed(now, context_);
       rest(*key);
     }
-    if (looking_up_.empty()) take_lookups(ids, now.steady);
-    for (const Lookup& lookup : looking_up_) lookup.key->lookup_failed(lookup, context_);
-    end_lookups(now);
+    if (queue.looking_up.empty()) take_lookups(wanted, now.steady, server);
+    for (const Lookup& lookup : queue.looking_up) lookup.key->lookup_failed(lookup, context_);
+    end_lookups(queue, now);
   }
-  context_.store.reading_since = never;
+  queue.to_verify = std::move(unverified);
+  context_.store.servers[server].reading_since = never;
 }
 
-void Table::written(std::span<const Written> results, Now now) {
-  const std::vector<Key*> keys = context_.commits.written();
+// No key becomes idle here, because each still has its read or lookup. The copy is needed as the lists may grow.
+void Table::reads_are_late(Now now, ServerId server) {
+  const ServerQueue& queue = context_.queue(server);
+  std::vector<Key*> keys;
+  for (const auto* list : {&queue.reading, &queue.to_read, &queue.to_look_up})
+    keys.insert(keys.end(), list->begin(), list->end());
+  for (const Lookup& lookup : queue.looking_up) keys.push_back(lookup.key);
+  for (Key* key : keys) key->reads_are_late(now, context_);
+}
+
+void Table::written(std::span<const Written> results, Now now, ServerId server) {
+  const std::vector<Key*> keys = context_.queue(server).commits.written();
   assert(results.size() == keys.size());
   auto result = results.begin();
   for (Key* key : keys) {
@@ -243,21 +298,36 @@ void Table::written(std::span<const Written> results, Now now) {
   }
 }
 
-void Table::write_failed(Now now) {
-  for (Key* key : context_.commits.failed(now.steady)) key->write_failed(context_);
+void Table::write_failed(Now now, ServerId server) {
+  CommitQueue& commits = context_.queue(server).commits;
+  for (Key* key : commits.failed(now.steady)) key->write_failed(context_);
   // After the store timeout all waiting changes are reported as late, even those that were not in the batch.
-  if (context_.store.is_late(context_.store.writes_fail_since, now.steady))
-    for (Key* key : context_.commits.waiting()) key->settle_all(CommitResult::late, {}, context_);
+  if (context_.store.is_late(context_.store.servers[server].writes_fail_since, now.steady))
+    for (Key* key : commits.waiting()) key->settle_all(CommitResult::late, {}, context_);
 }
 
 // --- other members
 
 void Table::use_stay(std::string_view name, Instant now, const std::function<void(Stay&)>& use) {
   Key& key = record(name);
-  if (!key.stay) key.stay = std::make_unique<Stay>(timers_, key);
+  const bool had_stay = key.stay != nullptr;
+  if (!had_stay) key.stay = std::make_unique<Stay>(timers_, key);
   use(*key.stay);
   if (!key.stay->lasts(now)) key.stay.reset();
+  count_stay(key, had_stay);
   tidy(key);
+}
+
+void Table::count_stay(const Key& key, bool had_stay) {
+  const Slice slice = slice_of(key.hash);
+  if (key.stay && !had_stay) ++stays_[slice];
+  if (!key.stay && had_stay && --stays_[slice] == 0) stays_.erase(slice);
+}
+
+Slices Table::slices_with_stays() const {
+  Slices slices;
+  for (const auto& [slice, count] : stays_) slices.set(static_cast<std::size_t>(slice));
+  return slices;
 }
 
 void Table::set_handover(std::span<const std::string> names, Handover handover, Now now) {
@@ -281,7 +351,9 @@ std::optional<Due> Table::fire(Lane lane, Now now) {
   auto* const timer = static_cast<Timer*>(timers_.of(lane).pop_due(now.steady));
   if (timer == nullptr) return std::nullopt;
   Key& key = timer->key();
+  const bool had_stay = key.stay != nullptr;
   auto due = timer->fire(now);
+  count_stay(key, had_stay);
   tidy(key);
   return due;
 }
@@ -340,6 +412,12 @@ void Table::scan(List list, std::size_t count, const std::function<void(Key&)>& 
     rotate(busy_);
   else
     rotate(resident_);
+}
+
+Table::Counts Table::counts() const {
+  std::size_t unstored = 0;
+  for (const ServerQueue& queue : context_.queues) unstored += queue.commits.size();
+  return {busy_.size() + cached_.size(), bytes_, unstored, alarms_ - failing_alarms_};
 }
 
 void Table::note_served(std::string_view name) {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <boost/intrusive/list.hpp>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <boost/unordered/unordered_flat_set.hpp>
 #include <functional>
 #include <span>
@@ -48,29 +49,40 @@ class Table {
   // Written::cause while the key's row is locked; otherwise empty.
   [[nodiscard]] std::string lock_cause(std::string_view key) const;
 
-  // --- the store. One batch of writes may be in flight, and one of either reads or lookups. Each take_
-  // function appends to a batch and returns the number of items added. Results must come in the same order.
+  // --- the store. Each server may have one batch of writes in flight, and one of either reads or lookups. Each
+  // take_ function appends to a batch and returns the number of items added. Results must come in the same order.
 
-  [[nodiscard]] bool has_reads() const { return !context_.to_read.empty(); }
-  [[nodiscard]] bool has_lookups() const { return !context_.to_look_up.empty(); }  // of stored responses
-  [[nodiscard]] bool has_writes() const { return !context_.commits.waiting().empty(); }
-  std::size_t take_reads(std::vector<std::string_view>& keys, Instant now);  // `keys` are valid until read()
-  std::size_t take_lookups(std::vector<RepeatId>&, Instant now);
-  std::size_t take_writes(Batch& batch, Instant now) { return context_.commits.take(batch, now); }
-  void read(std::span<const Loaded>, Now);
-  void looked_up(std::span<const StoredResponsePtr>, Now);  // a null element: no response is stored
-  void written(std::span<const Written>, Now);
+  [[nodiscard]] ServerSet servers_with_reads() const;  // of rows, or lookups of stored responses
+  [[nodiscard]] ServerSet servers_with_writes() const;
+  // `keys` are valid until read().
+  std::size_t take_reads(std::vector<std::string_view>& keys, Instant now, ServerId = 0);
+  std::size_t take_lookups(std::vector<WantedResponse>&, Instant now, ServerId = 0);
+  std::size_t take_writes(Batch& batch, Instant now) {
+    return context_.queue(batch.server).commits.take(batch, now);
+  }
+  void read(std::span<const Loaded>, Now, ServerId = 0);
+  void looked_up(std::span<const StoredResponsePtr>, Now, ServerId = 0);  // a null element: none is stored
+  void written(std::span<const Written>, Now, ServerId = 0);
   // Call after take_lookups(). Returns a key of that batch whose later lookups a listing would save, if any.
-  [[nodiscard]] std::optional<Listing> take_listing();
+  [[nodiscard]] std::optional<Listing> take_listing(ServerId = 0);
   void listed(const Listing&, const ResponseIds::Generation&);  // no call is needed if the listing fails
   // After a failed batch, call reads_failed() or write_failed() on every table, even those not in the batch.
-  void reads_failed(Now);  // refuses the requests of the batch, and those that are queued behind it
-  void write_failed(Now);  // the batch's rows may or may not be stored; all are written again
+  // reads_failed() refuses the requests of the batch and those that are queued behind it. Their
+  // cached rows are read again later, as after verify().
+  void reads_failed(Now, ServerId = 0);
+  void reads_are_late(Now, ServerId = 0);  // refuses the same requests, while the batch stays in flight
+  void write_failed(Now, ServerId = 0);    // the batch's rows may or may not be stored; all are written again
+  // Call when the server may have lost changes. Its cached rows become stale, and are read again, a few with
+  // each batch of reads.
+  void verify(ServerId = 0);
+  // Call after read() and written(). Returns the losses that they have revealed.
+  [[nodiscard]] std::vector<Loss> take_losses() { return std::exchange(context_.losses, {}); }
 
   // --- other members
 
   // Calls `use` with the key's Stay, creating one if needed. A Stay that has ended is removed afterwards.
   void use_stay(std::string_view key, Instant now, const std::function<void(Stay&)>& use);
+  [[nodiscard]] Slices slices_with_stays() const;
   // Sets the keys that their former owner still uses, replacing the previous list. The rows of keys that
   // leave the list are read from the store again.
   void set_handover(std::span<const std::string> keys, Handover, Now);
@@ -112,9 +124,7 @@ class Table {
 
     friend bool operator==(const Counts&, const Counts&) = default;
   };
-  [[nodiscard]] Counts counts() const {
-    return {busy_.size() + cached_.size(), bytes_, context_.commits.size(), alarms_ - failing_alarms_};
-  }
+  [[nodiscard]] Counts counts() const;
 
  private:
   // An entry keeps its key's hash, so that `records_` can grow without reading the records. Reading 15,000
@@ -140,15 +150,16 @@ class Table {
   void rest(Key&);
   void evict(Key&);
   void tidy(Key&);
-  void end_lookups(Now);
+  void count_stay(const Key&, bool had_stay);
+  void end_lookups(ServerQueue&, Now);
 
   KeyContext context_;
   TimerQueue timers_;
   boost::unordered_flat_set<Entry, ByName, ByName> records_;
   KeyList<&Key::by_use> busy_, cached_;  // `cached_`: the least recently used first
   KeyList<&Key::by_residence> resident_;
-  std::vector<Key*> reading_, handing_over_;
-  std::vector<Lookup> looking_up_;
+  std::vector<Key*> handing_over_;
+  boost::unordered_flat_map<Slice, std::size_t> stays_;  // number of keys with a Stay; no entry is 0
   std::vector<std::unique_ptr<Traffic>> spare_;
   std::size_t bytes_ = 0, alarms_ = 0, failing_alarms_ = 0;
   bool has_evicted_served_ = false;

@@ -55,15 +55,19 @@ void SendWindow::end(Slot slot) {
   recent_.erase(slot);
 }
 
-void AlarmPolls::tick(WallTime now) {
+void AlarmPolls::tick(WallTime now, const Slices& slices, bool has_backlog) {
+  const bool has_gained = (slices & ~std::exchange(slices_, slices)).any();
+  if (slices.none()) return;
+  // The scans start again for new slices, after a failure or a pause, and if the clock has been set back.
   const WallTime until = now + limits::alarm_ahead;
-  if (!sweep_)
-    sweep_ = {{}, until};
-  else if (!current_)
-    current_ = {{{}, now - limits::alarm_poll}, until};
+  if (has_gained || covered_ < now || covered_ > until + limits::alarm_poll) covered_ = sweep_by_ = now;
+  if (!current_ && covered_ < until) current_ = {slices, std::exchange(covered_, until), until};
+  if (sweep_ || (has_backlog && now < sweep_by_)) return;
+  sweep_ = {slices, {}, now};
+  sweep_by_ = now + limits::alarm_sweep;
 }
 
-std::optional<AlarmPolls::Page> AlarmPolls::next(std::size_t untried) {
+std::optional<AlarmScan> AlarmPolls::next(std::size_t untried) {
   if (reading_ != Reading::nothing) return std::nullopt;
   if (current_ && untried < 2 * limits::alarms_untried) {
     reading_ = Reading::current;
@@ -74,13 +78,18 @@ std::optional<AlarmPolls::Page> AlarmPolls::next(std::size_t untried) {
   return sweep_;
 }
 
-void AlarmPolls::read(std::span<const Alarm> found) {
+void AlarmPolls::read(const AlarmPage& page) {
   assert(reading_ != Reading::nothing);
-  auto& page = std::exchange(reading_, Reading::nothing) == Reading::sweep ? sweep_ : current_;
-  if (found.size() < limits::alarm_page)
-    page.reset();
+  auto& scan = std::exchange(reading_, Reading::nothing) == Reading::sweep ? sweep_ : current_;
+  if (page.last)
+    scan->after = page.last;
   else
-    page->after = found.back();
+    scan.reset();
+}
+
+void AlarmPolls::failed() {
+  read({});
+  covered_ = {};
 }
 
 }  // namespace ringside::keys

@@ -110,28 +110,32 @@ class SendWindow {
   std::set<Slot> recent_;  // the requests that are in flight and not slow yet
 };
 
-// Decides which page of alarms is read from the store next; one query is in flight at a time.
+// Decides which page of alarms is read from one server of the store next; one query is in flight at a time.
 //
-// A sweep reads all alarms from the oldest to limits::alarm_ahead. It pauses while many alarms wait for their
-// first attempt, and then continues where it stopped. During a sweep, a second scan reads the alarms that
-// are due around now. So neither failing alarms nor a backlog can hide later ones.
+// The current scan reads each alarm once, limits::alarm_ahead before it is due. A sweep reads the overdue
+// alarms: those that have failed, or that another member has stored too late for the current scan. Overdue
+// alarms that wait to be sent would be read again, so no sweep begins while there are any, within limits. Both
+// pause while many alarms wait for their first attempt, the sweep first. So neither failing alarms nor a
+// backlog can hide later ones.
 class AlarmPolls {
  public:
-  struct Page {  // arguments of store::Store::alarms(), for limits::alarm_page alarms
-    Alarm after;
-    WallTime until;
-  };
-
-  void tick(WallTime now);  // call once per limits::alarm_poll
+  // Call once per limits::alarm_poll, with the server's slices in which this node may have keys.
+  // `has_backlog`: alarms are due that have not been sent yet.
+  void tick(WallTime now, const Slices&, bool has_backlog);
   // Returns the page to read; nullopt: none now. `untried`: Table::Counts::untried_alarms of all shards.
-  [[nodiscard]] std::optional<Page> next(std::size_t untried);
-  void read(std::span<const Alarm> found);  // reports the result of next()'s page; empty after a failure
+  [[nodiscard]] std::optional<AlarmScan> next(std::size_t untried);
+  // One of these two reports the result of next()'s page.
+  void read(const AlarmPage&);
+  void failed();
 
  private:
   enum class Reading : std::uint8_t { nothing, sweep, current };
 
-  std::optional<Page> sweep_, current_;  // the next page of each scan; nullopt: that scan is complete
+  std::optional<AlarmScan> sweep_, current_;  // the next page of each scan; nullopt: that scan is complete
   Reading reading_ = Reading::nothing;
+  Slices slices_;
+  WallTime covered_{};   // the current scans have covered slices_ until this time
+  WallTime sweep_by_{};  // the next sweep begins by this time, even if there is a backlog
 };
 
 }  // namespace ringside::keys

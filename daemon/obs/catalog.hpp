@@ -93,6 +93,9 @@ struct WorkerMetrics {
 // Metrics of the keys' state. The store's threads write them. Other threads must use Gauge::add_shared().
 struct StateMetrics {
   Gauge store_up;
+  Gauge servers, servers_failing;
+  Gauge clock_offset;  // in seconds
+  Counter lost;
   Gauge keys, bytes;  // number of keys in memory, and their total size
   Gauge unstored;     // keys whose last change the store has not confirmed yet
   Counter reads;      // rows read from the store

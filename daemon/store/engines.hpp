@@ -17,7 +17,6 @@
 namespace ringside::store {
 
 inline constexpr auto sweep_every = std::chrono::minutes(10);
-inline constexpr auto tombstone_time = std::chrono::hours(24);
 inline constexpr std::string_view not_erased = "the database has skipped the erasure of a response";
 inline constexpr std::string_view rejection_remedy =
     "check the key and its value against the constraints, triggers and indexes of ringside_state and "
@@ -51,19 +50,19 @@ KeyedResponse response_of(const ResultRow&);  // reads key, id, answer, expires
 // Adds the id and the expiry in the columns from `first` on. The list becomes nullopt if it exceeds `most`.
 void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size_t most);
 
-// A write sets these columns, in this order: key, version, was, value, type, expires, changed, alarm.
-inline constexpr std::size_t columns = 8;
+// Adds slice, key and alarm to the page, which then has a `last` if it has reached `most` alarms.
+void add_alarm(keys::AlarmPage&, const ResultRow&, int most);
+
+// A write sets these columns, in this order: key, version, was, value, type, expires, changed, alarm, slice.
+inline constexpr std::size_t columns = 9;
 std::array<Parameter, columns> columns_of(const keys::Write&, std::string_view encoded_key, WallTime now);
 
 // The operations that are the same in both engines.
 class SqlStore : public Store {
  public:
-  virtual Answer<void> open() = 0;  // called once, before any other function
-
   // A database does not report which locked or rejected row made a statement fail. So write() splits a failed
   // batch in halves and retries each half, until the failing row is alone.
   Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) final;
-  Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) override;
   Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                    WallTime now) final;
   Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) final;
@@ -72,17 +71,19 @@ class SqlStore : public Store {
  private:
   Answer<std::vector<keys::Written>> write_apart(std::span<const keys::Write>, WallTime now);
 
-  virtual Answer<void> before_write(WallTime now) = 0;  // called once by write(), even if it splits a batch
+  virtual Answer<void> before_write() = 0;  // called once by write(), even if it splits a batch
   // Writes rows in one transaction. If a row makes it fail (Failure::obstacle is set), no row is stored.
   virtual Answer<std::vector<keys::Written>> write_together(std::span<const keys::Write>, WallTime now) = 0;
   // Runs a query. `sql` must be a string literal in which $1, $2, ... first appear in ascending order, since
-  // SQLite numbers them by first use. If `name` is not empty, PostgreSQL prepares the query under that name.
-  virtual Answer<void> select(const char* name, const char* sql, std::initializer_list<Parameter>,
-                              const OnRow&) = 0;
+  // SQLite numbers them by first use.
+  virtual Answer<void> select(const char* sql, std::initializer_list<Parameter>, const OnRow&) = 0;
 };
 
-std::unique_ptr<SqlStore> sqlite_store(const std::string& path, const Options&);
-std::unique_ptr<SqlStore> postgres_store(const std::string& url, const Options&);
+// connector() and check() for each engine.
+Connector file_connector(const std::string& path, const Options&);
+Connector postgres_connector(const Options&);
+std::vector<Finding> check_file(const std::string& path);
+std::vector<Finding> check_postgres(const std::string& url);
 
 // Encode a key for the table's key column, and decode it.
 std::string key_text(std::string_view key);
@@ -92,9 +93,5 @@ std::string new_id();
 
 // Returns the write result for the row that caused this failure.
 keys::Written not_written(const Failure&);
-
-// Checks a store's recorded format and app. Returns an error if this ringside must not use the store.
-Answer<void> check_tables(const std::string& where, int its_format, std::string_view its_app,
-                          const std::string& app);
 
 }  // namespace ringside::store

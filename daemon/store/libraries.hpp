@@ -12,12 +12,12 @@ namespace ringside::store {
 #define RINGSIDE_SQLITE_FUNCTIONS(F) \
   F(sqlite3_bind_blob) F(sqlite3_bind_int64) F(sqlite3_bind_text) F(sqlite3_busy_timeout) \
   F(sqlite3_changes) F(sqlite3_close_v2) F(sqlite3_column_blob) F(sqlite3_column_bytes) \
-  F(sqlite3_column_int64) \
+  F(sqlite3_column_int64) F(sqlite3_last_insert_rowid) F(sqlite3_set_last_insert_rowid) \
   F(sqlite3_column_type) F(sqlite3_errcode) F(sqlite3_errmsg) F(sqlite3_exec) F(sqlite3_file_control) \
   F(sqlite3_finalize) F(sqlite3_open_v2) F(sqlite3_prepare_v3) F(sqlite3_reset) F(sqlite3_step)
 
 #define RINGSIDE_LIBPQ_FUNCTIONS(F) \
-  F(PQbackendPID) \
+  F(PQbackendPID) F(PQenterPipelineMode) F(PQpipelineSync) F(PQport) F(PQtransactionStatus) \
   F(PQclear) F(PQconnectdbParams) F(PQconninfoFree) F(PQconninfoParse) F(PQconsumeInput) F(PQdb) \
   F(PQerrorMessage) F(PQfinish) F(PQflush) F(PQfreemem) F(PQgetResult) F(PQgetisnull) F(PQgetlength) \
   F(PQgetvalue) F(PQhost) F(PQisBusy) F(PQntuples) F(PQparameterStatus) F(PQresultErrorField) \

@@ -1,10 +1,14 @@
-// The state of keys in PostgreSQL, CockroachDB or YugabyteDB, for the ringsides of several machines.
+// The statements for PostgreSQL, Citus, CockroachDB and YugabyteDB, for the ringsides of several machines.
 //
 // A batch of rows is one statement and its own transaction, so it takes one round trip. All members write
 // rows in key order, so two batches seldom deadlock. A locked or rejected row makes the statement fail, and
 // is then separated from the other rows (decisions/0079).
+//
+// With Citus each statement names its slices, so that it involves no other worker, and none has a CTE or a
+// join with an array, whose result Citus would send to other nodes (decisions/0089).
 #include <algorithm>
 #include <map>
+#include <numeric>
 #include <optional>
 #include <set>
 #include <unordered_map>
@@ -12,7 +16,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/store/engines.hpp"
-#include "daemon/store/postgres_connection.hpp"
+#include "daemon/store/postgres_session.hpp"
 
 namespace ringside::store {
 namespace {
@@ -20,70 +24,51 @@ namespace {
 using keys::Obstacle;
 using keys::Row;
 using keys::Written;
+using Numbers = std::vector<std::int64_t>;
 
 constexpr std::size_t rows_at_once = 1000;  // most rows per INSERT; PostgreSQL allows 65,535 parameters
 constexpr std::size_t rows_prepared = 32;   // larger INSERTs are not prepared: they would seldom be reused
 constexpr int swept_at_once = 1000;         // rows per DELETE; more would delay reads and writes
 constexpr int most_tries = 10;              // attempts of a transaction that conflicts with another one
-constexpr const char* select_rows =
-    "SELECT key, version, value, type, expires, alarm FROM ringside_state WHERE key = ANY($1)";
-constexpr const char* replace_answer =
-    "ON CONFLICT (id) DO UPDATE SET key = excluded.key, answer = excluded.answer, expires = excluded.expires";
-constexpr const char* index_alarms =
-    "CREATE INDEX IF NOT EXISTS ringside_state_alarm ON ringside_state (alarm, key) WHERE alarm > 0";
-constexpr const char* index_answers =
-    "CREATE INDEX IF NOT EXISTS ringside_answers_key ON ringside_answers (key)";
+constexpr const char* insert_answers = "INSERT INTO ringside_answers (id, key, answer, expires, slice) ";
+constexpr std::size_t answer_columns = 5;
 
-// Returns SQL that inserts stored responses from four arrays. `first` is the number of the first parameter.
-std::string insert_answers_text(std::size_t first) {
-  const auto place = [first](std::size_t i) { return "$" + std::to_string(first + i); };
-  return "INSERT INTO ringside_answers (id, key, answer, expires) SELECT new.id, new.key, new.answer, "
-         "CAST(new.expires AS bigint) FROM unnest(" +
-         place(0) + ", " + place(1) + ", " + place(2) + ", " + place(3) +
-         ") AS new (id, key, answer, expires)";
+// Returns "VALUES ($1, $2), ($3, $4)" and the like.
+std::string values_text(std::size_t rows, std::size_t width) {
+  std::string sql = "VALUES (";
+  for (std::size_t place = 1; place <= rows * width; ++place)
+    sql.append(place == 1 ? "$" : place % width == 1 ? "), ($" : ", $").append(std::to_string(place));
+  return sql + ")";
 }
 
-// Returns the SQL that writes `rows` rows. With `with_answers`, four arrays of responses follow the row
-// parameters; responses of refused rows are not stored. `condition` is an always-true SQL expression with a
-// side effect (see limit_lock_wait_). It is part of the first row's values, because a WHERE clause is slower.
-std::string insert_text(std::size_t rows, bool with_answers, const std::string& condition) {
-  std::string sql = with_answers ? "WITH stored AS (" : "";
-  sql += "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm) VALUES ";
-  for (std::size_t place = 1; place <= rows * columns; ++place) {
-    const std::string parameter = "$" + std::to_string(place);
-    sql += place == 1 ? "(" : place % columns == 1 ? "), (" : ", ";
-    sql += place == columns ? "CASE WHEN " + condition + " THEN " + parameter + " END" : parameter;
-  }
-  sql += ")";
-  sql +=
-      R"( ON CONFLICT (key) DO UPDATE
-         SET version = excluded.version, was = excluded.was, value = excluded.value,
-             type = excluded.type, expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm
-         WHERE ringside_state.version = excluded.was RETURNING key)";
-  if (!with_answers) return sql;
-  return sql + "), kept AS (" + insert_answers_text(rows * columns + 1) +
-         " WHERE new.key IN (SELECT key FROM stored) " + replace_answer + ") SELECT key FROM stored";
+void send_rows(PgConnection& to, std::size_t rows, const std::string& sql, const PgParameters& parameters) {
+  if (rows <= rows_prepared) return to.send_prepared(sql, parameters);
+  to.send(sql, parameters);
 }
 
-// Stored responses as the parameters of insert_answers_text().
-class AnswerArrays {
- public:
-  void add(const std::string& encoded_key, const keys::StoredResponse& answer) {
-    ids_.push_back(to_string(answer.id));
-    keys_.push_back(encoded_key);
-    responses_.push_back(answer.response);
-    times_.push_back(std::to_string(millis(answer.expires)));
+// Keys as the parameters of a statement.
+struct KeyArrays {
+  explicit KeyArrays(std::span<const std::string_view> keys) {
+    for (const auto key : keys) {
+      texts.push_back(key_text(key));
+      slices.push_back(keys::slice_of(key));
+    }
   }
-  [[nodiscard]] bool empty() const { return ids_.empty(); }
-  void add_to(PgParameters& parameters) const {
-    parameters.add(ids_);
-    parameters.add(keys_);
-    parameters.add(responses_, pg_bytes);
-    parameters.add(times_);
-  }
+  std::vector<std::string> texts;
+  Numbers slices;
+};
 
- private:
-  std::vector<std::string> ids_, keys_, responses_, times_;
+// Stored responses, column by column.
+struct AnswerArrays {
+  void add(std::string_view key, const keys::StoredResponse& answer) {
+    ids.push_back(to_string(answer.id));
+    texts.push_back(key_text(key));
+    responses.push_back(answer.response);
+    times.push_back(millis(answer.expires));
+    slices.push_back(keys::slice_of(key));
+  }
+  std::vector<std::string> ids, texts, responses;
+  Numbers times, slices;
 };
 
 class PgRow final : public ResultRow {
@@ -100,161 +85,263 @@ class PgRow final : public ResultRow {
 
 class Postgres final : public SqlStore {
  public:
-  Postgres(const std::string& url, const Options& options)
-      : connection_(url),
-        app_(options.app),
-        limit_lock_wait_("set_config('lock_timeout', '" + std::to_string(options.lock_wait.count()) +
-                         "', true) IS NOT NULL") {}
+  Postgres(std::shared_ptr<PgDatabase> database, keys::ServerId server)
+      : session_(std::move(database), server) {}
 
-  Answer<void> open() override {
-    if (auto checked = connection_.check(); !checked) return checked;
-    return connect();
-  }
+  Answer<void> connect() override { return session_.connect(); }
+  Answer<Status> status() override { return session_.status(); }
+  [[nodiscard]] const std::string& id() const override { return session_.identity().id; }
 
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
     if (auto there = connect(); !there) return std::move(there).error();
-    std::vector<std::string> texts;
-    for (const auto key : keys) texts.push_back(key_text(key));
-    const PgRows rows = connection_.ask(select_rows, PgParameters::of(texts), "read");
-    if (!rows) return connection_.failure();
-    std::unordered_map<std::string_view, int> places;
-    for (int i = 0; i < rows.size(); ++i) places.emplace(rows.text(i, 0), i);
-    std::vector<Row> found;
-    for (const auto& text : texts) {
-      const auto place = places.find(text);
-      found.push_back(place == places.end() ? Row{} : row_of(PgRow(rows, place->second)));
-    }
-    return found;
+    const KeyArrays wanted(keys);
+    const auto results = session_.run([&](PgConnection&) { send_read(wanted); });
+    if (!results) return failure();
+    return rows_in(results->front(), wanted);
   }
 
-  // One statement returns the keys' rows, and for each stored response a row whose alarm is null. The range
-  // and its order force the index. With `=`, the planner scans the whole table if one key has most responses.
+  // The ids are read after the rows, so they include those of all responses up to each row's version. A key with
+  // many responses may use up the limit of that statement; the keys that it has displaced need another one.
   Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) override {
     if (auto there = connect(); !there) return std::move(there).error();
-    std::vector<std::string> texts;
-    for (const auto key : keys) texts.push_back(key_text(key));
-    // Other databases plan this differently: YugabyteDB's index is a hash, which serves no range.
-    const bool lists = has_key_index_ && !connection_.is_cockroach() && !connection_.is_yugabyte();
-    static const std::string with_ids = select_rows + std::string(R"( UNION ALL
-           SELECT wanted.key, NULL, NULL, kept.id, kept.expires, NULL FROM unnest($1) AS wanted (key),
-             LATERAL (SELECT id, expires FROM ringside_answers
-               WHERE key >= wanted.key AND key <= wanted.key ORDER BY key LIMIT )") +
-                                        std::to_string(limits::response_ids_read + 1) + ") AS kept";
-    const PgRows rows =
-        connection_.ask(lists ? with_ids : select_rows, PgParameters::of(texts), lists ? "load" : "read");
-    if (!rows) return connection_.failure();
-    std::unordered_map<std::string_view, keys::Loaded> found;
-    for (const auto& text : texts)
-      if (lists) found[text].responses.emplace();
-    for (int i = 0; i < rows.size(); ++i) {
-      keys::Loaded& loaded = found[rows.text(i, 0)];
-      if (rows.is_null(i, 5))
-        add_response_id(loaded.responses, PgRow(rows, i), 3, limits::response_ids_read);
-      else
-        loaded.row = row_of(PgRow(rows, i));
-    }
-    std::vector<keys::Loaded> in_order;
-    for (const auto& text : texts) in_order.push_back(found[text]);
-    return in_order;
+    const KeyArrays wanted(keys);
+    std::vector<Row> rows;
+    std::unordered_map<std::string, keys::ResponseList> lists;
+    std::vector<std::string_view> rest(keys.begin(), session_.has_key_index() ? keys.end() : keys.begin());
+    do {
+      const KeyArrays listed(rest);
+      const std::size_t most = std::min<std::size_t>(rest.size(), 100) * (limits::response_ids_read + 1);
+      const auto results = session_.run([&](PgConnection&) {
+        if (rows.empty()) send_read(wanted);
+        if (!rest.empty()) send_ids(listed, most);
+      });
+      if (!results) return failure();
+      const std::size_t at = rows.empty() ? 1 : 0;
+      if (rows.empty()) rows = rows_in(results->front(), wanted);
+      if (!rest.empty()) take_ids((*results)[at], listed, most, lists);
+      std::erase_if(rest, [&](std::string_view key) { return lists.contains(key_text(key)); });
+    } while (!rest.empty());
+    std::vector<keys::Loaded> loaded;
+    for (std::size_t i = 0; i < keys.size(); ++i)
+      loaded.push_back({std::move(rows[i]), lists[wanted.texts[i]]});
+    return loaded;
   }
 
   Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) override {
     if (auto there = connect(); !there) return std::move(there).error();
-    return has_key_index_ ? SqlStore::response_ids(key, most) : keys::ResponseList();
+    if (!session_.has_key_index()) return keys::ResponseList();
+    const auto results = session_.run([&](PgConnection&) { send_ids(KeyArrays({&key, 1}), most + 1); });
+    if (!results) return failure();
+    keys::ResponseList list(std::in_place);
+    for (int i = 0; i < results->front().size(); ++i)
+      add_response_id(list, PgRow(results->front(), i), 1, most);
+    return list;
   }
 
-  Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::RepeatId> ids,
+  Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse> wanted,
                                                        WallTime now) override {
     if (auto there = connect(); !there) return std::move(there).error();
     std::vector<std::string> names;
-    for (const auto id : ids) names.push_back(to_string(id));
-    const PgRows rows = connection_.ask(
-        "SELECT key, id, answer, expires FROM ringside_answers WHERE id = ANY($1) AND expires > $2",
-        PgParameters::of(names, millis(now)), "answers");
-    if (!rows) return connection_.failure();
+    Numbers slices;
+    for (const auto& [id, slice] : wanted) {
+      names.push_back(to_string(id));
+      slices.push_back(slice);
+    }
+    const auto results = session_.run([&](PgConnection& to) {
+      to.send_prepared(
+          "SELECT key, id, answer, expires FROM ringside_answers WHERE " + in_slices() + "id = ANY($2)",
+          PgParameters::of(slices, names));
+    });
+    if (!results) return failure();
     std::map<keys::RepeatId, keys::StoredResponsePtr> there;
-    for (int i = 0; i < rows.size(); ++i) {
-      auto answer = response_of(PgRow(rows, i)).answer;
-      there.emplace(answer->id, std::move(answer));
-    }
+    for (int i = 0; i < results->front().size(); ++i)
+      if (auto answer = response_of(PgRow(results->front(), i)).answer; answer->expires > now)
+        there[answer->id] = answer;
     std::vector<keys::StoredResponsePtr> found;
-    for (const auto id : ids) {
-      const auto answer = there.find(id);
-      found.push_back(answer == there.end() ? nullptr : answer->second);
-    }
+    for (const auto& each : wanted) found.push_back(there[each.id]);
     return found;
   }
 
   Answer<void> add_answers(std::span<const KeyedResponse> all) override {
     if (auto there = connect(); !there) return there;
     AnswerArrays arrays;
-    for (const auto& each : all) arrays.add(key_text(each.key), *each.answer);
-    PgParameters parameters(4);
-    arrays.add_to(parameters);
-    if (!connection_.ask(insert_answers_text(1) + " " + replace_answer, parameters))
-      return connection_.failure();
+    for (const auto& each : all) arrays.add(each.key, *each.answer);
+    if (!session_.run([&](PgConnection&) { send_answers(arrays); })) return failure();
     return {};
   }
 
-  Answer<void> before_write(WallTime) override { return connect(); }
-
-  Answer<Millis> maintain(WallTime now) override {
+  // Goes from shard to shard, because Citus would read a whole page from each shard of one statement.
+  Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan& scan, int most) override {
     if (auto there = connect(); !there) return std::move(there).error();
-    if (auto indexed = add_key_index(); !indexed) return std::move(indexed).error();
-    // The outer WHERE checks the expiry again: another transaction may renew a row that the subquery chose.
-    const PgRows removed = connection_.ask(
-        R"(DELETE FROM ringside_state
-           WHERE expires > 0 AND expires < $1 AND alarm = 0 AND key IN (SELECT key FROM ringside_state
-             WHERE expires > 0 AND expires < $1 AND alarm = 0 LIMIT $2 FOR UPDATE SKIP LOCKED) RETURNING version)",
-        PgParameters::of(millis(now - tombstone_time), swept_at_once));
-    std::optional<Failure> failure;
-    if (!removed && !connection_.may_repeat()) failure = failure_with_rows();
-    if (failure && failure->obstacle == Obstacle::none) return *failure;
-    const PgRows answers = connection_.ask(
-        R"(DELETE FROM ringside_answers
-           WHERE expires < $1 AND id IN (SELECT id FROM ringside_answers
-             WHERE expires < $1 LIMIT $2 FOR UPDATE SKIP LOCKED) RETURNING expires)",
-        PgParameters::of(millis(now), swept_at_once));
-    if (!answers && !connection_.may_repeat()) return failure_with_rows();
-    if (failure) return *failure;
-    const auto is_more = [](const PgRows& rows) { return !rows || rows.size() >= swept_at_once; };
-    return is_more(removed) || is_more(answers) ? Millis(100) : Millis(sweep_every);
+    auto parts = by_shard(scan.slices);
+    if (session_.shards() == nullptr) parts[0].insert(parts[0].begin(), keys::unknown_slice);
+    const auto [first, after] = scan.after.value_or(keys::AlarmScan::Position{keys::unknown_slice, {}});
+    if (scan.after) {
+      parts.erase(parts.begin(), parts.lower_bound(shard_of(first)));
+      if (parts.contains(shard_of(first)))
+        std::erase_if(parts.begin()->second, [at = first](auto each) { return each < at; });
+    }
+    const std::string last = key_text(after.key);
+    keys::AlarmPage page;
+    for (auto part = parts.begin(); part != parts.end() && !page.last; ++part) {
+      const auto results = session_.run([&, at = first, due = after.due](PgConnection& to) {
+        to.send_prepared(
+            R"(SELECT slice, key, alarm FROM ringside_state
+               WHERE slice = ANY($1) AND alarm >= $2 AND alarm < $3 AND alarm > 0 AND (slice <> $4 OR (alarm, key) > ($5, $6))
+               ORDER BY slice, alarm, key LIMIT $7)",
+            PgParameters::of(part->second, millis(scan.from), millis(scan.until), at, millis(due), last,
+                             most - std::ssize(page.alarms)));
+      });
+      if (!results) return failure();
+      for (int i = 0; i < results->front().size(); ++i) add_alarm(page, PgRow(results->front(), i), most);
+    }
+    return page;
   }
 
-  [[nodiscard]] const std::string& id() const override { return id_; }
+  Answer<Millis> maintain(WallTime now, const keys::Slices& slices) override {
+    if (auto there = connect(); !there) return std::move(there).error();
+    const std::tuple<const char*, const char*, const char*, WallTime> sweeps[] = {
+        {"ringside_state", "key", "expires > 0 AND expires < $2 AND alarm = 0", now - keys::tombstone_time},
+        {"ringside_answers", "id", "expires < $2", now}};
+    std::optional<Failure> of_row;
+    bool has_more = false;
+    for (const auto& [shard, part] : by_shard(slices))
+      for (const auto& [table, name, is_due, before] : sweeps) {
+        // The outer WHERE checks the expiry again: another transaction may renew a row that the subquery chose.
+        const std::string rows = " FROM " + std::string(table) + " WHERE " + in_slices() + is_due;
+        const std::string sql = "DELETE" + rows + " AND " + name + " = ANY(ARRAY(SELECT " + name + rows +
+                                " LIMIT $3 FOR UPDATE SKIP LOCKED)) RETURNING expires";
+        const auto parameters = PgParameters::of(part, millis(before), swept_at_once);
+        const auto removed = session_.run([&](PgConnection& to) { to.send(sql, parameters); });
+        has_more = has_more || !removed || removed->front().size() >= swept_at_once;
+        if (removed || connection().may_repeat()) continue;
+        of_row = failure_with_rows(part);
+        if (of_row->obstacle == Obstacle::none) return *of_row;
+      }
+    if (of_row) return *of_row;
+    return has_more ? Millis(100) : Millis(sweep_every);
+  }
 
  private:
-  Answer<void> select(const char* name, const char* sql, std::initializer_list<Parameter> values,
+  [[nodiscard]] PgConnection& connection() { return session_.connection(); }
+  [[nodiscard]] const Failure& failure() { return connection().failure(); }
+
+  // --- slices
+
+  // Begins a WHERE clause whose $1 is an array of slices. Without Citus a row's slice may be unknown.
+  [[nodiscard]] std::string in_slices() const {
+    return session_.shards() == nullptr ? "" : "slice = ANY($1) AND ";
+  }
+  [[nodiscard]] std::string on_conflict(const std::string& column) const {
+    const bool has_slice = session_.identity().format == distributed_format;
+    return " ON CONFLICT (" + column + (has_slice ? ", slice" : "") + ") DO UPDATE SET " +
+           (has_slice ? "" : "slice = excluded.slice, ");
+  }
+  [[nodiscard]] int shard_of(std::int64_t slice) const {
+    return session_.shards() == nullptr || slice < 0
+               ? 0
+               : session_.shards()->shard_of[static_cast<std::size_t>(slice)];
+  }
+  // Citus locks rows, and runs a subquery in a DELETE, only within one shard.
+  [[nodiscard]] std::map<int, Numbers> by_shard(const keys::Slices& slices) const {
+    std::map<int, Numbers> parts;
+    for (std::int64_t slice = 0; std::cmp_less(slice, slices.size()); ++slice)
+      if (slices[static_cast<std::size_t>(slice)]) parts[shard_of(slice)].push_back(slice);
+    return parts;
+  }
+
+  // --- reads
+
+  Answer<void> select(const char* sql, std::initializer_list<Parameter> values,
                       const OnRow& on_row) override {
     if (auto there = connect(); !there) return there;
     PgParameters parameters(values.size());
     for (const Parameter& value : values) parameters.add(value);
-    const PgRows rows = connection_.ask(sql, parameters, name);
-    if (!rows) return connection_.failure();
-    for (int i = 0; i < rows.size(); ++i) on_row(PgRow(rows, i));
+    const auto results = session_.run([&](PgConnection& to) { to.send_prepared(sql, parameters); });
+    if (!results) return failure();
+    for (int i = 0; i < results->front().size(); ++i) on_row(PgRow(results->front(), i));
     return {};
   }
 
-  static std::vector<std::string> encoded(std::span<const keys::Write> writes) {
-    std::vector<std::string> texts;
-    for (const auto& each : writes) texts.push_back(key_text(each.key));
-    return texts;
+  void send_read(const KeyArrays& wanted) {
+    connection().send_prepared("SELECT key, version, value, type, expires, alarm FROM ringside_state WHERE " +
+                                   in_slices() + "key = ANY($2)",
+                               PgParameters::of(wanted.slices, wanted.texts));
+  }
+  static std::vector<Row> rows_in(const PgRows& rows, const KeyArrays& wanted) {
+    std::unordered_map<std::string_view, int> places;
+    for (int i = 0; i < rows.size(); ++i) places.emplace(rows.text(i, 0), i);
+    std::vector<Row> found;
+    for (const auto& text : wanted.texts) {
+      const auto place = places.find(text);
+      found.push_back(place == places.end() ? Row{} : row_of(PgRow(rows, place->second)));
+    }
+    return found;
   }
 
-  // Returns the last failure, with an obstacle if a row caused it. The SQLSTATE does not tell a rejected row
-  // from a missing table or privilege. So this tries an INSERT of zero rows: if it works, a row is the cause.
-  Failure failure_with_rows() {
-    Failure failure = connection_.failure();
-    const std::string message = connection_.message();
-    const bool is_locked = connection_.met_lock();
-    if (!connection_.may_be_of_row()) return failure;
-    if (!connection_.ask(R"(INSERT INTO ringside_state SELECT * FROM ringside_state WHERE false
-                            ON CONFLICT (key) DO UPDATE SET version = excluded.version)"))
-      return connection_.failure();
+  void send_ids(const KeyArrays& wanted, std::size_t most) {
+    connection().send_prepared(
+        "SELECT key, id, expires FROM ringside_answers WHERE " + in_slices() +
+            "key = ANY($2) ORDER BY key LIMIT $3",
+        PgParameters::of(wanted.slices, wanted.texts, static_cast<std::int64_t>(most)));
+  }
+  // Adds the lists that the result of send_ids() shows to be complete or too long; that is at least one.
+  static void take_ids(const PgRows& rows, const KeyArrays& wanted, std::size_t most,
+                       std::unordered_map<std::string, keys::ResponseList>& lists) {
+    for (int i = 0; i < rows.size(); ++i) {
+      keys::ResponseList& list = lists.try_emplace(std::string(rows.text(i, 0)), std::in_place).first->second;
+      add_response_id(list, PgRow(rows, i), 1, limits::response_ids_read);
+    }
+    if (std::cmp_less(rows.size(), most))
+      for (const std::string& text : wanted.texts) lists.try_emplace(text, std::in_place);
+    else if (const std::string last(rows.text(rows.size() - 1, 0)); lists[last])
+      lists.erase(last);
+  }
+
+  // --- writes
+
+  Answer<void> before_write() override { return connect(); }
+
+  // Returns the last failure, with an obstacle if a row caused it. The SQLSTATE does not tell a rejected or
+  // locked row from a missing table or privilege, a locked table, or a shard that is being moved. So this tries
+  // a write of zero rows, which may wait for locks: if it works, a row is the cause.
+  Failure failure_with_rows(const Numbers& slices) {
+    Failure first = failure();
+    const std::string message = connection().message();
+    const bool is_locked = connection().met_lock();
+    if (!connection().may_be_of_row()) return first;
+    const std::string probe = session_.shards() == nullptr
+                                  ? "INSERT INTO ringside_state SELECT * FROM ringside_state WHERE false" +
+                                        on_conflict("key") + "was = 0"
+                                  : "UPDATE ringside_state SET was = 0 WHERE slice = ANY($1) AND key = ''";
+    if (!session_.run([&](PgConnection& to) { to.send(probe, PgParameters::of(slices)); })) return failure();
     if (is_locked)
       return {"PostgreSQL: another transaction has locked the row; end that transaction (see pg_locks)",
               false, Obstacle::locked};
     return {"PostgreSQL: " + message + "; " + std::string(rejection_remedy), false, Obstacle::rejected};
+  }
+
+  static KeyArrays keys_of(std::span<const keys::Write> writes) {
+    std::vector<std::string_view> keys;
+    for (const auto& each : writes) keys.push_back(each.key);
+    return KeyArrays(keys);
+  }
+
+  // Returns the keys whose rows another transaction has locked; nullopt: the query has failed.
+  std::optional<std::set<std::string>> find_locked(const KeyArrays& keys) {
+    std::map<int, Numbers> parts;
+    for (const auto slice : keys.slices) parts[shard_of(slice)].push_back(slice);
+    const std::string rows = "SELECT key FROM ringside_state WHERE " + in_slices() + "key = ANY($2)";
+    const auto results = session_.run([&](PgConnection& to) {
+      for (const auto& [shard, part] : parts)
+        to.send(rows + " AND key NOT IN (" + rows + " FOR NO KEY UPDATE SKIP LOCKED)",
+                PgParameters::of(part, keys.texts));
+    });
+    if (!results) return std::nullopt;
+    std::set<std::string> locked;
+    for (const PgRows& found : *results)
+      for (int i = 0; i < found.size(); ++i) locked.emplace(found.text(i, 0));
+    return locked;
   }
 
   // Writes the batch. After a lock timeout, finds the locked rows with one query and writes the rest. An
@@ -263,219 +350,163 @@ class Postgres final : public SqlStore {
   Answer<std::vector<Written>> write_together(std::span<const keys::Write> writes, WallTime now) override {
     auto all = write_with_retries(writes, now);
     if (all || all.error().obstacle != Obstacle::locked || writes.size() == 1) return all;
-    const auto keys = encoded(writes);
-    const PgRows rows = connection_.ask(
-        R"(SELECT key FROM ringside_state WHERE key = ANY($1) AND key NOT IN
-             (SELECT key FROM ringside_state WHERE key = ANY($1) FOR NO KEY UPDATE SKIP LOCKED))",
-        PgParameters::of(keys));
-    if (!rows && !connection_.is_open()) return connection_.failure();
-    if (!rows || rows.size() == 0) return all;
-    std::set<std::string_view> locked;
-    for (int i = 0; i < rows.size(); ++i) locked.insert(rows.text(i, 0));
+    const KeyArrays keys = keys_of(writes);
+    const auto locked = find_locked(keys);
+    if (!locked && !connection().is_open()) return failure();
+    if (!locked || locked->empty()) return all;
     std::vector<keys::Write> others;
     for (std::size_t i = 0; i < writes.size(); ++i)
-      if (!locked.contains(keys[i])) others.push_back(writes[i]);
+      if (!locked->contains(keys.texts[i])) others.push_back(writes[i]);
     auto written = write_with_retries(others, now);
     if (!written) return written;
     std::vector<Written> results;
     auto next = written->begin();
-    for (const auto& key : keys)
-      results.push_back(locked.contains(key) ? not_written(all.error()) : std::move(*next++));
+    for (const auto& key : keys.texts)
+      results.push_back(locked->contains(key) ? not_written(all.error()) : std::move(*next++));
     return results;
   }
 
   Answer<std::vector<Written>> write_with_retries(std::span<const keys::Write> writes, WallTime now) {
-    const auto keys = encoded(writes);
+    const KeyArrays keys = keys_of(writes);
     std::vector<Written> results;
-    for (int tries = 1; !write_all(writes, keys, now, results); ++tries)
-      if (!connection_.may_repeat() || tries == most_tries) return failure_with_rows();
+    for (int tries = 1; !writes.empty() && !write_all(writes, keys, now, results); ++tries)
+      if (!connection().may_repeat() || tries == most_tries) return failure_with_rows(keys.slices);
     return results;
   }
 
-  // Writes in one transaction. Returns false if nothing was stored or the connection was lost.
-  bool write_all(std::span<const keys::Write> writes, std::span<const std::string> keys, WallTime now,
+  // Divides rows among statements. Returns the indexes of each statement's rows.
+  std::vector<std::vector<std::size_t>> statements_for(const Numbers& slices) const {
+    std::vector<std::vector<std::size_t>> statements;
+    std::map<int, std::size_t> last;  // the latest statement of each shard
+    for (std::size_t i = 0; i < slices.size(); ++i) {
+      const auto [at, is_new] = last.try_emplace(session_.is_indirect() ? shard_of(slices[i]) : 0, 0);
+      if (is_new || statements[at->second].size() == rows_at_once) {
+        at->second = statements.size();
+        statements.emplace_back();
+      }
+      statements[at->second].push_back(i);
+    }
+    return statements;
+  }
+
+  // Writes in one transaction. Returns false if nothing was stored or the connection was lost. What depends on
+  // the result for the rows needs a second round trip, unless it can be part of their statement.
+  bool write_all(std::span<const keys::Write> writes, const KeyArrays& keys, WallTime now,
                  std::vector<Written>& results) {
+    const auto statements = statements_for(keys.slices);
+    const bool erases = std::ranges::any_of(writes, &keys::Write::erases);
+    const bool is_block = statements.size() > 1 || erases || session_.shards() != nullptr;
+    AnswerArrays all;
+    for (const keys::Write& write : writes)
+      for (const auto& answer : write.answers) all.add(write.key, *answer);
+    const bool continues = is_block && (erases || !all.ids.empty());
+
+    session_.begin_write(is_block);
+    for (const auto& rows : statements) {
+      PgParameters parameters(rows.size() * columns + answer_columns);
+      for (const std::size_t i : rows)
+        for (const Parameter& value : columns_of(writes[i], keys.texts[i], now)) parameters.add(value);
+      std::string sql = insert_text(rows.size());
+      if (!is_block && !all.ids.empty()) sql = with_answers(sql, all, rows.size() * columns, parameters);
+      send_rows(connection(), rows.size(), sql, parameters);
+    }
+    const bool commits = is_block && !continues;
+    if (commits) connection().send_prepared("COMMIT");
+    const auto returned = connection().results();
+    if (!returned) return false;
+
+    std::unordered_map<std::string_view, bool> was_missing;  // of each stored key
+    for (const PgRows& rows : std::span(*returned).last(statements.size() + commits))
+      for (int i = 0; i < rows.size(); ++i) was_missing.emplace(rows.text(i, 0), rows.number(i, 1) != 0);
     results.assign(writes.size(), {});
-    const bool is_one = writes.size() <= rows_at_once && std::ranges::none_of(writes, &keys::Write::erases);
-    if (is_one) return writes.empty() || write_some(writes, keys, now, results);
-    if (!connection_.ask("BEGIN")) return false;
-    // Without this timeout, a host that vanishes before COMMIT leaves its rows locked until TCP times out.
-    bool is_good = bool(connection_.ask("SET LOCAL idle_in_transaction_session_timeout = '10s'"));
-    for (std::size_t from = 0; is_good && from < writes.size(); from += rows_at_once) {
-      const std::size_t count = std::min(rows_at_once, writes.size() - from);
-      is_good = write_some(writes.subspan(from, count), keys.subspan(from, count), now,
-                           std::span(results).subspan(from, count));
-    }
-    if (!is_good) (void)connection_.ask("ROLLBACK");
-    return is_good && connection_.ask("COMMIT");
+    for (std::size_t i = 0; i < writes.size(); ++i)
+      if (const auto found = was_missing.find(keys.texts[i]); found != was_missing.end())
+        results[i] = {.stored = true, .was_missing = found->second};
+    return !continues || finish_write(writes, keys, results);
   }
 
-  bool write_some(std::span<const keys::Write> writes, std::span<const std::string> keys, WallTime now,
-                  std::span<Written> results) {
-    PgParameters parameters(writes.size() * columns + 4);
-    AnswerArrays arrays;
+  // An update clears `was`, so it is returned only for a row that was expected to exist but had to be inserted.
+  [[nodiscard]] std::string insert_text(std::size_t rows) const {
+    return "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice) " +
+           values_text(rows, columns) + on_conflict("key") +
+           R"(version = excluded.version, was = 0, value = excluded.value, type = excluded.type,
+              expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm
+              WHERE ringside_state.version = excluded.was RETURNING key, was)";
+  }
+  [[nodiscard]] std::string replace_answer() const {
+    return on_conflict("id") + "key = excluded.key, answer = excluded.answer, expires = excluded.expires";
+  }
+
+  // Extends a statement that has `used` parameters, so that it also stores the responses of its stored rows.
+  std::string with_answers(const std::string& insert, const AnswerArrays& all, std::size_t used,
+                           PgParameters& parameters) const {
+    parameters.add(all.ids);
+    parameters.add(all.texts);
+    parameters.add(all.responses, pg_bytes);
+    parameters.add(all.times);
+    parameters.add(all.slices);
+    std::string arrays;
+    for (std::size_t i = 1; i <= answer_columns; ++i)
+      arrays += (i == 1 ? "$" : ", $") + std::to_string(used + i);
+    return "WITH stored AS (" + insert + "), kept AS (" + insert_answers + "SELECT * FROM unnest(" + arrays +
+           ") AS new (id, key) WHERE new.key IN (SELECT key FROM stored)" + replace_answer() +
+           ") SELECT * FROM stored";
+  }
+
+  void send_answers(const AnswerArrays& all) {
+    for (const auto& rows : statements_for(all.slices)) {
+      PgParameters parameters(rows.size() * answer_columns);
+      for (const std::size_t i : rows)
+        for (const Parameter& value : std::initializer_list<Parameter>{
+                 all.ids[i], all.texts[i], Bytes{all.responses[i]}, all.times[i], all.slices[i]})
+          parameters.add(value);
+      send_rows(connection(), rows.size(),
+                insert_answers + values_text(rows.size(), answer_columns) + replace_answer(), parameters);
+    }
+  }
+
+  // Erases and adds the responses of the stored rows, and commits.
+  bool finish_write(std::span<const keys::Write> writes, const KeyArrays& keys,
+                    std::span<const Written> results) {
+    AnswerArrays added;
     for (std::size_t i = 0; i < writes.size(); ++i) {
-      for (const auto& answer : writes[i].answers) arrays.add(keys[i], *answer);
-      for (const Parameter& value : columns_of(writes[i], keys[i], now)) parameters.add(value);
+      if (!results[i].stored) continue;
+      if (writes[i].erases && !erase_answers(keys.texts[i], keys.slices[i])) return false;
+      for (const auto& answer : writes[i].answers) added.add(writes[i].key, *answer);
     }
-    const bool with_answers = !arrays.empty();
-    if (with_answers) arrays.add_to(parameters);
-    std::string name;
-    if (writes.size() <= rows_prepared)
-      name = (with_answers ? "keep" : "write") + std::to_string(writes.size());
-    // CockroachDB cannot change a setting within a statement, so it gets no lock_timeout condition.
-    static const std::string always = "true";
-    const std::string& condition = connection_.is_cockroach() ? always : limit_lock_wait_;
-    const PgRows rows =
-        connection_.ask(insert_text(writes.size(), with_answers, condition), parameters, name);
-    if (!rows) return false;
-    std::vector<std::string_view> stored;
-    for (int i = 0; i < rows.size(); ++i) stored.push_back(rows.text(i, 0));
-    std::ranges::sort(stored);
-    for (std::size_t i = 0; i < writes.size(); ++i)
-      results[i].stored = std::ranges::binary_search(stored, std::string_view(keys[i]));
-    for (std::size_t i = 0; i < writes.size(); ++i)
-      if (writes[i].erases && results[i].stored && !erase_answers(keys[i], writes[i].answers)) return false;
-    return true;
+    send_answers(added);
+    connection().send_prepared("COMMIT");
+    return connection().results().has_value();
   }
 
-  // Erases the key's stored responses except `written`, which the same write has just added. This is a
-  // separate statement, because CockroachDB lets one statement change a table only once.
-  bool erase_answers(const std::string& encoded, std::span<const keys::StoredResponsePtr> written) {
-    std::vector<std::string> ids;
-    for (const auto& answer : written) ids.push_back(to_string(answer->id));
-    const auto parameters = PgParameters::of(encoded, Bytes{keys::erased_response}, ids);
-    const std::string unerased = " WHERE key = $1 AND answer <> $2 AND id <> ALL($3)";
-    if (!connection_.ask("UPDATE ringside_answers SET answer = $2" + unerased, parameters)) return false;
+  bool erase_answers(const std::string& encoded, std::int64_t slice) {
+    const auto parameters = PgParameters::of(Numbers{slice}, encoded, Bytes{keys::erased_response});
+    const std::string unerased = " WHERE " + in_slices() + "key = $2 AND answer <> $3";
+    connection().send("UPDATE ringside_answers SET answer = $3" + unerased, parameters);
     // Checks that no response was missed, because a trigger or a policy can skip rows without an error.
-    const PgRows left = connection_.ask("SELECT 1 FROM ringside_answers" + unerased + " LIMIT 1", parameters);
-    if (left && left.size() > 0) connection_.reject(not_erased);
+    const PgRows left =
+        connection().ask("SELECT 1 FROM ringside_answers" + unerased + " LIMIT 1", parameters);
+    if (left && left.size() > 0) connection().reject(not_erased);
     return left && left.size() == 0;
   }
 
-  // Connects and checks the tables, unless that has already been done.
-  Answer<void> connect() {
-    if (!connection_.is_open()) {
-      is_prepared_ = false;
-      if (!connection_.connect()) return connection_.failure();
-    }
-    if (is_prepared_) return {};
-    if (!connection_.await_abandoned()) return connection_.failure();
-    // The server must time out waits for table locks itself. If open() fails, this store is destroyed, so
-    // await_abandoned() could not keep blocked statements from piling up on the server.
-    if (!connection_.ask("SET lock_timeout = '2500ms'") && !connection_.is_open())
-      return connection_.failure();
-    auto checked = prepare_tables();
-    if (checked) checked = find_key_index();
-    if (checked && !connection_.ask("RESET lock_timeout") && !connection_.is_open())
-      return connection_.failure();
-    is_prepared_ = checked.has_value();
-    if (!checked) connection_.close();  // the next connect() reconnects and checks the tables again
-    return checked;
-  }
-
-  Answer<void> prepare_tables() {
-    for (int tries = 0; tries < most_tries; ++tries) {
-      const PgRows about = connection_.ask("SELECT id, format, app FROM ringside_store");
-      if (about && about.size() > 0) {
-        id_ = about.text(0, 0);
-        if (auto checked = check_tables(connection_.database(), static_cast<int>(about.number(0, 1)),
-                                        about.text(0, 2), app_);
-            !checked || is_complete())
-          return checked;
-        if (connection_.met_lock() || (!complete_tables() && !is_race())) break;
-        continue;
-      }
-      const bool is_missing = about || connection_.sqlstate() == "42P01";
-      if (!is_missing || (!create_tables() && !is_race())) break;
-    }
-    return connection_.failure();
-  }
-
-  // Whether the last statement failed because another session created the same table at the same time.
-  // Even with IF NOT EXISTS, PostgreSQL then reports a duplicate key, table or type.
-  [[nodiscard]] bool is_race() const {
-    const auto state = connection_.sqlstate();
-    return connection_.may_repeat() || state == "23505" || state == "42P07" || state == "42710";
-  }
-
-  // Whether the schema is current. Earlier versions lack the alarm column and ringside_answers.
-  bool is_complete() {
-    return bool(connection_.ask("SELECT alarm, answer FROM ringside_state, ringside_answers LIMIT 0"));
-  }
-  bool complete_tables() {
-    return connection_.ask(
-               "ALTER TABLE ringside_state ADD COLUMN IF NOT EXISTS alarm bigint NOT NULL DEFAULT 0") &&
-           connection_.ask(index_alarms) && create_answers();
-  }
-  bool create_answers() {
-    return connection_.ask(
-               "CREATE TABLE IF NOT EXISTS ringside_answers (id " + key_type() +
-               " PRIMARY KEY, key text NOT NULL, answer bytea NOT NULL, expires bigint NOT NULL)") &&
-           connection_.ask(
-               "CREATE INDEX IF NOT EXISTS ringside_answers_expires ON ringside_answers (expires)") &&
-           connection_.ask(index_answers);
-  }
-  // Older tables lack the index ringside_answers_key. Without it erasure is slow, and no ids are listed. An index
-  // is invalid while CREATE INDEX CONCURRENTLY runs, and after that has failed.
-  Answer<void> find_key_index() {
-    const PgRows there = connection_.ask(
-        R"(SELECT NULLIF(indisvalid, false) FROM pg_index JOIN pg_class ON pg_class.oid = indexrelid
-           WHERE relname = 'ringside_answers_key' AND pg_table_is_visible(pg_class.oid))");
-    if (!there) return connection_.failure();
-    has_key_index_ = there.size() > 0 && !there.is_null(0, 0);
-    has_tried_index_ = has_tried_index_ || there.size() > 0;
-    return {};
-  }
-  // CREATE INDEX is sent only once, because the server keeps building the index after this client has timed
-  // out.
-  Answer<void> add_key_index() {
-    if (has_key_index_) return {};
-    if (std::exchange(has_tried_index_, true) || connection_.ask(index_answers) || is_race())
-      return find_key_index();
-    return Failure{connection_.failure().text +
-                   "; erasure is slow until the owner of the tables has run: " + index_answers};
-  }
-  // Returns a column type that sorts bytewise. CockroachDB does so by default, and rejects COLLATE "C".
-  [[nodiscard]] std::string key_type() const {
-    return connection_.is_cockroach() ? "text" : "text COLLATE \"C\"";
-  }
-
-  // Each statement runs alone, as YugabyteDB cannot create tables in a transaction. The ringside_store row is
-  // inserted last, so its presence implies a complete schema. The primary key of that row is the format
-  // number, so only one member can insert it.
-  bool create_tables() {
-    return connection_.ask(
-               "CREATE TABLE IF NOT EXISTS ringside_state (key " + key_type() +
-               R"( PRIMARY KEY, version bigint NOT NULL, was bigint NOT NULL, value bytea, type text NOT
-                    NULL, expires bigint NOT NULL, changed bigint NOT NULL, alarm bigint NOT NULL
-                    DEFAULT 0))") &&
-           connection_.ask(index_alarms) && create_answers() &&
-           connection_.ask(
-               R"(CREATE INDEX IF NOT EXISTS ringside_state_expires ON ringside_state (expires)
-                  WHERE expires > 0)") &&
-           connection_.ask(
-               R"(CREATE TABLE IF NOT EXISTS ringside_store (id text NOT NULL, format bigint PRIMARY
-                    KEY, app text NOT NULL))") &&
-           connection_.ask(
-               R"(INSERT INTO ringside_store (id, format, app) VALUES ($1, $2, $3)
-                  ON CONFLICT (format) DO NOTHING)",
-               PgParameters::of(new_id(), format, app_));
-  }
-
-  PgConnection connection_;
-  std::string app_;
-  // An always-true SQL condition that sets lock_timeout for its transaction, without the round trip of a SET.
-  std::string limit_lock_wait_;
-  bool is_prepared_ = false;  // the tables have been checked over this connection
-  std::string id_;
-  bool has_key_index_ = false, has_tried_index_ = false;
+  PgSession session_;
 };
 
 }  // namespace
 
-std::unique_ptr<SqlStore> postgres_store(const std::string& url, const Options& options) {
-  return std::make_unique<Postgres>(url, options);
+Connector postgres_connector(const Options& options) {
+  auto settings = parse_url(options.where);
+  if (!settings)
+    return [failure = settings.error()](keys::ServerId) { return Answer<std::unique_ptr<Store>>(failure); };
+  return [database = std::make_shared<PgDatabase>(options, std::move(*settings))](
+             keys::ServerId server) -> Answer<std::unique_ptr<Store>> {
+    std::unique_ptr<Store> store = std::make_unique<Postgres>(database, server);
+    // A worker's Store is never discarded, because it knows of abandoned statements and of its detour.
+    if (auto opened = server == 0 ? store->connect() : Answer<void>(); !opened)
+      return std::move(opened).error();
+    return store;
+  };
 }
 
 }  // namespace ringside::store

@@ -10,7 +10,7 @@
 namespace ringside::store {
 namespace {
 
-constexpr int silence_ms = 3000;
+constexpr Millis generation_check{250};  // while waiting for a silent server
 constexpr int abandoned_polls = 20;
 constexpr auto abandoned_pause = std::chrono::milliseconds(100);
 
@@ -25,9 +25,23 @@ constexpr std::string_view of_the_server[] = {"08",    "0A", "25", "26", "40",
 struct Cause {
   std::string_view sqlstate, words, remedy;
   bool is_lasting;
+  bool lacks_connections = false;
 };
+constexpr std::string_view more_connections =
+    "a member needs 3 connections to each server, so raise max_connections of the server, or use a pool";
+constexpr std::string_view unknown_pool =
+    "a pool seems to mix prepared statements of its clients; use its session mode, or PgBouncer";
+static_assert(connections_per_server == 3);
 constexpr Cause causes[] = {
-    {"53300", "too many", "raise max_connections of the server, or use a pool", false},
+    {"53300", "too many", more_connections, false, true},
+    {"", "connection slots are reserved", more_connections, false, true},
+    {"", "max_client_conn", "a member needs 3 connections to each server, so raise this limit of the pool",
+     false, true},
+    {"", "unsupported startup parameter", "the pool does not pass it on, so set it by ALTER ROLE instead",
+     true},
+    {"26000", "", unknown_pool, false},
+    {"42P05", "", unknown_pool, false},
+    {"42P01", "", "the table was dropped or renamed, so bring it back", false},
     {"28P01", "authentication failed", "correct the user or the password in state.store or its passfile",
      true},
     {"", "no password supplied",
@@ -36,7 +50,10 @@ constexpr Cause causes[] = {
      true},
     {"28000", "pg_hba.conf", "allow this host, user and database in the server's pg_hba.conf", true},
     {"42501", "permission denied",
-     "let this user create tables in the schema, or make the tables and let it read and write them", true},
+     "let this user create tables in the schema and own them, or run `ringside state check STORE --write` as "
+     "their "
+     "owner and let this user read and write them",
+     true},
     {"", "role \"", "create this user, or correct it in state.store", true},
     {"3D000", "database \"", "create this database, or correct it in state.store", true},
     {"3F000", "", "create the schema that the search_path names", true},
@@ -63,13 +80,9 @@ std::string one_sentence(std::string_view message) {
   return text;
 }
 
-// Whether the URL is safe to give to libpq. With special characters in the password, libpq splits the URL at
-// the wrong places, and its messages then quote part of the password as a host, a port or a database.
-bool is_plain(const std::string& url) {
-  const bool has_scheme = url.starts_with("postgres://") || url.starts_with("postgresql://");
-  const std::string_view rest = std::string_view(url).substr(has_scheme ? url.find("//") + 2 : 0);
-  const auto at = rest.find('@');
-  return has_scheme && (at == rest.npos || (rest.rfind('@') == at && rest.find('/') > at));
+// The first comment keeps Pgpool-II from sending a read to a standby. It works only at the very beginning.
+std::string tagged(const std::string& tag, const std::string& sql) {
+  return "/*NO LOAD BALANCE*/ /* " + tag + " */ " + sql;
 }
 
 void ignore_notice(void*, const char*) {}
@@ -110,7 +123,14 @@ void PgParameters::add(std::span<const std::string> array, PgType element) {
     append_number(out, text.size());
     out += text;
   }
-  append(element == pg_text ? pg_text_array : pg_bytes_array, out);
+  append(element == pg_text ? pg_text_array : element == pg_bytes ? pg_bytes_array : pg_number_array, out);
+}
+
+void PgParameters::add(std::span<const std::int64_t> array) {
+  std::vector<std::string> elements;
+  for (const std::int64_t each : array)
+    append_number(elements.emplace_back(), static_cast<std::uint64_t>(each), 8);
+  add(elements, pg_number);
 }
 
 std::int64_t PgRows::number(int row, int column) const {
@@ -119,47 +139,43 @@ std::int64_t PgRows::number(int row, int column) const {
   return static_cast<std::int64_t>(number);
 }
 
-Answer<void> PgConnection::check() const {
-  if (libpq() == nullptr)
-    return Failure{
-        "state.store is in PostgreSQL, and its client library libpq.so.5 is missing; install the package "
-        "libpq5",
-        true};
-  char* why = nullptr;  // libpq's error message; never shown, because it may quote the password
-  PQconninfoOption* const options = is_plain(url_) ? libpq()->PQconninfoParse(url_.c_str(), &why) : nullptr;
-  bool is_valid = options != nullptr;
-  for (const auto* each = options; each != nullptr && each->keyword != nullptr; ++each)
-    if (each->keyword == std::string_view("port") && each->val != nullptr)
-      is_valid = std::string_view(each->val).find_first_not_of("0123456789,") == std::string_view::npos;
-  libpq()->PQconninfoFree(options);
-  libpq()->PQfreemem(why);
-  if (is_valid) return {};
-  return Failure{
-      "state.store is neither file:/path nor a valid URL of PostgreSQL; write "
-      "postgres://user@host/database?passfile=/path, with special characters as %XX",
-      true};
-}
-
 bool PgConnection::connect() {
-  // The URL comes last, so its parameters override these defaults.
-  const char* const names[] = {"connect_timeout",           "tcp_user_timeout", "keepalives_idle",
-                               "keepalives_interval",       "keepalives_count", "target_session_attrs",
-                               "fallback_application_name", "dbname",           nullptr};
-  const char* const values[] = {"2", "3000", "10", "1", "3", "read-write", "ringside", url_.c_str(), nullptr};
   prepared_.clear();
+  queued_.clear();
   connection_.reset();  // closed first, because the server may allow few connections
-  connection_.reset(libpq()->PQconnectdbParams(names, values, 1));
-  if (libpq()->PQstatus(connection_.get()) != CONNECTION_OK) {
-    fail_lost();
+  generation_ = endpoint_->generation();
+  const auto settings = endpoint_->next_login();
+  if (!settings) {
+    fail("", {});
+    failure_ = settings.error();
     return false;
   }
-  libpq()->PQsetNoticeProcessor(connection_.get(), ignore_notice, nullptr);  // keeps notices off stderr
-  libpq()->PQsetnonblocking(connection_.get(), 1);
-  return true;
+  std::vector<const char*> names, values;
+  for (const auto& [name, value] : *settings) {
+    names.push_back(name.c_str());
+    values.push_back(value.c_str());
+  }
+  names.push_back(nullptr);
+  connection_.reset(libpq()->PQconnectdbParams(names.data(), values.data(), 0));
+  PGconn* const to = connection_.get();
+  if (libpq()->PQstatus(to) != CONNECTION_OK) {
+    fail_lost();
+    endpoint_->refused(failure_);
+    return false;
+  }
+  endpoint_->logged_in(libpq()->PQhost(to), libpq()->PQport(to));
+  libpq()->PQsetNoticeProcessor(to, ignore_notice, nullptr);  // keeps notices off stderr
+  libpq()->PQsetnonblocking(to, 1);
+  libpq()->PQenterPipelineMode(to);
+  // A pool invents the process id that it reports at the login.
+  const PgRows process = ask("SELECT CAST(pg_backend_pid() AS bigint)");
+  is_pooled_ = !process || process.number(0, 0) != libpq()->PQbackendPID(to);
+  return connection_ != nullptr;
 }
 
 // Reads pending input to detect a close by the server, so that the caller can reconnect before it sends.
 bool PgConnection::is_open() {
+  if (generation_ != endpoint_->generation()) connection_.reset();
   if (!connection_) return false;
   pollfd socket{libpq()->PQsocket(connection_.get()), POLLIN, 0};
   while (::poll(&socket, 1, 0) > 0)
@@ -173,17 +189,18 @@ bool PgConnection::is_open() {
 // Cancelling the statement instead could make a commit visible that a synchronous standby has not received.
 // The query ignores a server process that is waiting for its client, because that wait may never end.
 bool PgConnection::await_abandoned() {
-  for (int polls = 1; abandoned_ != 0; ++polls) {
+  const Abandoned was = abandoned_;
+  for (int polls = 1; has_abandoned(); ++polls) {
     const PgRows rows = ask(
-        R"(SELECT coalesce(wait_event_type || ' ' || wait_event, 'nothing') FROM pg_stat_activity
-           WHERE pid = $1 AND usename = session_user AND state = 'active'
+        R"(SELECT coalesce(wait_event_type || ' ' || wait_event, 'nothing'), CAST(pid AS bigint)
+           FROM pg_stat_activity WHERE strpos(query, $1) > 0 AND usename = session_user AND state = 'active'
              AND wait_event_type IS DISTINCT FROM 'Client' AND pid <> pg_backend_pid())",
-        PgParameters::of(abandoned_));
+        PgParameters::of(tag_));
     if (!connection_) return false;
     if (!rows || rows.size() == 0) break;  // stop waiting if the query fails: not all servers support it
     if (polls == abandoned_polls) {
       const std::string waits = std::string(rows.text(0, 0));
-      fail("", "an earlier statement still runs in the process " + std::to_string(abandoned_) +
+      fail("", "an earlier statement still runs in the process " + std::to_string(rows.number(0, 1)) +
                    " and waits for " + waits +
                    (waits.ends_with("SyncRep")
                         ? "; start the synchronous standby, or correct synchronous_standby_names"
@@ -192,7 +209,9 @@ bool PgConnection::await_abandoned() {
     }
     std::this_thread::sleep_for(abandoned_pause);
   }
-  abandoned_ = 0;
+  // The server responds here, so it may be a new primary, while the other connections lead to the silent one.
+  if (was == Abandoned::on_silence) generation_ = endpoint_->next_generation();
+  abandoned_ = Abandoned::nothing;
   return true;
 }
 
@@ -202,70 +221,132 @@ bool PgConnection::may_be_of_row() const {
                               [this](std::string_view each) { return sqlstate_.starts_with(each); });
 }
 
-PgRows PgConnection::ask(const std::string& sql, const PgParameters& parameters, const std::string& name) {
-  if (!connection_) return {};  // the connection was lost earlier in this transaction
-  PGconn* const to = connection_.get();
+void PgConnection::queue(int sent, std::string prepares) {
+  queued_.push_back(std::move(prepares));
+  if (sent == 0) fail_lost();
+}
+
+// If the connection was lost earlier in this transaction, results() reports that.
+void PgConnection::send(const std::string& sql, const PgParameters& parameters) {
+  if (!connection_) return;
+  const auto& [types, values, lengths, encoded] = parameters;
+  const std::vector<int> formats(types.size(), 1);
+  queue(libpq()->PQsendQueryParams(connection_.get(), tagged(tag_, sql).c_str(),
+                                   static_cast<int>(types.size()), types.data(), values.data(),
+                                   lengths.data(), formats.data(), 1));
+}
+
+void PgConnection::send_prepared(const std::string& sql, const PgParameters& parameters) {
+  if (is_pooled_ || !connection_) return send(sql, parameters);
   const auto& [types, values, lengths, encoded] = parameters;
   const auto count = static_cast<int>(types.size());
-  if (!name.empty() && !prepared_.contains(name)) {
-    if (libpq()->PQsendPrepare(to, name.c_str(), sql.c_str(), count, types.data()) == 0) return fail_lost();
-    if (!result()) return {};
-    prepared_.insert(name);
+  const auto [entry, is_new] = prepared_.try_emplace(sql);
+  if (is_new) {
+    entry->second = tag_ + "_" + std::to_string(++names_);
+    queue(libpq()->PQsendPrepare(connection_.get(), entry->second.c_str(), tagged(tag_, sql).c_str(), count,
+                                 types.data()),
+          sql);
   }
   const std::vector<int> formats(types.size(), 1);
-  const int sent = name.empty() ? libpq()->PQsendQueryParams(to, sql.c_str(), count, types.data(),
-                                                             values.data(), lengths.data(), formats.data(), 1)
-                                : libpq()->PQsendQueryPrepared(to, name.c_str(), count, values.data(),
-                                                               lengths.data(), formats.data(), 1);
-  return sent != 0 ? result() : fail_lost();
+  if (connection_)
+    queue(libpq()->PQsendQueryPrepared(connection_.get(), entry->second.c_str(), count, values.data(),
+                                       lengths.data(), formats.data(), 1));
 }
 
-// An autocommit statement sends its result before it commits. If the commit fails, an error follows as a
-// second result (findings/libpq-result-before-failed-commit.sh). So the first error takes precedence.
-PgRows PgConnection::result() {
-  const auto is_success = [](const PgRows& each) {
-    const auto status = libpq()->PQresultStatus(each.get());
-    return status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK;
-  };
-  PgRows rows;
-  for (;;) {
-    if (!wait()) return {};
-    PgRows next(libpq()->PQgetResult(connection_.get()));
-    if (!next) break;
-    if (!rows || is_success(rows)) rows = std::move(next);
+PgRows PgConnection::ask(const std::string& sql, const PgParameters& parameters) {
+  send(sql, parameters);
+  auto all = results();
+  return all ? std::move(all->back()) : PgRows();
+}
+
+// Statements send their results before the transaction commits. If the commit fails, an error follows as a
+// further result (findings/libpq-result-before-failed-commit.sh). So any error takes precedence.
+std::optional<std::vector<PgRows>> PgConnection::results() {
+  const std::vector<std::string> queued = std::exchange(queued_, {});
+  if (!connection_) return std::nullopt;
+  std::vector<PgRows> received;
+  if (!receive(received)) {
+    abandoned_ = std::max(abandoned_, Abandoned::on_error);
+    return std::nullopt;
   }
-  if (is_success(rows)) return rows;
-  const char* const sqlstate = libpq()->PQresultErrorField(rows.get(), PG_DIAG_SQLSTATE);
-  const char* const message = libpq()->PQresultErrorField(rows.get(), PG_DIAG_MESSAGE_PRIMARY);
-  if (sqlstate == nullptr || message == nullptr) return fail_lost();
-  fail(sqlstate, message);
-  // A server that has become a standby refuses writes. Disconnect, so that the next call finds the primary.
-  if (sqlstate_ == "25006") connection_.reset();
-  return {};
+  const auto error = std::ranges::find_if(received, [](const PgRows& each) {
+    const auto status = libpq()->PQresultStatus(each.get());
+    return status != PGRES_TUPLES_OK && status != PGRES_COMMAND_OK;
+  });
+  std::vector<PgRows> results;
+  for (std::size_t i = 0; i < queued.size(); ++i) {
+    if (std::cmp_greater_equal(i, error - received.begin()))
+      prepared_.erase(queued[i]);
+    else if (queued[i].empty())
+      results.push_back(std::move(received[i]));
+  }
+  has_failed_ = false;
+  if (error == received.end() && received.size() == queued.size()) return results;
+  fail_with(error == received.end() ? nullptr : error->get());
+  return std::nullopt;
 }
 
-// Waits until the whole statement is sent and a result can be read.
+// Records the error of a statement, and ends its transaction block.
+void PgConnection::fail_with(const PGresult* error) {
+  const char* const sqlstate = libpq()->PQresultErrorField(error, PG_DIAG_SQLSTATE);
+  const char* const message = libpq()->PQresultErrorField(error, PG_DIAG_MESSAGE_PRIMARY);
+  if (sqlstate == nullptr || message == nullptr) return fail_lost();
+  // A server that has become a standby refuses writes. Disconnect, so that the next call finds the primary.
+  if (sqlstate == std::string_view("25006")) connection_.reset();
+  if (connection_ && libpq()->PQtransactionStatus(connection_.get()) == PQTRANS_INERROR) {
+    std::vector<PgRows> ignored;
+    send("ROLLBACK");
+    queued_.clear();
+    if (!connection_ || !receive(ignored)) return;
+  }
+  fail(sqlstate, message);
+}
+
+// Reads the results of all queued commands. Returns false if the connection is lost. libpq ends the results of
+// each command with a null, so two in a row mean that it expects nothing more.
+bool PgConnection::receive(std::vector<PgRows>& into) {
+  int nulls = libpq()->PQpipelineSync(connection_.get()) == 0 ? 2 : 0;
+  while (nulls < 2) {
+    if (!wait()) return false;
+    PgRows next(libpq()->PQgetResult(connection_.get()));
+    if (next && libpq()->PQresultStatus(next.get()) == PGRES_PIPELINE_SYNC) return true;
+    nulls = next ? 0 : nulls + 1;
+    if (next) into.push_back(std::move(next));
+  }
+  fail_lost();
+  return false;
+}
+
+// Waits until all statements are sent and a result can be read.
 bool PgConnection::wait() {
-  for (;;) {
-    const int unsent = libpq()->PQflush(connection_.get());
+  PGconn* const to = connection_.get();
+  for (Millis silent{};;) {
+    const int unsent = libpq()->PQflush(to);
     if (unsent < 0) break;
-    if (unsent == 0 && libpq()->PQisBusy(connection_.get()) == 0) return true;
-    pollfd socket{libpq()->PQsocket(connection_.get()),
-                  static_cast<short>(unsent > 0 ? POLLIN | POLLOUT : POLLIN), 0};
-    const int ready = ::poll(&socket, 1, silence_ms);
-    if (ready == 0) {
-      fail("", "the server has not answered for 3 s");
-      if (abandoned_ == 0) abandoned_ = libpq()->PQbackendPID(connection_.get());
-      connection_.reset();
-      return false;
+    if (unsent == 0 && libpq()->PQisBusy(to) == 0) return true;
+    pollfd socket{libpq()->PQsocket(to), static_cast<short>(unsent > 0 ? POLLIN | POLLOUT : POLLIN), 0};
+    const int ready = ::poll(&socket, 1, static_cast<int>(generation_check.count()));
+    if (ready > 0 && libpq()->PQconsumeInput(to) == 0) break;
+    if (ready != 0) {
+      silent = {};
+      continue;
     }
-    if (ready > 0 && libpq()->PQconsumeInput(connection_.get()) == 0) break;
+    silent += generation_check;
+    if (silent < timeout_ && generation_ == endpoint_->generation()) continue;
+    if (generation_ == endpoint_->generation()) {
+      endpoint_->was_silent(libpq()->PQhost(to), libpq()->PQport(to));
+      abandoned_ = Abandoned::on_silence;
+    }
+    fail("", "the server has not answered in time");
+    connection_.reset();
+    return false;
   }
   fail_lost();
   return false;
 }
 
 void PgConnection::fail(std::string_view sqlstate, std::string_view message) {
+  has_failed_ = true;
   sqlstate_ = sqlstate;
   message_ = one_sentence(message);
   failure_ = {"PostgreSQL: " + message_};
@@ -276,12 +357,23 @@ void PgConnection::fail(std::string_view sqlstate, std::string_view message) {
   if (cause == std::end(causes)) return;
   failure_.text += "; " + std::string(cause->remedy);
   failure_.is_lasting = cause->is_lasting;
+  failure_.lacks_connections = cause->lacks_connections;
 }
 
-PgRows PgConnection::fail_lost() {
+void PgConnection::fail_lost() {
   fail("", libpq()->PQerrorMessage(connection_.get()));
   connection_.reset();
-  return {};
+}
+
+void PgConnection::refuse_standby() {
+  fail("",
+       "a standby has answered a read, so it may be stale; let the pool or proxy send all statements of "
+       "ringside to the primary");
+  connection_.reset();
+}
+
+void PgConnection::reject(std::string_view message) {
+  if (ask("ROLLBACK")) fail("P0001", message);
 }
 
 std::string PgConnection::database() const {

@@ -2,15 +2,18 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
-#include <set>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "daemon/store/engines.hpp"
 #include "daemon/store/libraries.hpp"
+#include "daemon/store/postgres_endpoint.hpp"
 
 namespace ringside::store {
 
@@ -20,7 +23,8 @@ enum PgType : Oid {
   pg_number = 20,
   pg_text = 25,
   pg_bytes_array = 1001,
-  pg_text_array = 1009
+  pg_text_array = 1009,
+  pg_number_array = 1016
 };
 
 // Parameters of a statement, in the binary format. Texts and bytes are not copied.
@@ -36,6 +40,7 @@ class PgParameters {
 
   void add(const Parameter&);
   void add(std::span<const std::string> array, PgType element = pg_text);  // copies the texts or bytes
+  void add(std::span<const std::int64_t> array);
   void add_text(std::string_view text) { append(pg_text, text); }
 
  private:
@@ -75,27 +80,36 @@ class PgRows {
 
 class PgConnection {
  public:
-  explicit PgConnection(std::string url) : url_(std::move(url)) {}
-
-  // Checks that libpq is installed and can parse the URL.
-  [[nodiscard]] Answer<void> check() const;
+  explicit PgConnection(std::shared_ptr<PgEndpoint> endpoint) : endpoint_(std::move(endpoint)) {}
+  [[nodiscard]] PgEndpoint& endpoint() const { return *endpoint_; }
 
   // Returns false on error; see failure().
   [[nodiscard]] bool connect();
-  // Whether the connection is open, as far as is known without a round trip to the server.
+  // Whether the connection is open, as far as is known without a round trip. Closes one of an earlier generation.
   [[nodiscard]] bool is_open();
-  void close() { connection_.reset(); }
-  // Waits up to 2 s for the server to end a statement that was abandoned after a timeout. A blocked server
-  // process does not notice that its connection was closed, so such processes could pile up. Returns false on
-  // error: see failure(), and send no other statement.
+  [[nodiscard]] bool is_pooled() const { return is_pooled_; }
+  // Waits up to 2 s for the server to end a statement that got no result. A blocked server process does not
+  // notice that its connection was closed, so such processes could pile up. Returns false on error: see
+  // failure(), and send no other statement.
   [[nodiscard]] bool await_abandoned();
-  // Runs a statement. Returns null on error; see failure(). A statement with a `name` is prepared: the server
-  // parses it once and keeps it for the lifetime of the connection.
-  [[nodiscard]] PgRows ask(const std::string& sql, const PgParameters& = PgParameters(0),
-                           const std::string& name = {});
+  [[nodiscard]] bool has_abandoned() const { return abandoned_ != Abandoned::nothing; }
+  // Sets how long the server may be silent before a statement is abandoned. Returns the previous value.
+  Millis set_timeout(Millis timeout) { return std::exchange(timeout_, timeout); }
 
-  // Records `message` as a trigger's error, so that may_be_of_row() is true and the row counts as rejected.
-  void reject(std::string_view message) { fail("P0001", message); }
+  // Queues a statement for results(). The parameters are copied.
+  void send(const std::string& sql, const PgParameters& = PgParameters(0));
+  // Like send(), but the server parses the statement only once, unless there is a pool.
+  void send_prepared(const std::string& sql, const PgParameters& = PgParameters(0));
+  // Runs the queued statements in one round trip, and returns a result for each. They are one transaction,
+  // unless they are in a transaction block. nullopt: see failure(); any transaction has ended.
+  [[nodiscard]] std::optional<std::vector<PgRows>> results();
+  // Like send() and results(), but returns only the last result; null on error.
+  [[nodiscard]] PgRows ask(const std::string& sql, const PgParameters& = PgParameters(0));
+
+  // Records that a standby has answered a read, and closes the connection.
+  void refuse_standby();
+  // Rolls back, and records `message` as a trigger's error, so that the row counts as rejected.
+  void reject(std::string_view message);
 
   // Details of the last failed call.
   [[nodiscard]] const Failure& failure() const { return failure_; }
@@ -106,31 +120,39 @@ class PgConnection {
   [[nodiscard]] bool met_lock() const { return sqlstate_ == "55P03"; }
   // Whether a row, not the connection or server, may have caused the last failure. If so, nothing changed.
   [[nodiscard]] bool may_be_of_row() const;
+  // Whether the last round trip has failed, and not because of a row.
+  [[nodiscard]] bool has_server_failed() const { return has_failed_ && !may_be_of_row(); }
 
   [[nodiscard]] std::string database() const;  // database and host, for error messages
   [[nodiscard]] bool is_cockroach() const {
     return libpq()->PQparameterStatus(connection_.get(), "crdb_version") != nullptr;
   }
-  [[nodiscard]] bool is_yugabyte() const {
-    const char* const version = libpq()->PQparameterStatus(connection_.get(), "server_version");
-    return version != nullptr && std::string_view(version).find("-YB-") != std::string_view::npos;
-  }
 
  private:
-  [[nodiscard]] PgRows result();
-  [[nodiscard]] bool wait();
-  void fail(std::string_view sqlstate, std::string_view message);
-  PgRows fail_lost();  // records libpq's error, closes the connection, and returns null
-
+  enum class Abandoned : std::uint8_t { nothing, on_error, on_silence };
   struct Finish {
     void operator()(PGconn* connection) const { libpq()->PQfinish(connection); }
   };
-  std::string url_;
+
+  void queue(int sent, std::string prepares = {});
+  [[nodiscard]] bool receive(std::vector<PgRows>& into);
+  [[nodiscard]] bool wait();
+  void fail(std::string_view sqlstate, std::string_view message);
+  void fail_with(const PGresult* error);
+  void fail_lost();  // records libpq's error, and closes the connection
+
+  std::shared_ptr<PgEndpoint> endpoint_;
+  std::string tag_ = new_id();  // is part of each statement's text, so that pg_stat_activity shows it
   std::unique_ptr<PGconn, Finish> connection_;
-  std::set<std::string> prepared_;  // names of the prepared statements
+  std::uint64_t generation_ = 0;
+  Millis timeout_{3000};
+  bool is_pooled_ = false, has_failed_ = false;
+  Abandoned abandoned_ = Abandoned::nothing;
+  std::map<std::string, std::string> prepared_;  // the name for each prepared text
+  std::uint64_t names_ = 0;
+  std::vector<std::string> queued_;  // for each queued command the text that it prepares; empty: it runs one
   Failure failure_;
   std::string message_, sqlstate_;
-  int abandoned_ = 0;  // pid of the server process whose statement was abandoned; 0: none
 };
 
 }  // namespace ringside::store

@@ -5,25 +5,24 @@
 // (measured with four processes). Checkpoints take the same lock, because in Debian's SQLite 3.40.1 a
 // checkpoint concurrent with a commit can damage the log (sqlite.org/wal.html, "The WAL-Reset Bug").
 #include <fcntl.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <csignal>
 #include <cstring>
-#include <ctime>
 #include <filesystem>
 #include <map>
-#include <mutex>
 #include <optional>
+#include <tuple>
 #include <utility>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/store/engines.hpp"
 #include "daemon/store/libraries.hpp"
+#include "daemon/store/lock_file.hpp"
+#include "daemon/store/schema.hpp"
 
 namespace ringside::store {
 namespace {
@@ -34,77 +33,8 @@ using keys::Written;
 // How long a write waits for a lock held by another ringside, or by another program such as a backup.
 constexpr Millis lock_timeout{3000};
 constexpr Millis file_check_pause{100};
-constexpr int log_pages = 1000;  // write-ahead log size in pages (4 MB) above which a checkpoint starts
-
-// flock() has no timeout, and only a signal ends its wait. An Interrupter periodically signals the thread
-// that created it. The signal is SIGURG, which is ignored by default and has no other use in ringside.
-class Interrupter {
- public:
-  Interrupter() {
-    static std::once_flag installed;
-    std::call_once(installed, [] {
-      struct sigaction action{};  // no SA_RESTART, so that the signal makes flock() return
-      action.sa_handler = [](int) {};
-      ::sigaction(SIGURG, &action, nullptr);
-    });
-    sigset_t signals;  // unblocks the signal, which an inherited mask may block
-    ::sigemptyset(&signals);
-    ::sigaddset(&signals, SIGURG);
-    ::pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);
-    sigevent event{};
-    event.sigev_notify = SIGEV_THREAD_ID;
-    event.sigev_signo = SIGURG;
-    event._sigev_un._tid = ::gettid();  // this is sigev_notify_thread_id, a name that older glibc lacks
-    exists_ = ::timer_create(CLOCK_MONOTONIC, &event, &timer_) == 0;
-  }
-  ~Interrupter() {
-    if (exists_) ::timer_delete(timer_);
-  }
-  Interrupter(const Interrupter&) = delete;
-  Interrupter& operator=(const Interrupter&) = delete;
-
-  // Sends the signal every `period`, which must be less than a second. Zero stops the signals.
-  void set_period(std::chrono::nanoseconds period) const {
-    const timespec time{.tv_sec = 0, .tv_nsec = static_cast<long>(period.count())};
-    const itimerspec times{.it_interval = time, .it_value = time};
-    if (exists_) ::timer_settime(timer_, 0, &times, nullptr);
-  }
-
- private:
-  timer_t timer_{};
-  bool exists_ = false;  // false: timer_create() failed (RLIMIT_SIGPENDING), so lock waits have no timeout
-};
-
-// An exclusive lock between processes and threads (flock(2)), with a timeout. Waiters sleep in the kernel, so
-// they get the lock as soon as it is free.
-class LockFile {
- public:
-  explicit LockFile(int fd) : fd_(fd) {}  // takes ownership of the descriptor
-  ~LockFile() { ::close(fd_); }
-  LockFile(const LockFile&) = delete;
-  LockFile& operator=(const LockFile&) = delete;
-
-  struct Unlock {
-    void operator()(const LockFile* file) const { ::flock(file->fd_, LOCK_UN); }
-  };
-  using Hold = std::unique_ptr<const LockFile, Unlock>;  // releases the lock when it is destroyed
-
-  // Waits for the lock and takes it. Returns null if `timeout` passes first or flock() fails.
-  [[nodiscard]] Hold take(Millis timeout) const {
-    if (::flock(fd_, LOCK_EX | LOCK_NB) == 0) return Hold(this);
-    const Instant deadline = Clock::now() + timeout;
-    thread_local const Interrupter interrupter;
-    interrupter.set_period(Millis(100));
-    bool is_taken = false;
-    do is_taken = ::flock(fd_, LOCK_EX) == 0;
-    while (!is_taken && errno == EINTR && Clock::now() < deadline);
-    interrupter.set_period({});
-    return Hold(is_taken ? this : nullptr);
-  }
-
- private:
-  int fd_;
-};
+// Sizes of the write-ahead log, in pages of 4 KiB: a checkpoint starts, the file may be truncated, and a warning.
+constexpr std::int64_t log_pages = 1000, large_log_pages = 2000, stuck_log_pages = 8000;
 
 struct CloseDb {
   void operator()(sqlite3* db) const { sqlite()->sqlite3_close_v2(db); }
@@ -179,43 +109,88 @@ ino_t inode_of(const std::string& path) {
   return ::stat(path.c_str(), &info) == 0 ? info.st_ino : 0;
 }
 
+// Returns the folder that has the file, or else the nearest one above it that exists.
+std::string nearest_folder(const std::string& file) {
+  std::filesystem::path folder = std::filesystem::absolute(file).parent_path();
+  while (inode_of(folder) == 0 && folder.has_relative_path()) folder = folder.parent_path();
+  return folder;
+}
+
 class File final : public SqlStore {
  public:
   File(std::string path, Options options) : path_(std::move(path)), options_(std::move(options)) {}
 
-  Answer<void> open() override {
-    if (sqlite() == nullptr)
-      return lasting(
-          "state.store is a file, and SQLite's library libsqlite3.so.0 is missing; install the package "
-          "libsqlite3-0");
-    const std::string folder = std::filesystem::path(path_).parent_path().string();
+  Answer<void> open() {
+    if (auto usable = check_place(nearest_folder(path_)); !usable) return usable;
     std::error_code error;
+    const std::string folder = std::filesystem::path(path_).parent_path().string();
     if (!folder.empty()) std::filesystem::create_directories(folder, error);
     if (error) return lasting("the folder " + folder + " cannot be made: " + error.message());
-    if (is_of_network(folder))
-      return lasting(path_ +
-                     " is on a network file system, where several hosts cannot share a database file; "
-                     "use a local disk, or PostgreSQL (state.store: postgres://...)");
     const int fd = ::open((path_ + "-lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0660);
     if (fd < 0) return lasting(path_ + "-lock cannot be opened: " + std::strerror(errno));
     lock_.emplace(fd);
     const auto hold = lock_->take(lock_timeout);
     if (!hold) return locked_out();
     if (auto made = make_file(); !made) return made;
-    sqlite3* db = nullptr;
-    const int opened = sqlite()->sqlite3_open_v2(
-        path_.c_str(), &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, nullptr);
-    db_.reset(db);
-    if (opened != SQLITE_OK) return failure();
-    sqlite()->sqlite3_busy_timeout(db, static_cast<int>(lock_timeout.count()));
+    if (!open_database()) return failure();
     const char* const safety =
         options_.fsync == Millis::zero() ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL";
     for (const char* const each :
          {"PRAGMA journal_mode=WAL", safety, "PRAGMA wal_autocheckpoint=0", "PRAGMA cache_size=-1000"})
       if (!run(each)) return failure();
-    auto prepared = prepare_table();
+    auto prepared = prepare_tables();
     for (const std::string& each : {path_, path_ + "-wal"}) files_.emplace_back(each, inode_of(each));
     return prepared;
+  }
+
+  // Like open(), but changes nothing.
+  Answer<Finding> examine() {
+    const std::string folder = nearest_folder(path_);
+    if (auto usable = check_place(folder); !usable) return std::move(usable).error();
+    for (const std::string& each : {folder, path_, path_ + "-lock"})
+      if (::access(each.c_str(), W_OK) != 0 && errno != ENOENT)
+        return Failure{each + " cannot be written: " + std::strerror(errno) +
+                       "; let this user write to the file and to its folder"};
+    if (inode_of(path_) == 0) return describe_tables({}, {});
+    if (!open_database() || !run("PRAGMA query_only=on")) return failure();
+    const auto contents = read_contents();
+    if (!contents) return contents.error();
+    std::string damage;
+    if (!execute(compile("PRAGMA quick_check(1)"), {}, [&](const ResultRow& row) { damage = row.text(0); }))
+      return failure();
+    if (damage != "ok")
+      return Failure{"the file " + path_ +
+                     " is damaged; move it away and take back a backup (ringside state copy)"};
+    return describe_tables(contents->first, contents->second);
+  }
+
+  // Fails if the database file or its log was deleted or replaced, because SQLite would keep writing to the
+  // old file unnoticed. Checks the tables again if another program has replaced them.
+  Answer<void> connect() override {
+    for (const auto& [path, inode] : files_)
+      if (inode_of(path) != inode)
+        return Failure{path +
+                       " was deleted or replaced while in use, so changes may be lost; stop all members that "
+                       "use it, and start them again"};
+    bool is_same = false;
+    execute(cached("SELECT id FROM ringside_store"), {},
+            [&](const ResultRow& row) { is_same = row.text(0) == id_; });
+    if (is_same && schema_version() == schema_version_) return {};
+    const auto hold = lock_->take(lock_timeout);
+    return hold ? prepare_tables() : locked_out();
+  }
+
+  Answer<Status> status() override {
+    if (auto there = connect(); !there) return std::move(there).error();
+    // The members are on one machine, so their clock is the store's.
+    Status status{.asked = Clock::now(), .incarnation = std::to_string(schema_version_)};
+    status.clock = std::chrono::ceil<std::chrono::microseconds>(std::chrono::system_clock::now());
+    status.answered = Clock::now();
+    if (is_log_stuck_)
+      status.warning = path_ +
+                       "-wal keeps growing, because another program holds a read transaction on the file; "
+                       "end that transaction";
+    return status;
   }
 
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
@@ -232,6 +207,7 @@ class File final : public SqlStore {
 
   // The transaction takes the file's read lock once, instead of once for each statement.
   Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) override {
+    if (auto there = connect_seldom(); !there) return std::move(there).error();
     if (!execute(cached("BEGIN"))) return failure();
     auto rows = read(keys);
     if (!rows) return roll_back(std::move(rows).error());
@@ -245,14 +221,50 @@ class File final : public SqlStore {
     return loaded;
   }
 
-  Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::RepeatId> ids,
+  Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) override {
+    keys::ResponseList list(std::in_place);
+    auto done = select("SELECT id, expires FROM ringside_answers WHERE key = ?1 LIMIT ?2",
+                       {key_text(key), static_cast<std::int64_t>(most + 1)},
+                       [&](const ResultRow& row) { add_response_id(list, row, 0, most); });
+    if (!done) return std::move(done).error();
+    return list;
+  }
+
+  // A search in each slice takes milliseconds in all, so the index by time is asked first whether any is needed.
+  Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan& scan, int most) override {
+    keys::AlarmPage page;
+    bool has_any = false;
+    if (!execute(cached("BEGIN"))) return failure();
+    bool is_good =
+        execute(cached(R"(SELECT 1 FROM ringside_state INDEXED BY ringside_state_alarm
+                                     WHERE alarm >= ?1 AND alarm < ?2 AND alarm > 0 LIMIT 1)"),
+                {millis(scan.from), millis(scan.until)}, [&](const ResultRow&) { has_any = true; });
+    const Statement& query =
+        cached(R"(SELECT slice, key, alarm FROM ringside_state INDEXED BY ringside_state_due
+                                       WHERE slice = ?1 AND (alarm, key) > (?2, ?3) AND alarm < ?4 AND alarm > 0
+                                       ORDER BY alarm, key LIMIT ?5)");
+    const keys::Alarm start{{}, scan.from};
+    for (int slice = scan.after ? scan.after->slice : keys::unknown_slice;
+         is_good && has_any && !page.last && std::cmp_less(slice, keys::slice_count); ++slice) {
+      if (slice != keys::unknown_slice && !scan.slices[static_cast<std::size_t>(slice)]) continue;
+      const keys::Alarm& after = scan.after && scan.after->slice == slice ? scan.after->alarm : start;
+      is_good = execute(
+          query,
+          {slice, millis(after.due), key_text(after.key), millis(scan.until), most - std::ssize(page.alarms)},
+          [&](const ResultRow& row) { add_alarm(page, row, most); });
+    }
+    if (!is_good || !commit()) return roll_back(failure());
+    return page;
+  }
+
+  Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse> wanted,
                                                        WallTime now) override {
     const Statement& query =
         cached("SELECT key, id, answer, expires FROM ringside_answers WHERE id = ?1 AND expires > ?2");
     if (!query) return failure();
     std::vector<keys::StoredResponsePtr> found;
     const auto take = [&](const ResultRow& row) { found.back() = response_of(row).answer; };
-    for (const auto id : ids) {
+    for (const auto& [id, slice] : wanted) {
       found.emplace_back();
       if (!execute(query, {to_string(id), millis(now)}, take)) return failure();
     }
@@ -264,29 +276,24 @@ class File final : public SqlStore {
     if (!hold) return locked_out();
     if (!begin_writing()) return failure();
     for (const auto& [key, answer] : all)
-      if (!add_answer(key_text(key), *answer)) return roll_back(failure());
+      if (!add_answer(key, *answer)) return roll_back(failure());
     if (!commit()) return roll_back(failure());
     return {};
   }
 
-  Answer<void> before_write(WallTime now) override { return check_files(now); }
+  Answer<void> before_write() override { return connect_seldom(); }
 
-  Answer<Millis> maintain(WallTime now) override {
-    if (auto there = check_files(now); !there) return std::move(there).error();
+  Answer<Millis> maintain(WallTime now, const keys::Slices&) override {
+    if (auto there = connect(); !there)
+      return std::move(there).error();  // its read opens the log, synced below
     const bool often = options_.fsync > Millis::zero();
-    if (!run("SELECT id FROM ringside_store")) return failure();  // a read opens the log, synced below
     sqlite3_file* log = nullptr;
     if (often &&
         sqlite()->sqlite3_file_control(db_.get(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &log) == SQLITE_OK &&
         log != nullptr && log->pMethods != nullptr &&
         log->pMethods->xSync(log, SQLITE_SYNC_NORMAL) != SQLITE_OK)
       return Failure{path_ + " cannot be made safe from a power cut: fsync has failed"};
-    struct stat info{};
-    if (::stat((path_ + "-wal").c_str(), &info) == 0 && info.st_size > log_pages * 4096) {
-      const auto hold = lock_->take(lock_timeout);
-      if (!hold) return locked_out();
-      if (!run("PRAGMA wal_checkpoint(PASSIVE)")) return failure();
-    }
+    if (auto done = checkpoint(); !done) return std::move(done).error();
     if (now >= sweep_at_) {
       sweep_at_ = now + sweep_every;
       if (auto swept = sweep(now); !swept) return std::move(swept).error();
@@ -297,9 +304,38 @@ class File final : public SqlStore {
   [[nodiscard]] const std::string& id() const override { return id_; }
 
  private:
-  Answer<void> select(const char*, const char* sql, std::initializer_list<Parameter> parameters,
+  Answer<void> select(const char* sql, std::initializer_list<Parameter> parameters,
                       const OnRow& on_row) override {
     if (!execute(cached(sql), parameters, on_row)) return failure();
+    return {};
+  }
+
+  // To keep reads and writes fast, a successful check is not repeated within file_check_pause.
+  Answer<void> connect_seldom() {
+    if (Clock::now() < checked_until_) return {};
+    auto checked = connect();
+    if (checked) checked_until_ = Clock::now() + file_check_pause;
+    return checked;
+  }
+
+  bool open_database() {
+    sqlite3* db = nullptr;
+    const int opened =
+        sqlite()->sqlite3_open_v2(path_.c_str(), &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, nullptr);
+    db_.reset(db);
+    return opened == SQLITE_OK &&
+           sqlite()->sqlite3_busy_timeout(db, static_cast<int>(lock_timeout.count())) == SQLITE_OK;
+  }
+
+  [[nodiscard]] Answer<void> check_place(const std::string& folder) const {
+    if (sqlite() == nullptr)
+      return lasting(
+          "state.store is a file, and SQLite's library libsqlite3.so.0 is missing; install the package "
+          "libsqlite3-0");
+    if (is_of_network(folder))
+      return lasting(path_ +
+                     " is on a network file system, where several hosts cannot share a database file; "
+                     "use a local disk, or PostgreSQL (state.store: postgres://...)");
     return {};
   }
 
@@ -317,19 +353,6 @@ class File final : public SqlStore {
   [[nodiscard]] Failure locked_out() const {
     return {path_ + "-lock could not be locked within " + print_duration(lock_timeout) +
             "; its holder (see lslocks) is stopped, or waits for a slow disk or for another program"};
-  }
-
-  // Fails if the database file or its log was deleted or replaced, because SQLite would keep writing to the
-  // old file unnoticed. To keep writes fast, a successful check is not repeated within file_check_pause.
-  [[nodiscard]] Answer<void> check_files(WallTime now) {
-    if (std::chrono::abs(now - files_checked_) < file_check_pause) return {};
-    for (const auto& [path, inode] : files_)
-      if (inode_of(path) != inode)
-        return Failure{path +
-                       " was deleted or replaced while in use, so changes may be lost; stop all members that "
-                       "use it, and start them again"};
-    files_checked_ = now;
-    return {};
   }
 
   [[nodiscard]] Failure failure() const {
@@ -399,29 +422,32 @@ class File final : public SqlStore {
 
   Answer<Written> write_one(const keys::Write& write, WallTime now) {
     constexpr const char* sql =
-        R"(INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm)
-           VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)
+        R"(INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice)
+           VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)
            ON CONFLICT (key) DO UPDATE
-           SET version = excluded.version, was = excluded.was, value = excluded.value,
+           SET version = excluded.version, value = excluded.value, slice = excluded.slice,
                type = excluded.type, expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm
            WHERE ringside_state.version = excluded.was)";
     const Statement& change = cached(sql);
     if (!change) return failure();
     const std::string encoded = key_text(write.key);
+    sqlite()->sqlite3_set_last_insert_rowid(db_.get(), 0);  // an update leaves it at 0
     if (!execute(change, columns_of(write, encoded, now))) return failure_with_rows();
     // Counts changed rows instead of using RETURNING, for which SQLite creates a temporary table each time.
     if (sqlite()->sqlite3_changes(db_.get()) == 0) return Written{};
+    const bool is_inserted = sqlite()->sqlite3_last_insert_rowid(db_.get()) != 0;
     if (auto erased = write.erases ? erase_answers(encoded) : Answer<void>(); !erased)
       return std::move(erased).error();
     for (const auto& answer : write.answers)
-      if (!add_answer(encoded, *answer)) return failure_with_rows();
-    return Written{.stored = true};
+      if (!add_answer(write.key, *answer)) return failure_with_rows();
+    return Written{.stored = true, .was_missing = is_inserted && write.was != keys::Version{}};
   }
 
-  bool add_answer(const std::string& encoded, const keys::StoredResponse& answer) {
-    return execute(
-        cached("INSERT OR REPLACE INTO ringside_answers (id, key, answer, expires) VALUES (?1, ?2, ?3, ?4)"),
-        {to_string(answer.id), encoded, Bytes{answer.response}, millis(answer.expires)});
+  bool add_answer(std::string_view key, const keys::StoredResponse& answer) {
+    return execute(cached("INSERT OR REPLACE INTO ringside_answers (id, key, answer, expires, slice) VALUES "
+                          "(?1, ?2, ?3, ?4, ?5)"),
+                   {to_string(answer.id), key_text(key), Bytes{answer.response}, millis(answer.expires),
+                    keys::slice_of(key)});
   }
 
   Answer<void> erase_answers(const std::string& encoded) {
@@ -443,7 +469,7 @@ class File final : public SqlStore {
         R"(DELETE FROM ringside_state
            WHERE rowid IN (SELECT rowid FROM ringside_state
              WHERE expires > 0 AND expires < ?1 AND alarm = 0 LIMIT 1000))",
-        now - tombstone_time);
+        now - keys::tombstone_time);
     if (!swept && swept.error().obstacle == keys::Obstacle::none) return swept;
     auto answers = remove_all(
         R"(DELETE FROM ringside_answers
@@ -465,45 +491,72 @@ class File final : public SqlStore {
     return {};
   }
 
-  // Detects a table that an earlier version created without the alarm column.
-  bool has_no_alarms() {
-    bool is_missing = false;
-    execute(compile("SELECT count(*), sum(name = 'alarm') FROM pragma_table_info('ringside_state')"), {},
-            [&](const ResultRow& row) { is_missing = row.number(0) > 0 && row.number(1) == 0; });
-    return is_missing;
+  // Fails if this ringside must not use the store.
+  Answer<std::pair<Contents, std::vector<std::string>>> read_contents() {
+    Contents has;
+    const auto add = [&](const ResultRow& row) { has.parts.emplace(row.text(0)); };
+    if (!execute(compile(R"(SELECT name FROM sqlite_master UNION ALL SELECT m.name || '.' || c.name
+                            FROM sqlite_master AS m, pragma_table_info(m.name) AS c WHERE m.name LIKE 'ringside%')"),
+                 {}, add))
+      return failure();
+    const auto identify = [&](const ResultRow& row) {
+      has.identity = {std::string(row.text(0)), row.number(1), std::string(row.text(2))};
+    };
+    if (has.parts.contains("ringside_store") &&
+        !execute(compile("SELECT id, format, app FROM ringside_store LIMIT 1"), {}, identify))
+      return failure();
+    auto missing = missing_parts(has, {"text", "BLOB"}, path_, options_.app, id_);
+    if (!missing) return std::move(missing).error();
+    return std::pair(std::move(has), std::move(*missing));
   }
 
-  Answer<void> prepare_table() {
-    const std::string made =
-        R"(BEGIN IMMEDIATE;
-           CREATE TABLE IF NOT EXISTS ringside_store (id TEXT NOT NULL, format INTEGER NOT NULL, app
-             TEXT NOT NULL);
-           CREATE TABLE IF NOT EXISTS ringside_state (key TEXT PRIMARY KEY, version INTEGER NOT NULL,
-             was INTEGER NOT NULL, value BLOB, type TEXT NOT NULL, expires INTEGER NOT NULL, changed
-             INTEGER NOT NULL, alarm INTEGER NOT NULL DEFAULT 0);)" +
-        std::string(has_no_alarms()
-                        ? "ALTER TABLE ringside_state ADD COLUMN alarm INTEGER NOT NULL DEFAULT 0;"
-                        : "") +
-        R"(CREATE TABLE IF NOT EXISTS ringside_answers (id TEXT PRIMARY KEY, key TEXT NOT NULL, answer
-             BLOB NOT NULL, expires INTEGER NOT NULL);
-           CREATE INDEX IF NOT EXISTS ringside_answers_expires ON ringside_answers (expires);
-           CREATE INDEX IF NOT EXISTS ringside_answers_key ON ringside_answers (key);
-           CREATE INDEX IF NOT EXISTS ringside_state_expires ON ringside_state (expires)
-           WHERE expires > 0;
-           CREATE INDEX IF NOT EXISTS ringside_state_alarm ON ringside_state (alarm, key)
-           WHERE alarm > 0;
-           INSERT INTO ringside_store SELECT ')" +
-        new_id() + "', " + std::to_string(format) + ", '" + options_.app +
-        "' WHERE NOT EXISTS (SELECT 1 FROM ringside_store);"
-        "COMMIT";
-    if (!run(made.c_str())) return roll_back(failure());
-    std::optional<Answer<void>> checked;
-    execute(cached("SELECT id, format, app FROM ringside_store LIMIT 1"), {}, [&](const ResultRow& row) {
-      id_ = row.text(0);
-      checked = check_tables(path_, static_cast<int>(row.number(1)), row.text(2), options_.app);
-    });
-    if (!checked) return failure();
-    return *checked;
+  // Requires the lock.
+  Answer<void> prepare_tables() {
+    if (!begin_writing()) return failure();
+    const auto contents = read_contents();
+    if (!contents) return roll_back(contents.error());
+    const auto& [has, missing] = *contents;
+    for (const std::string& sql : missing)
+      if (!run(sql.c_str())) return roll_back(failure());
+    const std::string id = has.identity ? has.identity->id : new_id();
+    if (!has.identity &&
+        !execute(compile("INSERT INTO ringside_store VALUES (?1, ?2, ?3)"), {id, plain_format, options_.app}))
+      return roll_back(failure());
+    const auto version = schema_version();
+    if (!version || !commit()) return roll_back(failure());
+    id_ = id;
+    schema_version_ = *version;
+    return {};
+  }
+
+  // SQLite raises this number when a table is created or dropped, and when a backup is restored into the file.
+  std::optional<std::int64_t> schema_version() {
+    std::optional<std::int64_t> version;
+    execute(cached("PRAGMA schema_version"), {}, [&](const ResultRow& row) { version = row.number(0); });
+    return version;
+  }
+
+  // Copies the log into the database. SQLite then reuses the log's file, which is faster than growing it again.
+  // So the file is only truncated when it is much larger than needed, as after a long read by another program.
+  Answer<void> checkpoint() {
+    struct stat info{};
+    const std::int64_t size = ::stat((path_ + "-wal").c_str(), &info) == 0 ? info.st_size / 4096 : 0;
+    is_log_stuck_ = false;
+    if (size <= log_pages) return {};
+    const auto hold = lock_->take(lock_timeout);
+    if (!hold) return locked_out();
+    std::int64_t used = 0, copied = 0;
+    const auto take = [&](const ResultRow& row) {
+      std::tie(used, copied) = std::pair(row.number(1), row.number(2));
+    };
+    if (!execute(cached("PRAGMA wal_checkpoint(PASSIVE)"), {}, take)) return failure();
+    is_log_stuck_ = used - copied > stuck_log_pages;
+    const bool is_idle = std::exchange(log_used_, used) == used;
+    if (size <= large_log_pages || copied < used || (!is_idle && used > size / 8)) return {};
+    sqlite()->sqlite3_busy_timeout(db_.get(), 0);  // all writers would wait while this waits for a reader
+    const bool is_done = run("PRAGMA wal_checkpoint(TRUNCATE)");
+    sqlite()->sqlite3_busy_timeout(db_.get(), static_cast<int>(lock_timeout.count()));
+    return is_done ? Answer<void>() : failure();
   }
 
   std::string path_;
@@ -514,13 +567,26 @@ class File final : public SqlStore {
   // Declared after db_, so that the statements are finalized before the database is closed.
   std::map<const char*, Statement> statements_;
   std::string id_;
-  WallTime sweep_at_{}, files_checked_{};
+  WallTime sweep_at_{};
+  Instant checked_until_{};
+  std::int64_t schema_version_ = 0;
+  std::int64_t log_used_ = 0;  // pages of the log at the last checkpoint
+  bool is_log_stuck_ = false;
 };
 
 }  // namespace
 
-std::unique_ptr<SqlStore> sqlite_store(const std::string& path, const Options& options) {
-  return std::make_unique<File>(path, options);
+Connector file_connector(const std::string& path, const Options& options) {
+  return [path, options](keys::ServerId) -> Answer<std::unique_ptr<Store>> {
+    auto file = std::make_unique<File>(path, options);
+    if (auto opened = file->open(); !opened) return std::move(opened).error();
+    return std::unique_ptr<Store>(std::move(file));
+  };
+}
+
+std::vector<Finding> check_file(const std::string& path) {
+  auto found = File(path, {}).examine();
+  return {found ? std::move(*found) : Finding{Finding::Level::error, found.error().text}};
 }
 
 }  // namespace ringside::store

@@ -14,6 +14,8 @@ namespace ringside::store {
 using keys::Obstacle;
 using keys::Written;
 
+constexpr std::string_view file_scheme = "file:";
+
 keys::Row row_of(const ResultRow& row) {
   keys::Row found{.version = {row.number(1)}, .value = nullptr, .expires = row.time(4), .alarm = row.time(5)};
   if (!row.is_null(2)) found.value = keys::Value::make(row.text(2), row.text(3));
@@ -32,22 +34,19 @@ void add_response_id(keys::ResponseList& list, const ResultRow& row, int first, 
     list->push_back({keys::parse_repeat_id(row.text(first)).value_or(keys::RepeatId{}), row.time(first + 1)});
 }
 
+void add_alarm(keys::AlarmPage& page, const ResultRow& row, int most) {
+  page.alarms.push_back({key_of(row.text(1)), row.time(2)});
+  if (std::ssize(page.alarms) == most)
+    page.last = {static_cast<keys::Slice>(row.number(0)), page.alarms.back()};
+}
+
 std::array<Parameter, columns> columns_of(const keys::Write& write, std::string_view encoded_key,
                                           WallTime now) {
   const keys::Row& row = write.row;
   const Bytes value = row.value ? Bytes{row.value->bytes()} : Bytes{};
   const std::string_view type = row.value ? std::string_view(row.value->type()) : "";
-  return {encoded_key, row.version.number,  write.was.number, value,
-          type,        millis(row.expires), millis(now),      millis(row.alarm)};
-}
-
-Answer<keys::ResponseList> SqlStore::response_ids(std::string_view key, std::size_t most) {
-  keys::ResponseList list(std::in_place);
-  auto done = select("", "SELECT id, expires FROM ringside_answers WHERE key = $1 LIMIT $2",
-                     {key_text(key), static_cast<std::int64_t>(most + 1)},
-                     [&](const ResultRow& row) { add_response_id(list, row, 0, most); });
-  if (!done) return std::move(done).error();
-  return list;
+  return {encoded_key, row.version.number, write.was.number,         value, type, millis(row.expires),
+          millis(now), millis(row.alarm),  keys::slice_of(write.key)};
 }
 
 Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_view after, int most,
@@ -60,7 +59,7 @@ Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_
   const std::string begin = key_text(prefix), last = key_text(after);
   const std::string from = std::max(begin, last);  // SQLite uses only one lower bound to search an index
   std::vector<Listed> found;
-  auto done = select("list", sql, {from, last, begin + "\x7f", keys::own_type, millis(now), most},
+  auto done = select(sql, {from, last, begin + "\x7f", keys::own_type, millis(now), most},
                      [&](const ResultRow& row) { found.push_back({key_of(row.text(0)), row_of(row)}); });
   if (!done) return std::move(done).error();
   return found;
@@ -73,7 +72,7 @@ Answer<std::vector<keys::Alarm>> SqlStore::alarms(const keys::Alarm& after, Wall
       R"(SELECT key, alarm FROM ringside_state
          WHERE (alarm, key) > ($1, $2) AND alarm > 0 AND alarm < $3 ORDER BY alarm, key LIMIT $4)";
   std::vector<keys::Alarm> found;
-  auto done = select("alarms", sql, {millis(after.due), key_text(after.key), millis(until), most},
+  auto done = select(sql, {millis(after.due), key_text(after.key), millis(until), most},
                      [&](const ResultRow& row) { found.push_back({key_of(row.text(0)), row.time(1)}); });
   if (!done) return std::move(done).error();
   return found;
@@ -84,7 +83,7 @@ Answer<std::vector<KeyedResponse>> SqlStore::list_answers(keys::RepeatId after, 
       R"(SELECT key, id, answer, expires FROM ringside_answers
          WHERE id > $1 AND expires > $2 ORDER BY id LIMIT $3)";
   std::vector<KeyedResponse> found;
-  auto done = select("", sql, {to_string(after), millis(now), most},
+  auto done = select(sql, {to_string(after), millis(now), most},
                      [&](const ResultRow& row) { found.push_back(response_of(row)); });
   if (!done) return std::move(done).error();
   return found;
@@ -107,7 +106,7 @@ Answer<std::vector<Written>> SqlStore::write_apart(std::span<const keys::Write> 
 }
 
 Answer<std::vector<Written>> SqlStore::write(std::span<const keys::Write> writes, WallTime now) {
-  if (auto ready = before_write(now); !ready) return std::move(ready).error();
+  if (auto ready = before_write(); !ready) return std::move(ready).error();
   auto results = write_apart(writes, now);
   if (!results) return results;
   std::vector<std::string_view> unwritten;
@@ -146,25 +145,19 @@ std::string new_id() {
   return hex((std::uint64_t{device()} << 32) | device(), 16);
 }
 
-Answer<void> check_tables(const std::string& where, int its_format, std::string_view its_app,
-                          const std::string& app) {
-  if (its_format > format)
-    return Failure{where + " has state of format " + std::to_string(its_format) +
-                       ", and this ringside knows " + std::to_string(format) + "; update this ringside",
-                   true};
-  if (!app.empty() && !its_app.empty() && its_app != app)
-    return Failure{where + " has the state of the app '" + std::string(its_app) + "', and this one is '" +
-                       app + "'; give each app a store of its own (state.store)",
-                   true};
-  return {};
+Connector connector(const Options& options) {
+  return options.where.starts_with(file_scheme)
+             ? file_connector(options.where.substr(file_scheme.size()), options)
+             : postgres_connector(options);
 }
 
 Answer<std::unique_ptr<Store>> open(const Options& options) {
-  constexpr std::string_view file = "file:";
-  auto store = options.where.starts_with(file) ? sqlite_store(options.where.substr(file.size()), options)
-                                               : postgres_store(options.where, options);
-  if (auto opened = store->open(); !opened) return std::move(opened).error();
-  return std::unique_ptr<Store>(std::move(store));
+  return connector(options)(0);
+}
+
+std::vector<Finding> check(const std::string& where) {
+  return where.starts_with(file_scheme) ? check_file(where.substr(file_scheme.size()))
+                                        : check_postgres(where);
 }
 
 }  // namespace ringside::store

@@ -1,20 +1,11 @@
-// Stores the state of keys in one table of a database that all ringsides of a cluster can reach. Two engines
-// use the same table and the same statement: an SQLite file for the ringsides of one machine, and PostgreSQL
-// or a compatible server for several machines. All functions may block, so they are called on dedicated
-// threads (key_service/store_threads.hpp).
-//
-//   ringside_state  key      text     percent-encoded where it is not plain ASCII (%XX)
-//                   version  bigint   change count and random bits (keys::Version in keys/row.hpp)
-//                   was      bigint   the row's version before the last write
-//                   value    bytes    null: deleted
-//                   type     text     media type of the value; empty: not specified
-//                   expires  bigint   milliseconds since 1970; 0: never
-//                   changed  bigint   time of the last write, in milliseconds since 1970
-//                   alarm    bigint   when the app gets a request for the key; ms since 1970; 0: never
-//   ringside_answers  id, key, answer, expires   one keys::StoredResponse per row; also indexed by key
-//   ringside_store  id, format, app   one row: random store name, table version, and the app that owns it
+// Stores the state of keys in a database that all ringsides of a cluster can reach. Two engines use the same
+// tables (schema.hpp): an SQLite file for the ringsides of one machine, and PostgreSQL or a compatible server
+// for several machines. With Citus the database has several servers. All functions may block, so they are
+// called on dedicated threads (key_service/server_threads.hpp).
 #pragma once
 
+#include <array>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -27,7 +18,7 @@
 
 namespace ringside::store {
 
-inline constexpr int format = 1;  // version of the table; a store with a later version is refused
+inline constexpr int connections_per_server = 3;  // of one member: for reads, for writes, and for the rest
 
 // A store error. `text` is a sentence that names the cause and the remedy.
 struct Failure {
@@ -35,6 +26,7 @@ struct Failure {
   bool is_lasting = false;  // retrying will not help, as with a wrong password
   keys::Obstacle obstacle =
       keys::Obstacle::none;  // if not `none`, the store works: a locked or rejected row caused the failure
+  bool lacks_connections = false;  // the server works for others, but accepts no further connection
 };
 template <class T>
 using Answer = Result<T, Failure>;
@@ -49,10 +41,33 @@ struct KeyedResponse {
   keys::StoredResponsePtr answer;
 };
 
-// A connection to the database. Each thread needs a Store of its own.
+// Which server has which slices.
+struct Layout {
+  keys::ServerMap map{};
+  std::array<std::string, keys::most_servers> addresses{};  // by ServerId; empty: server 0, or none
+};
+
+// What a server says about itself.
+struct Status {
+  std::chrono::sys_time<std::chrono::microseconds> clock{};  // the server's, at a moment between these two:
+  Instant asked{}, answered{};
+  // Differs from this Store's previous one if the server may have lost changes: by a failover, a crash or a restore.
+  std::string incarnation{};
+  std::shared_ptr<const Layout>
+      layout{};           // the same object while nothing changes; null: there is only server 0
+  std::string warning{};  // a sentence about trouble that does not stop the store; empty: none
+};
+
+// A connection to one server of the database. It serves all keys, but those of its own slices fastest and
+// independently of other servers. Each thread needs a Store of its own.
 class Store {
  public:
   virtual ~Store() = default;
+
+  // Connects again if the connection was lost. All other functions do so too. Usually costs no round trip.
+  virtual Answer<void> connect() = 0;
+  // Fails if the store is not the one that was opened. Call it regularly: it also refreshes the layout.
+  virtual Answer<Status> status() = 0;
 
   // Returns the rows of these keys, in the same order. A key without a row has version 0.
   virtual Answer<std::vector<keys::Row>> read(std::span<const std::string_view> keys) = 0;
@@ -61,7 +76,7 @@ class Store {
   // Returns the ids of the key's stored responses, if it has at most `most`. They may include expired ones.
   virtual Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) = 0;
   // Returns the stored responses to these requests, in the same order; null: none, or expired.
-  virtual Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::RepeatId>,
+  virtual Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse>,
                                                                WallTime now) = 0;
   // Writes the rows in one transaction; each succeeds or fails together with its stored responses. Keys must
   // be unique and ascending. After a Failure the commit result is unknown. A locked or rejected row is no
@@ -72,14 +87,17 @@ class Store {
                                            WallTime now) = 0;
   // Returns up to `most` alarms after `after` that are due before `until`, ordered by time and encoded key.
   virtual Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) = 0;
+  // Returns the next page of a scan, with up to `most` alarms. It reads no rows of other slices.
+  virtual Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan&, int most) = 0;
   // Returns up to `most` unexpired stored responses after `after`, ordered by id.
   virtual Answer<std::vector<KeyedResponse>> list_answers(keys::RepeatId after, int most, WallTime now) = 0;
   // Stores responses without checking their keys' rows. Each replaces any earlier response to its request.
   virtual Answer<void> add_answers(std::span<const KeyedResponse>) = 0;
   // Periodic maintenance: syncs earlier writes to disk, and deletes expired responses and rows that have had
   // no value for a day. Returns the delay until the next call. Locked rows are left for that call. If the
-  // database refuses to delete a row, the result is a Failure with an obstacle.
-  virtual Answer<Millis> maintain(WallTime now) = 0;
+  // database refuses to delete a row, the result is a Failure with an obstacle. With several servers, only
+  // the shards of these slices are cleaned.
+  virtual Answer<Millis> maintain(WallTime now, const keys::Slices&) = 0;
   // Returns the random name that the store was given at its creation.
   [[nodiscard]] virtual const std::string& id() const = 0;
 };
@@ -91,7 +109,19 @@ struct Options {
   Millis lock_wait{10};  // PostgreSQL: how long a write waits for a locked row, delaying all other writes
 };
 
-// Opens a store, and creates its tables if they do not exist.
+// Opens a Store for a server, on any thread. Server 0 must be opened first: that creates or converts the tables.
+using Connector = std::function<Answer<std::unique_ptr<Store>>(keys::ServerId)>;
+[[nodiscard]] Connector connector(const Options&);
+// Opens a single Store, for server 0.
 Answer<std::unique_ptr<Store>> open(const Options&);
+
+// A sentence on whether a store is fit for use. Unless it is `ok`, it names the remedy.
+struct Finding {
+  enum class Level : std::uint8_t { ok, warning, error };
+  Level level;
+  std::string text;
+};
+// Examines a store without changing it. `where` is as in Options.
+[[nodiscard]] std::vector<Finding> check(const std::string& where);
 
 }  // namespace ringside::store

@@ -9,6 +9,9 @@ import time
 from dataclasses import dataclass, field
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+# The tests that take their store from tests/cluster/stores.py.
+OF_STATE = ("state", "state_faults", "state_grpc", "state_rolling", "state_rows", "alarms", "repeats", "stored_responses", "turns", "shared_turns",
+            "response_fields", "computed_times", "stay", "dapr", "dapr_faults")
 
 
 @dataclass
@@ -46,8 +49,16 @@ PARTS = {
                           {"RINGSIDE_STATE_KEYS": "100000", "RINGSIDE_STATE_REQUESTS": "500000", "RINGSIDE_LOAD_RATE": "1000"}),
     "alarms": Part("100,000 alarms that are due within a second while a host is killed",
                    ["scripts/dev", "test", "tests/cluster/test_alarms.py", "-sv"], {"RINGSIDE_ALARMS": "100000"}),
+    "store-lock": Part("a row of PostgreSQL locked for 60 s: 99.9 % of the other keys' changes succeed, on at most 5 connections a member",
+                       ["scripts/dev", "test", "tests/cluster/test_store_load.py", "-sv", "-k", "locked"], {"RINGSIDE_LOCK_SECONDS": "60"}),
+    "store-alarms": Part("20,000 alarms cost at most 1.5 rows read each, with 1, 3 and 9 members",
+                         ["scripts/dev", "test", "tests/cluster/test_store_load.py", "-sv", "-k", "each_alarm"],
+                         {"RINGSIDE_ALARM_ROWS": "20000", "RINGSIDE_ALARM_SECONDS": "20", "RINGSIDE_ALARM_MEMBERS": "1,3,9"}),
     "repeats": Part("a million requests, each sent one to three times while hosts and apps are killed, count once",
                     ["scripts/dev", "test", "tests/cluster/test_repeats.py", "-sv"], {"RINGSIDE_REPEATS": "1000000"}),
+    "citus": Part("the tests of Citus, and those of keyed state with Citus as their store; skipped without RINGSIDE_CITUS",
+                  ["scripts/dev", "test", "tests/cluster/test_citus.py", "-v", *(f"tests/cluster/test_{name}.py" for name in OF_STATE)],
+                  {"RINGSIDE_TEST_STORE": "citus"}),
     "dapr": Part("hosts of Dapr actors killed 200 times under load",
                  ["scripts/dev", "test", "tests/cluster/test_dapr.py", "-sv"], {"RINGSIDE_DAPR_KILLS": "200"}),
     "dapr-sdks": Part("an actor written with each of Dapr's SDKs, unchanged on ringside",
@@ -59,6 +70,12 @@ PARTS = {
                        ["scripts/dev", "test", "tests/cluster/test_state_power.py", "-sv"], {"RINGSIDE_POWER_CUTS": "200"}),
     "linearizable": Part("the history of states, checked by porcupine, while hosts are killed, stopped and restarted 50 times",
                          ["scripts/dev", "test", "tests/interop/test_linearizable.py", "-sv"], {"RINGSIDE_STATE_ROUNDS": "50"}),
+    "nemesis-sync": Part("200 faults of members, PgBouncer and PostgreSQL with a synchronous standby: nothing confirmed is lost",
+                         ["scripts/dev", "nemesis", "sync", "--faults", "200"]),
+    "nemesis-async": Part("the same with an asynchronous standby that lags: members report each loss",
+                          ["scripts/dev", "nemesis", "async", "--faults", "200"]),
+    "nemesis-patroni": Part("200 faults of members, etcd and Patroni in synchronous mode: nothing confirmed is lost",
+                            ["scripts/dev", "nemesis", "patroni", "--faults", "200"]),
     "seeds": Part("5,000 simulated clusters with faults, of seeds that no other night had", ["scripts/dev", "seeds", "5000"]),
     "budgets": Part("1,000 simulated members: how soon they agree, and what gossip costs, also while they come and go",
                     ["scripts/dev", "budgets", "--nightly"]),

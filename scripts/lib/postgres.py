@@ -85,9 +85,11 @@ class Postgres:
         subprocess.run([self.programs / program, *arguments], cwd=self.folder, user=self.user, group=self.user,
                        extra_groups=[] if self.user else None, check=True, stdout=subprocess.DEVNULL)
 
-    def sql(self, text):
-        """Runs statements in a session of their own. Returns the rows, each on a line with `|` between its columns."""
-        done = subprocess.run([self.programs / "psql", "--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--command", text, self.url],
+    def sql(self, text, port=None):
+        """Runs statements in a session of their own. Returns the rows, each on a line with `|` between its columns. `port`: that
+        of a pool before the server."""
+        url = f"{self.url}?port={port}" if port else self.url
+        done = subprocess.run([self.programs / "psql", "--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--command", text, url],
                               capture_output=True, text=True, check=False)
         if done.returncode != 0:
             raise RuntimeError(f"{text}: {done.stderr}")
@@ -110,6 +112,14 @@ class Postgres:
         self.resume()
         self.process.kill(signal.SIGINT)
         self.process.wait(60)
+
+    def kill(self):
+        """All its processes end at once. `start` recovers from that."""
+        shared_memory = (self.folder / "data" / "postmaster.pid").read_text(encoding="utf-8").splitlines()[6].split()[1]
+        self.pause()
+        self.signal_children(signal.SIGKILL)
+        self.process.stop()
+        subprocess.run(["ipcrm", "--shmem-id", shared_memory], check=True)  # it would stay until the next boot
 
     def pause(self):
         """The server keeps its connections and says nothing."""
@@ -162,6 +172,40 @@ class PgBouncer:
     def start(self):
         self.process = Process("pgbouncer", [self.PROGRAM, self.folder / "ini"], self.folder / "log", cwd=self.folder, user=self.server.user)
         wait_until(lambda: accepts(self.port), 60, "PgBouncer takes connections", [self.process])
+
+
+class Pgpool:
+    """Debian's Pgpool-II in front of a Postgres and its standby, from `with` to its end. It sends every statement that it takes for a
+    read to the standby. `primary.store(pool.port)` reaches it."""
+    PROGRAM = pathlib.Path("/usr/sbin/pgpool")
+
+    def __init__(self, primary, standby):
+        self.primary, self.standby, self.port = primary, standby, free_port()
+        self.folder = self.process = None
+
+    def __enter__(self):
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="ringside-pgpool-"))
+        settings = {"backend_clustering_mode": "streaming_replication", "listen_addresses": "127.0.0.1", "port": self.port,
+                    "pcp_listen_addresses": "127.0.0.1", "pcp_port": free_port(), "num_init_children": 12,
+                    "socket_dir": self.folder, "pcp_socket_dir": self.folder, "logdir": self.folder, "pid_file_name": self.folder / "pid",
+                    "pool_passwd": self.folder / "users", "sr_check_user": "ringside", "sr_check_password": self.primary.password}
+        for number, server in enumerate((self.primary, self.standby)):
+            settings |= {f"backend_hostname{number}": "127.0.0.1", f"backend_port{number}": server.port, f"backend_weight{number}": number}
+        (self.folder / "conf").write_text("".join(f"{name} = '{value}'\n" for name, value in settings.items()), encoding="ascii")
+        (self.folder / "users").write_text(f"ringside:TEXT{self.primary.password}\n", encoding="ascii")
+        (self.folder / "pcp").touch()
+        self.process = Process("pgpool", [self.PROGRAM, "-n", "-f", self.folder / "conf", "-F", self.folder / "pcp"], self.folder / "log")
+        try:
+            wait_until(lambda: "successfully started" in self.process.log(), 60, "Pgpool-II takes connections", [self.process])
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill(signal.SIGINT)  # SIGKILL would leave its children and its shared memory behind
+        self.process.wait(60)
+        shutil.rmtree(self.folder)
 
 
 def main():

@@ -3,6 +3,7 @@
   GET /        the state, empty if there is none
   POST /       adds one to the number in the state, and answers with it
   POST /BYTES  the same; the state gets this length by leading zeros
+  POST /alarm  an alarm counts like a POST
   PATCH /      the body becomes the state; answers with the former one
 
 Headers of a GET:
@@ -20,7 +21,7 @@ def answer(method, path, state, body):
     """The body of the answer, and the new state or None."""
     if method == "POST":
         number = str(int(state or 0) + 1)
-        return number, number.zfill(int(path.lstrip("/") or 0))
+        return number, number.zfill(int(path.lstrip("/").removeprefix("alarm") or 0))
     return state, body if method == "PATCH" else None
 
 

@@ -79,8 +79,8 @@ class Bench:
 
     def __init__(self, build, folder):
         self.build, self.folder = pathlib.Path(build), pathlib.Path(folder)
-        self.children = []
-        self.cluster = Cluster(self.build / "ringside", folder)
+        self.binary, self.children = self.build / "ringside", []
+        self.cluster = Cluster(self.binary, folder)
         self.others = []  # clusters of other settings
         self.standing = {}
 
@@ -189,7 +189,7 @@ class Bench:
     def other_cluster(self, name):
         folder = self.folder / name
         folder.mkdir()
-        self.others.append(Cluster(self.build / "ringside", folder))
+        self.others.append(Cluster(self.binary, folder))
         return self.others[-1]
 
     def ringsides(self, name, cluster, port):

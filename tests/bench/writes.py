@@ -182,9 +182,9 @@ def apps(options):
     compare("uvicorn", uvicorn_app, APPS, "GET", options)
 
 
-def time_selects(store, options):
+def time_selects(store, seconds, delay):
     """The round trip as a client of PostgreSQL sees it: the relay adds a little to the delay that it was given."""
-    count = math.ceil(1000 * options.seconds / options.delay)
+    count = math.ceil(1000 * seconds / delay)
     done = subprocess.run([postgres.programs() / "psql", "--no-psqlrc", store], input="\\timing\n" + "SELECT 1;\n" * count,
                           stdout=subprocess.PIPE, text=True, env={"LC_ALL": "C"}, check=True)
     return {"p50_ms": statistics.median(float(ms) for ms in re.findall(r"Time: ([\d.]+) ms", done.stdout)), "errors": 0}
@@ -209,7 +209,7 @@ def latency(options):
         port = bench.state(store).port
         # The delay begins now, because a start takes many round trips. "?" stands for all clients that the relay does not know.
         relay.set_both(["?"], ["postgres"], Weather(delay=options.delay / 2 / 1000))
-        ways = {ROUND_TRIP: lambda: time_selects(store, options),
+        ways = {ROUND_TRIP: lambda: time_selects(store, options.seconds, options.delay),
                 "POST with state": lambda: time_posts(port, options, idempotency_key=False),
                 "POST with state and Idempotency-Key": lambda: time_posts(port, options, idempotency_key=True)}
         results = {name: [] for name in ways}

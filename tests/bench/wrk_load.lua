@@ -18,8 +18,9 @@ function request()
 end
 
 -- wrk's "timeouts" are no failures: they count answers that were slow.
-function done(summary)
+function done(summary, latency)
   local errors = summary.errors
-  print(string.format('{"good":%d,"errors":%d,"seconds":%f}', summary.requests - errors.status,
-                      errors.status + errors.connect + errors.read + errors.write, summary.duration / 1e6))
+  print(string.format('{"good":%d,"errors":%d,"seconds":%f,"p50_us":%d}', summary.requests - errors.status,
+                      errors.status + errors.connect + errors.read + errors.write, summary.duration / 1e6,
+                      latency:percentile(50)))
 end

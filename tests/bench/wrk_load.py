@@ -43,7 +43,8 @@ def main():
     options = parser.parse_args()
     time.sleep(options.pause)
     result = run(options)
-    print(json.dumps({"rps": result["good"] / result["seconds"], "total": result["good"], "errors": result["errors"]}))
+    print(json.dumps({"rps": result["good"] / result["seconds"], "total": result["good"], "errors": result["errors"],
+                      "p50_ms": result["p50_us"] / 1000}))
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 RINGSIDE_STATE_FAULTS: names of the faults, separated by commas (all). RINGSIDE_STATE_STOP: seconds that a member is stopped at least;
 a third of it is then the time in which a suspect can refute, once both others suspect it.
 """
+import itertools
 import os
 import random
 import signal
@@ -26,8 +27,9 @@ class FaultyCluster(ClusterTest):
         """Returns when the clients have had some more answers."""
         raise NotImplementedError
 
-    def start(self, store):
-        for name in "abc":
+    def start(self, *stores):
+        """One value of state.store for all hosts, or one for each."""
+        for name, store in zip("abc", itertools.cycle(stores)):
             self.cluster.add(name, app_command=[sys.executable, ROOT / "tests" / "apps" / "counter.py"],
                              flags=["--state-store", store, *FLAGS])
         self.cluster.start()

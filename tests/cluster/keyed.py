@@ -5,6 +5,7 @@ import itertools
 import socket
 from urllib.parse import quote
 
+from stores import store_of
 from support import ClusterTest, route, serve
 
 WAIT_SECONDS = 20  # seconds: a bound, not an expectation
@@ -58,7 +59,7 @@ class TwoHosts(ClusterTest):
     def start(self, answer, *flags, names="ab", store=None):
         address = App(self, answer).address
         for name in names:
-            self.cluster.add(name, app_address=address, flags=["--state-store", store or f"file:{self.folder}/state.db",
+            self.cluster.add(name, app_address=address, flags=["--state-store", store or store_of(self.folder),
                                                                "--workers", "1", *flags])
         self.cluster.start()
         self.cluster.wait_agreed()

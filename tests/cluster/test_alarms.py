@@ -7,17 +7,14 @@ import http.server
 import json
 import os
 import sqlite3
-import sys
 import threading
 import time
 import unittest
 
 import pytest
 
-from support import ROOT, ClusterTest, metric, route, run, serve, wait_until
-
-sys.path.insert(0, str(ROOT / "tests" / "support"))
-from due_alarms import write_alarms  # noqa: E402
+from stores import sql, store_of, write_alarms
+from support import ClusterTest, metric, route, run, serve, wait_until
 
 pytestmark = pytest.mark.keyed
 WAIT_SECONDS = 20  # seconds: a bound, not an expectation
@@ -68,10 +65,10 @@ class Recorder:
 
 
 class Alarms(ClusterTest):
-    def start(self, hosts=1, *flags):
+    def start(self, hosts=1, *flags, store=None):
         self.app = Recorder(self)
         for name in "abc"[:hosts]:
-            self.cluster.add(name, app_address=self.app.address, flags=["--state-store", f"file:{self.folder}/state.db", *flags])
+            self.cluster.add(name, app_address=self.app.address, flags=["--state-store", store or store_of(self.folder), *flags])
         self.cluster.start()
         self.cluster.wait_agreed()
         return self.cluster.hosts[0]
@@ -98,13 +95,13 @@ class Alarms(ClusterTest):
 
     def test_a_node_begins_no_alarm_before_it_has_joined(self):
         self.app = Recorder(self)
-        flags = ["--state-store", f"file:{self.folder}/state.db", "--join-min-members", "2"]
+        flags = ["--state-store", store_of(self.folder), "--join-min-members", "2"]
         a, b = (self.cluster.add(name, app_address=self.app.address, flags=flags) for name in "ab")
         a.seeds, b.seeds = [], [f"127.0.0.1:{a.peer_port}"]
         a.start_daemon()
         wait_until(lambda: a.answers("/v1/alarms") == 200, WAIT_SECONDS, "a has opened the store", [a.daemon])
         wait_until(lambda: a.get("/v1/app").json()["state"] == "up", WAIT_SECONDS, "the app is up", [a.daemon])
-        write_alarms(f"{self.folder}/state.db", ["k"], 0)
+        write_alarms(self.folder, ["k"], 0)
         time.sleep(2.5)  # two polls of the store, in which nothing may happen
         self.assertEqual((metric(a, "ringside_owner_waiting"), self.app.alarms), (0, {}))
         b.start_daemon()
@@ -135,7 +132,7 @@ class Alarms(ClusterTest):
             INSERT INTO ringside_state VALUES ('k', 16777216, 0, x'35', '', 0, 0);
         """)
         store.close()
-        host = self.start()
+        host = self.start(store=f"file:{self.folder}/state.db")
         self.post(host, "k", Ringside_Alarm="1ms")
         self.wait_state(host, "k", b"6")
 
@@ -143,13 +140,13 @@ class Alarms(ClusterTest):
         host = self.start()
         self.post(host, "k", Ringside_Alarm="1h")
         for _ in range(2):
-            self.assertEqual(run("state", "copy", "--replace", f"file:{self.folder}/state.db", f"file:{self.folder}/copy.db")[0], 0)
+            self.assertEqual(run("state", "copy", "--replace", store_of(self.folder), f"file:{self.folder}/copy.db")[0], 0)
         copy = sqlite3.connect(self.folder / "copy.db")
         self.addCleanup(copy.close)
         self.assertEqual(copy.execute("SELECT count(*) FROM ringside_state WHERE alarm > 0").fetchall(), [(1,)])
 
     def test_a_store_is_not_copied_onto_itself_under_another_name(self):
-        self.post(self.start(), "k")
+        self.post(self.start(store=f"file:{self.folder}/state.db"), "k")
         code, _, errors = run("state", "copy", "--replace", f"file:{self.folder}/state.db", f"file:{self.folder}/./state.db")
         self.assertEqual(code, 2)
         self.assertIn("the same store", errors)
@@ -178,23 +175,15 @@ class Burst(ClusterTest):
     def test_alarms_that_are_due_together_change_each_state_once_though_a_host_is_killed(self):
         apps = [Recorder(self) for _ in "abc"]
         for name, app in zip("abc", apps):
-            self.cluster.add(name, app_address=app.address, flags=["--state-store", f"file:{self.folder}/state.db"])
+            self.cluster.add(name, app_address=app.address, flags=["--state-store", store_of(self.folder)])
         self.cluster.start()
         self.cluster.wait_agreed()
-        write_alarms(self.folder / "state.db", [f"key-{number}" for number in range(MANY)], after=1)
+        write_alarms(self.folder, [f"key-{number}" for number in range(MANY)], after=1)
         left = self.cluster.hosts[0]
         wait_until(lambda: sum(len(app.alarms) for app in apps) > MANY // 2, WAIT_SECONDS + MANY / 500, "half of them", [left.daemon])
         self.cluster.hosts[2].kill()
-
-        def counts():
-            store = sqlite3.connect(f"file:{self.folder}/state.db?mode=ro", uri=True)
-            try:
-                return collections.Counter(value and value.decode() for [value] in store.execute("SELECT value FROM ringside_state"))
-            finally:
-                store.close()
-
         wait_until(lambda: not left.get("/v1/alarms?limit=1").json()["alarms"], WAIT_SECONDS + MANY / 500, "no alarm is left", [left.daemon])
-        self.assertEqual(counts(), {"1": MANY})
+        self.assertEqual(sql(self.folder, "SELECT value, count(*) FROM ringside_state GROUP BY value"), f"1|{MANY}")
         self.assertLessEqual(max(app.most for app in apps), 64)
 
 

@@ -2,6 +2,7 @@
 import datetime
 import sys
 
+from stores import store_of
 from support import ROOT, ClusterTest, route, run, wait_until
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
@@ -23,7 +24,7 @@ class ComputedTimes(ClusterTest):
         # The body of a request is what the response has as headers.
         self.app.reset(lambda message, connection: connection.sendall(b"HTTP/1.1 204 No Content\r\n" + message.body + b"\r\n"))
         self.host = self.cluster.add("a", app_address=f"127.0.0.1:{self.app.port}",
-                                     flags=["--state-store", f"file:{self.folder}/state.db"])
+                                     flags=["--state-store", store_of(self.folder)])
         self.cluster.start()
 
     def store(self, name, values):

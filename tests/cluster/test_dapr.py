@@ -18,6 +18,7 @@ import unittest
 import pytest
 
 import actor_cases
+from stores import store_of
 from support import ACTORS, ClusterTest, free_port, run, serve, wait_until
 import daprd
 from postgres import Postgres, programs
@@ -37,7 +38,7 @@ class Cases(ClusterTest):
         ports, sidecars = [free_port(), free_port()], [f"127.0.0.1:{free_port()}" for _ in range(2)]
         for name, port, sidecar in zip("ab", ports, sidecars):
             self.cluster.add(name, flags=[
-                "--listen-dapr", sidecar, "--app-id", "cases", "--state-store", f"file:{self.folder}/state.db",
+                "--listen-dapr", sidecar, "--app-id", "cases", "--state-store", store_of(self.folder),
                 "--app-address", f"127.0.0.1:{port}", "--app-health-path", "/healthz", "--app-health-interval", "500ms",
                 "--app-grace", "1s"])
         hosts = self.cluster.hosts
@@ -93,7 +94,7 @@ class Hosts(ClusterTest):
     def add(self, name, actors="counter"):
         port = free_port()
         host = self.cluster.add(name, app_command=["env", f"DAPR_HTTP_PORT={port}", f"ACTORS={actors}", *ACTORS],
-                                flags=["--listen-dapr", f"127.0.0.1:{port}", "--state-store", f"file:{self.folder}/state.db",
+                                flags=["--listen-dapr", f"127.0.0.1:{port}", "--state-store", store_of(self.folder),
                                        "--workers", "1"])
         host.dapr_port = port
         return host
@@ -217,7 +218,7 @@ class Hosts(ClusterTest):
             path = f"/v1.0/actors/counter/{name}/state/reminded"
             wait_until(lambda path=path: ask(sidecar, "GET", path)[0] == 200, 10, "the reminder comes", dapr.processes)
         dapr.processes[-1].stop()
-        store = f"file:{self.folder}/state.db"
+        store = store_of(self.folder)
         code, _, text = run("state", "import", f"dapr-redis://127.0.0.1:{redis}", f"dapr-scheduler://127.0.0.1:{dapr.etcd}", store,
                             "--dapr-app", "shop", "--write")
         self.assertEqual(code, 0, text)
@@ -243,7 +244,7 @@ class Hosts(ClusterTest):
         port = self.start_redis()
         for key, value in {"shop||counter||x||count": "41", "shop||counter||y||count": "7", "other||counter||x||count": "0"}.items():
             subprocess.run(["redis-cli", "-p", str(port), "hset", key, "data", value, "version", "1"], check=True, stdout=subprocess.DEVNULL)
-        store = f"file:{self.folder}/state.db"
+        store = store_of(self.folder)
         command = ["state", "import", f"dapr-redis://127.0.0.1:{port}", f"dapr-scheduler://{serve(self, Scheduler)}", store,
                    "--dapr-app", "shop"]
         code, _, text = run(*command)
@@ -275,7 +276,7 @@ class Hosts(ClusterTest):
         for version, table in tables.items():
             with self.subTest(version), Postgres(fsync=False) as server:
                 subprocess.run([programs() / "psql", "-q", "-v", "ON_ERROR_STOP=1", server.url, "-c", table], check=True)
-                code, _, text = run("state", "import", f"dapr-{server.url}", f"file:{self.folder}/state.db", "--dapr-app", "shop", "--write",
+                code, _, text = run("state", "import", f"dapr-{server.url}", store_of(self.folder), "--dapr-app", "shop", "--write",
                                     "--replace", "--no-reminders")
                 self.assertEqual(code, 0, text)
                 self.assertIn("1 actor of shop: 2 values", text)

@@ -13,6 +13,7 @@ import unittest
 import pytest
 
 from keyed import WAIT_SECONDS, state
+from stores import store_of
 from support import ROOT, AppServer, ClusterTest, fetch, free_port, wait_until
 
 pytestmark = [pytest.mark.keyed, pytest.mark.dapr]
@@ -89,7 +90,7 @@ class Sidecar(ClusterTest):
     def add(self, name, app, *flags, timeout=WAIT_SECONDS):
         port = free_port()
         host = self.cluster.add(name, flags=[
-            "--listen-dapr", f"127.0.0.1:{port}", "--state-store", f"file:{self.folder}/state.db", "--workers", "1",
+            "--listen-dapr", f"127.0.0.1:{port}", "--state-store", store_of(self.folder), "--workers", "1",
             "--app-address", app.address, "--app-health-required", "false", "--forward-timeout", f"{timeout}s", *flags])
         host.dapr_port = port
         return host

@@ -13,6 +13,7 @@ import unittest
 
 import pytest
 
+from stores import store_of
 from support import ROOT, ClusterTest, route
 
 pytestmark = pytest.mark.keyed
@@ -83,7 +84,7 @@ class Repeats(ClusterTest):
     def test_each_request_counts_once_through_kills(self):
         for name in "abc":
             self.cluster.add(name, app_command=[sys.executable, ROOT / "tests" / "apps" / "counter.py"],
-                             flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1", "--gossip-damping-enabled", "false"])
+                             flags=["--state-store", store_of(self.folder), "--workers", "1", "--gossip-damping-enabled", "false"])
         self.cluster.start()
         self.cluster.wait_agreed()
         progress, result = [0], []

@@ -10,6 +10,7 @@ import unittest
 import pytest
 
 from keyed import WAIT_SECONDS, App, TwoHosts, state
+from stores import store_of
 from support import free_port, metric, route, wait_until
 
 pytestmark = pytest.mark.keyed
@@ -163,7 +164,7 @@ class Routes(Stepped):
         super().setUp()
         self.port, address = free_port(), App(self, self.answer).address
         routes = '[{match: "/exclusive/{key}", key: "{key}", turn: exclusive}, {match: "/body/{key}", key: "{key}", turn: body}]'
-        flags = ["--state-store", f"file:{self.folder}/state.db", "--workers", "1", *PATIENT]
+        flags = ["--state-store", store_of(self.folder), "--workers", "1", *PATIENT]
         self.entry = self.cluster.add("a", app_address=address,
                                       flags=[*flags, "--listen-ingress", f"127.0.0.1:{self.port}", "--routes", routes])
         self.other = self.cluster.add("b", app_address=address, flags=flags)

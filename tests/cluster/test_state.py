@@ -1,13 +1,11 @@
 """The state that ringside keeps for an app: what the app sees and may answer, /v1/state, and a store that is away."""
 import concurrent.futures
-import contextlib
 import http.server
 import json
 import pathlib
 import re
 import signal
 import shutil
-import sqlite3
 import subprocess
 import sys
 import tempfile
@@ -17,9 +15,10 @@ import unittest
 
 import pytest
 
+from stores import new_server, sql, store_of
 from support import BINARY, ROOT, ClusterTest, SharedClusterTest, clean_environment, fetch, metric, route, run, serve, wait_until
 from keyed import WAIT_SECONDS, App, TwoHosts, state
-from postgres import Postgres, programs
+from postgres import programs
 from processes import Process, free_port
 
 pytestmark = [pytest.mark.data_plane, pytest.mark.keyed]
@@ -39,7 +38,7 @@ class Counter(ClusterTest):
     def setUp(self):
         super().setUp()
         for name in "abc":
-            self.cluster.add(name, app_command=COUNTER, flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1"])
+            self.cluster.add(name, app_command=COUNTER, flags=["--state-store", store_of(self.folder), "--workers", "1"])
         self.cluster.start()
         self.cluster.wait_agreed()
 
@@ -87,7 +86,7 @@ class AppsView(ClusterTest):
 
     def start(self, answer, *flags):
         host = self.cluster.add("a", app_address=App(self, answer).address,
-                                flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1", *flags])
+                                flags=["--state-store", store_of(self.folder), "--workers", "1", *flags])
         self.cluster.start()
         return host
 
@@ -267,7 +266,7 @@ class Api(SharedClusterTest):
     @classmethod
     def make_cluster(cls, cluster):
         for name in "abc":
-            cluster.add(name, app_command=COUNTER, flags=["--state-store", f"file:{cls.shared_folder}/state.db", "--workers", "1",
+            cluster.add(name, app_command=COUNTER, flags=["--state-store", store_of(cls.shared_folder), "--workers", "1",
                                                           "--state-value-max", "100KiB"])
 
     def test_every_member_reads_writes_and_deletes_every_key(self):
@@ -345,7 +344,7 @@ class Stores(ClusterTest):
         return out + err
 
     def test_two_apps_do_not_share_a_store(self):
-        store = f"file:{self.folder}/state.db"
+        store = store_of(self.folder)
         host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", store, "--app-id", "shop"])
         self.cluster.start()
         self.assertEqual(count(host, "k"), 1)
@@ -374,7 +373,7 @@ class LastMember(ClusterTest):
             def log_message(self, *_):
                 pass
 
-        host = self.cluster.add("a", app_address=serve(self, App), flags=["--state-store", f"file:{self.folder}/state.db"])
+        host = self.cluster.add("a", app_address=serve(self, App), flags=["--state-store", store_of(self.folder)])
         self.cluster.start()
         with concurrent.futures.ThreadPoolExecutor() as pool:
             answer = pool.submit(host.get, route("k", "/"), method="POST", timeout=WAIT_SECONDS)
@@ -385,13 +384,13 @@ class LastMember(ClusterTest):
             self.assertEqual(answer.result().status, 204)
 
     def test_the_content_type_of_the_daemons_own_rows_is_refused(self):
-        host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", f"file:{self.folder}/state.db"])
+        host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", store_of(self.folder)])
         self.cluster.start()
         answer = host.get("/v1/state/k", method="PUT", body=b"1", headers={"Content-Type": "application/vnd.ringside.own"})
         self.assertEqual((answer.status, state(host, "k").status), (400, 404))
 
     def test_an_empty_condition_is_refused(self):
-        host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", f"file:{self.folder}/state.db"])
+        host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", store_of(self.folder)])
         self.cluster.start()
         for name in "If-Match", "If-None-Match":
             answer = host.get("/v1/state/k", method="PUT", body=b"1", headers={name: ""})
@@ -400,14 +399,13 @@ class LastMember(ClusterTest):
 
 class FailingReads(ClusterTest):
     def test_a_member_serves_again_when_only_reads_had_failed(self):
-        host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1"])
+        host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", store_of(self.folder), "--workers", "1"])
         self.cluster.start()
         self.assertEqual(count(host, "known"), 1)
-        with contextlib.closing(sqlite3.connect(self.folder / "state.db")) as store:
-            store.execute("ALTER TABLE ringside_state RENAME TO away")
-            self.assertEqual(state(host, "new")["Ringside-Error"], "store_unreachable")
-            self.assertEqual(metric(host, "ringside_state_store_up"), 0)
-            store.execute("ALTER TABLE away RENAME TO ringside_state")
+        sql(self.folder, "ALTER TABLE ringside_state RENAME TO away")
+        self.assertEqual(state(host, "new")["Ringside-Error"], "store_unreachable")
+        self.assertEqual(metric(host, "ringside_state_store_up"), 0)
+        sql(self.folder, "ALTER TABLE away RENAME TO ringside_state")
         wait_until(lambda: metric(host, "ringside_state_store_up") == 1, WAIT_SECONDS, "the store counts as working", [host.daemon])
         wait_until(lambda: count(host, "new") == 1, WAIT_SECONDS, "the member serves again", [host.daemon])
 
@@ -445,7 +443,7 @@ class Run(unittest.TestCase):
 class StoreAway(ClusterTest):
     def setUp(self):
         super().setUp()
-        self.server = Postgres()
+        self.server = new_server()
         self.enterContext(self.server)
         self.host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", self.server.store(), "--workers", "1"])
         self.cluster.start()

@@ -11,8 +11,9 @@ import unittest
 import pytest
 
 from faulty_cluster import FaultyCluster
+from stores import new_server, store_of
 from support import ROOT, route, wait_until
-from postgres import Postgres, programs
+from postgres import programs
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 import counts  # noqa: E402
@@ -52,7 +53,7 @@ class Faults(FaultyCluster):
 
     @unittest.skipUnless(programs(), "PostgreSQL is not installed")
     def test_postgresql_loses_no_confirmed_change_and_counts_none_twice(self):
-        with Postgres() as server:
+        with new_server() as server:
             def restart_server(_):
                 server.stop()
                 self.go_on()
@@ -71,7 +72,7 @@ class Return(FaultyCluster):
         self.assertEqual(self.cluster.hosts[1].get(f"/v1/state/{self.key}", method="PUT", body=b"new").status, 204)
 
     def check(self, fault):
-        self.start(f"file:{self.folder}/state.db")
+        self.start(store_of(self.folder))
         former = self.cluster.hosts[0]
         self.key = next(key for key in KEYS if former.owner(key) == former.name)
         self.assertEqual(former.get(f"/v1/state/{self.key}", method="PUT", body=b"old").status, 204)
@@ -102,7 +103,7 @@ class TwoOwners(FaultyCluster):
         return f"/v1/state/{self.keys[number]}"
 
     def test_a_condition_and_a_deletion_are_decided_by_the_store(self):
-        self.start(f"file:{self.folder}/state.db")
+        self.start(store_of(self.folder))
         former = self.cluster.hosts[0]
         self.keys = [key for key in KEYS if former.owner(key) == former.name][:2]
         self.assertEqual(former.get(self.state(0), method="PUT", body=b"old").status, 204)

@@ -6,6 +6,7 @@ import unittest
 import pytest
 
 from keyed import WAIT_SECONDS, state
+from stores import store_of
 from support import ROOT, ClusterTest, wait_until
 
 pytestmark = pytest.mark.keyed
@@ -14,7 +15,7 @@ PROGRAM = ["node", ROOT / "tests" / "apps" / "grpc_state.js"]
 
 class Grpc(ClusterTest):
     def start(self, *flags):
-        self.host = self.cluster.add("a", app_command=PROGRAM, flags=["--state-store", f"file:{self.folder}/state.db", "--app-protocol", "h2c",
+        self.host = self.cluster.add("a", app_command=PROGRAM, flags=["--state-store", store_of(self.folder), "--app-protocol", "h2c",
                                                                       "--app-health-check", "connection", *flags])
         self.cluster.start()
 

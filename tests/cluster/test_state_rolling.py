@@ -10,6 +10,7 @@ import signal
 import sys
 import unittest
 
+from stores import store_of
 from support import ROOT, ClusterTest, wait_until
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
@@ -25,7 +26,7 @@ class StateRolling(ClusterTest):
     def test_restarts_one_by_one_fail_no_request_and_lose_no_state(self):
         for name in "abc":
             self.cluster.add(name, app_command=[sys.executable, ROOT / "tests" / "apps" / "counter.py"],
-                             flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "2", "--gossip-damping-enabled", "false"])
+                             flags=["--state-store", store_of(self.folder), "--workers", "2", "--gossip-damping-enabled", "false"])
         self.cluster.start()
         self.cluster.wait_agreed()
         load = OpenLoad({host.name: host.api_port for host in self.cluster.hosts}, RATE, self.folder / "record", KEYS, ["POST"], "/1000")

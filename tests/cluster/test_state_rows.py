@@ -10,8 +10,9 @@ import unittest
 import pytest
 
 from keyed import WAIT_SECONDS, App, state
+from stores import new_server
 from support import ClusterTest, metric, route, wait_until
-from postgres import Postgres, programs
+from postgres import programs
 
 pytestmark = pytest.mark.keyed
 
@@ -142,7 +143,7 @@ class File(Rows):
 class Server(Rows):
     def setUp(self):
         super().setUp()
-        server = self.enterContext(Postgres(fsync=False))
+        server = self.enterContext(new_server(fsync=False))
         self.start(server.store())
         self.psql = self.enterContext(subprocess.Popen([programs() / "psql", "-XqAt", "-v", "ON_ERROR_STOP=1", server.store()],
                                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))

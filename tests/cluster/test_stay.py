@@ -6,12 +6,12 @@ import http.server
 import json
 import re
 import signal
-import sqlite3
 import threading
 import unittest
 
 import pytest
 
+from stores import sql, store_of
 from support import ClusterTest, fetch, free_port, route, run, serve, wait_until
 
 pytestmark = pytest.mark.keyed
@@ -183,7 +183,7 @@ class FirstStore(ClusterTest):
         stream = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=WAIT_SECONDS)))
         stream.request("GET", "/room?events", headers={"Accept": "text/event-stream"})
         events = stream.getresponse()
-        b = self.cluster.add("b", app_address=Counter(self, "b", []).address, flags=["--state-store", f"file:{self.folder}/state.db"])
+        b = self.cluster.add("b", app_address=Counter(self, "b", []).address, flags=["--state-store", store_of(self.folder)])
         b.seeds = [a.peer]
         b.start_daemon()
         self.assertEqual(events.read(), b"")
@@ -215,7 +215,7 @@ class StayWithState(ClusterTest):
         host = self.cluster.add(name, app_address=Counter(self, name, self.alarms).address)
         host.ingress_port = free_port()
         host.flags += ["-c", self.settings, "--listen-ingress", f"127.0.0.1:{host.ingress_port}", "--workers", "2",
-                       "--state-store", f"file:{self.folder}/state.db", "--drain-timeout", "1s", "--dev"]
+                       "--state-store", store_of(self.folder), "--drain-timeout", "1s", "--dev"]
         return host
 
     def ask(self, host, path, method="GET"):
@@ -290,10 +290,7 @@ class StayWithState(ClusterTest):
 
     def test_the_owner_gets_the_alarm_when_the_stay_has_ended(self):
         self.end_stay()
-        store = sqlite3.connect(self.folder / "state.db", timeout=WAIT_SECONDS)  # a call would tell the owner of the end
-        self.addCleanup(store.close)
-        with store:
-            store.execute("UPDATE ringside_state SET alarm = 1 WHERE key = ?", [self.room])
+        sql(self.folder, f"UPDATE ringside_state SET alarm = 1 WHERE key = '{self.room}'")  # a call would tell the owner of the end
         self.wait_for_alarm()
         self.assertEqual(self.alarms, [("b", self.room)])
 
@@ -371,10 +368,8 @@ class StayWithState(ClusterTest):
     def test_an_alarm_that_the_row_in_memory_lacks_comes(self):
         key = next(key for key in map(str, range(60)) if self.b.owner(key) == "b")
         self.assertEqual(self.ask(self.b, f"/plain/{key}", "POST"), "b 1")
-        store = sqlite3.connect(self.folder / "state.db", timeout=WAIT_SECONDS)
-        self.addCleanup(store.close)
-        with store:  # as a former holder would
-            store.execute("UPDATE ringside_state SET alarm = 1, version = version + 16777216 WHERE key = ?", [key])
+        # As a former holder would.
+        sql(self.folder, f"UPDATE ringside_state SET alarm = 1, version = version + 16777216 WHERE key = '{key}'")
         self.wait_for_alarm()
         self.assertEqual(self.alarms, [("b", key)])
 

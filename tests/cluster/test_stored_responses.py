@@ -5,7 +5,6 @@ import http.server
 import itertools
 import json
 import re
-import sqlite3
 import subprocess
 import threading
 import unittest
@@ -13,8 +12,9 @@ import unittest
 import pytest
 
 from keyed import WAIT_SECONDS, TwoHosts, state
+from stores import log_of, new_server, sql, store_of
 from support import free_port, route, run, serve, wait_until
-from postgres import Postgres, programs
+from postgres import programs
 
 pytestmark = pytest.mark.keyed
 
@@ -199,16 +199,16 @@ class KnownIds(TwoHosts):
 
     @unittest.skipUnless(programs(), "PostgreSQL is not installed")
     def test_few_and_many_responses_are_replayed_from_postgresql_after_a_restart(self):
-        self.check_replays(self.enterContext(Postgres(fsync=False)).store())
+        self.check_replays(self.enterContext(new_server(fsync=False)).store())
 
     @unittest.skipUnless(programs(), "PostgreSQL is not installed")
     def test_new_ids_of_a_key_in_memory_read_no_responses_from_postgresql(self):
-        server = self.enterContext(Postgres(fsync=False))
+        server = self.enterContext(new_server(fsync=False))
         subprocess.run([programs() / "psql", server.url, "-qc", "ALTER ROLE ringside SET log_statement = 'all'"], check=True)
 
         def reads():
             """The server logs a statement before it runs it. The deletion of expired responses is no part of a request."""
-            statements = re.split(r"\bLOG: ", server.process.log())
+            statements = re.split(r"\bLOG: ", log_of(server))
             return sum("FROM ringside_answers" in each and "DELETE FROM ringside_answers" not in each for each in statements)
 
         def reads_of(key, names, repeat):
@@ -241,8 +241,7 @@ class Erasure(TwoHosts):
         self.assertIn("erased", json.loads(reply.body)["detail"])
 
     def rows(self):
-        with contextlib.closing(sqlite3.connect(self.folder / "state.db")) as file:
-            return repr([file.execute(f"SELECT * FROM {table} WHERE key = 'k'").fetchall() for table in ("ringside_state", "ringside_answers")])
+        return "".join(sql(self.folder, f"SELECT * FROM {table} WHERE key = 'k'") for table in ("ringside_state", "ringside_answers"))
 
     def check_erasure(self, rows, store=None):
         runs = []
@@ -270,7 +269,7 @@ class Erasure(TwoHosts):
 
     @unittest.skipUnless(programs(), "PostgreSQL is not installed")
     def test_value_alarm_and_responses_are_erased_in_postgresql(self):
-        server = self.enterContext(Postgres(fsync=False))
+        server = self.enterContext(new_server(fsync=False))
         query = ("SELECT encode(value, 'escape') FROM ringside_state WHERE key = 'k' UNION ALL "
                  "SELECT encode(answer, 'escape') FROM ringside_answers WHERE key = 'k'")
         self.check_erasure(lambda: subprocess.check_output([programs() / "psql", server.url, "-c", query], text=True), server.store())
@@ -330,7 +329,7 @@ class Erasure(TwoHosts):
                 pass
 
         host = self.cluster.add("a", app_address=serve(self, Actor),
-                                flags=["--state-store", f"file:{self.folder}/state.db", "--listen-dapr", f"127.0.0.1:{port}"])
+                                flags=["--state-store", store_of(self.folder), "--listen-dapr", f"127.0.0.1:{port}"])
         self.cluster.start()
         wait_until(lambda: ask("PUT", "method/greet") == 200, WAIT_SECONDS, "the actor is active", [host.daemon])
         save = json.dumps([{"operation": "upsert", "request": {"key": "name", "value": "Alice"}}])

@@ -14,10 +14,11 @@ from documents import PROGRAMS, ROOT, Shell, blocks, commands, pattern, scenes, 
 
 BINARY = pathlib.Path(os.environ.get("RINGSIDE_BINARY", ROOT / "build" / "release" / "ringside")).resolve()
 DOCUMENTS = sorted(str(file.relative_to(ROOT)) for file in
-                   [ROOT / "README.md", *ROOT.glob("*/README.md"), ROOT / "config" / "reference.md", *ROOT.glob("proto/spec/*.md"), *ROOT.glob("daemon/*/*.md"),
+                   [ROOT / "README.md", *ROOT.glob("*/README.md"), ROOT / "config" / "reference.md", ROOT / "config" / "store.md",
+                    *ROOT.glob("proto/spec/*.md"), *ROOT.glob("daemon/*/*.md"),
                     *ROOT.glob(".github/*.md")])
 PLAYED = ["README.md", "config/README.md"]
-FOR_USERS = [*PLAYED, "config/reference.md"]
+FOR_USERS = [*PLAYED, "config/reference.md", "config/store.md"]
 NOT_RUN_AT_MOST = 4
 SETTLED = 10  # seconds: until gossip has reached all members
 
@@ -109,7 +110,7 @@ class Names(unittest.TestCase):
 
     def test_metrics_are_in_the_catalog(self):
         catalog = set(re.findall(r"\bringside_[a-z_]+\b", (ROOT / "daemon/obs/catalog.cpp").read_text(encoding="utf-8")))
-        catalog |= {"ringside_state", "ringside_answers", "ringside_answers_key"}  # tables and an index of the store
+        catalog |= {"ringside_state", "ringside_answers", "ringside_state_due"}  # tables and an index of the store
         found = list(self.named(r"\b(ringside_[a-z_]+)\b", FOR_USERS))
         self.assertGreater(len(found), 8)
         self.check(((d, name) for d, name in found if not name.endswith("_")), catalog)

@@ -1,34 +1,21 @@
 """Wall clocks that step, by libfaketime; the steady clock continues, as when an operator sets the time. Row A14 of
 faults.md."""
-import glob
 import os
-import subprocess
 import time
-import unittest
 
 from scenario import NOBODY, USUAL, ScenarioTest, Timeline
-from support import sanitized
+from faketime import needs_faketime, preload_faketime
 
-LIBRARY = next(iter(glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")), None)
 QUIET = 8  # seconds: longer than a suspicion
-# libfaketime would move the daemon's steady timers with the wall clock (findings/libfaketime-moves-monotonic-timers.sh).
-TRUE_TIMERS = """
-#include <sys/syscall.h>
-#include <unistd.h>
-int timerfd_settime(int fd, int flags, const void* new, void* old) { return syscall(SYS_timerfd_settime, fd, flags, new, old); }
-"""
 
 
-@unittest.skipUnless(LIBRARY, "libfaketime is missing: scripts/bootstrap test installs it")
-@unittest.skipIf(sanitized(), "a sanitizer does not start under libfaketime")
+@needs_faketime
 class Clocks(ScenarioTest):
     def setUp(self):
         super().setUp()
-        timers = self.folder / "true_timers.so"
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", timers, "-x", "c", "-"], input=TRUE_TIMERS, text=True, check=True)
+        preload = preload_faketime(self.folder)
         for name in "abcde":
-            environment = {"LD_PRELOAD": f"{timers} {LIBRARY}", "FAKETIME_TIMESTAMP_FILE": str(self.folder / f"clock-{name}"),
-                           "FAKETIME_CACHE_DURATION": "1", "DONT_FAKE_MONOTONIC": "1"}
+            environment = {**preload, "FAKETIME_TIMESTAMP_FILE": str(self.folder / f"clock-{name}"), "FAKETIME_CACHE_DURATION": "1"}
             self.set(name, "+0")
             self.cluster.add(name, app_address=NOBODY, flags=USUAL, environment=environment)
         self.timeline = Timeline(self.cluster.hosts)

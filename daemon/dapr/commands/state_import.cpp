@@ -228,12 +228,11 @@ std::optional<std::string> value_in(const store::PgRows& rows, int row) {
 // Reads Dapr's state table in PostgreSQL (component state.postgresql, versions 1 and 2). `url` is a libpq
 // connection URL.
 void read_postgres(const std::string& url, const std::string& app, dapr::Import& import) {
-  store::PgConnection connection(url);
+  store::PgConnection connection(std::make_shared<store::PgEndpoint>(must(store::parse_url(url))));
   const auto checked = [&](auto result) {
     if (!result) throw Stop(failed, connection.failure().text);
     return result;
   };
-  must(connection.check());
   checked(connection.connect());
   // Makes a query fail if a row security policy would hide rows, so that none are skipped silently.
   if (!connection.is_cockroach()) checked(connection.ask("SET row_security = off"));
@@ -356,7 +355,7 @@ std::optional<std::vector<keys::Version>> read_versions(store::Store& target, da
                                                         bool replaces) {
   std::vector<std::string_view> names;
   for (const auto& [key, document] : import.documents()) names.push_back(key);
-  const WallTime now = net::wall_now();
+  const WallTime now = time_of(target);
   std::vector<keys::Version> versions;
   bool is_free = true;
   for (std::size_t from = 0; from < names.size(); from += rows_at_once)
@@ -373,7 +372,7 @@ std::optional<std::vector<keys::Version>> read_versions(store::Store& target, da
 }
 
 void write_actors(store::Store& target, const dapr::Import& import, std::span<const keys::Version> versions) {
-  const WallTime now = net::wall_now();
+  const WallTime now = time_of(target);
   Rng rng(std::random_device{}());
   std::vector<keys::Write> writes;
   auto was = versions.begin();
@@ -398,7 +397,7 @@ void write_actors(store::Store& target, const dapr::Import& import, std::span<co
                std::string(stop.what()) +
                    "; only some of the actors may have been copied, so run the import again with --replace");
   }
-  must(target.maintain(now));
+  must(target.maintain(now, keys::all_slices));
 }
 
 }  // namespace

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/net/clock.hpp"
-
 namespace ringside::dapr {
 namespace {
 
@@ -102,7 +100,7 @@ std::optional<keys::Change> ActorStorage::fail(std::string why) {
 // document that is already too large, for example after an import, may still shrink or keep its size.
 std::optional<keys::Change> ActorStorage::change_within_limit(const Document& document,
                                                               const keys::Seen& seen) {
-  auto change = change_to(document, seen, net::wall_now());
+  auto change = change_to(document, seen, context_.key_service->now().wall);
   const auto size = [](const keys::ValuePtr& value) { return value == nullptr ? 0 : value->bytes().size(); };
   const auto most = static_cast<std::size_t>(context_.config.state.value_max);
   if (size(*change.value) <= std::max(most, size(seen.value))) return change;
@@ -128,7 +126,7 @@ void ActorStorage::settled(const RowEdit::End& end) {
 std::optional<keys::Change> ActorStorage::read_value(const keys::Seen& seen) {
   answer_.clear();
   if (seen.value == nullptr) return std::nullopt;
-  const auto found = find_value(seen.value->bytes(), target_.name, net::wall_now());
+  const auto found = find_value(seen.value->bytes(), target_.name, context_.key_service->now().wall);
   if (seen.value->type() != document_type || !found.readable) return fail(foreign_value(key_));
   if (found.value) answer_ = *found.value;
   return std::nullopt;
@@ -152,7 +150,7 @@ std::optional<keys::Change> ActorStorage::save_state(const keys::Seen& seen) {
   auto document = document_in(seen);
   if (!document) return fail(foreign_value(key_));
   const std::uint64_t before = document->stamp;
-  document->apply(operations_, net::wall_now(), context_.rng.next() | 1);
+  document->apply(operations_, context_.key_service->now().wall, context_.rng.next() | 1);
   stamp_ = document->stamp;
   auto change = change_within_limit(*document, seen);
   if (!change) return std::nullopt;
@@ -175,7 +173,8 @@ void ActorStorage::register_one() {
   auto registration = read_registration(body_, encoding_, timer ? Registered::timer : Registered::reminder);
   if (!registration) return reply_error(registration.error());
   if (timer) return set_timer(std::move(*registration));
-  const auto schedule = make_schedule(registration->times, Begins::after_a_period, net::wall_now());
+  const auto schedule =
+      make_schedule(registration->times, Begins::after_a_period, context_.key_service->now().wall);
   if (!schedule)
     return reply_error({.code = error_code(What::reminder, method_), .message = schedule.error()});
   reminder_ = {target_.name, std::move(registration->data), std::move(registration->times), *schedule,
@@ -185,7 +184,7 @@ void ActorStorage::register_one() {
 }
 
 void ActorStorage::set_timer(Registration registration) {
-  const Now now = net::now();
+  const Now now = context_.key_service->now();
   const auto schedule = make_schedule(registration.times, Begins::now, now.wall);
   if (!schedule) return reply_error({.code = error_code(What::timer, method_), .message = schedule.error()});
   const auto refusal = sidecar_.service.use(key_, [&](Actors& actors) {
@@ -229,7 +228,7 @@ std::optional<keys::Change> ActorStorage::remove_reminder(const keys::Seen& seen
   auto document = document_in(seen);
   if (!document) return fail(foreign_value(key_));
   if (!document->remove_reminder(target_.name)) return std::nullopt;
-  return change_to(*document, seen, net::wall_now());
+  return change_to(*document, seen, context_.key_service->now().wall);
 }
 
 // --- the response

@@ -2,7 +2,6 @@
 
 #include "daemon/dapr/service/dapr_request.hpp"
 #include "daemon/dapr/service/stages.hpp"
-#include "daemon/net/clock.hpp"
 
 namespace ringside::dapr {
 namespace {
@@ -79,7 +78,7 @@ void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
     const End end = result.was_not_run      ? End::undelivered
                     : was_cancelled(result) ? End::cancelled
                                             : End::over;
-    service.use(due.key, [&](Actors& actors) { actors.ended(due, end, net::now()); });
+    service.use(due.key, [&](Actors& actors) { actors.ended(due, end, context.key_service->now()); });
     delivery.finish();
   });
 }
@@ -123,9 +122,9 @@ void Sidecar::send_reminder(Delivery& delivery, const Reminder& reminder) {
 void Sidecar::store_next_time(Delivery& delivery, const Reminder& reminder, const OwnResult& result) {
   // If another reminder is due at the same time, the row's alarm stays unchanged and must fire again.
   const auto is_due_again = std::make_shared<bool>(false);
-  const auto edit = [=](const keys::Seen& seen) -> std::optional<keys::Change> {
+  const auto edit = [=, this](const keys::Seen& seen) -> std::optional<keys::Change> {
     auto document = document_in(seen);
-    const WallTime now = net::wall_now();
+    const WallTime now = context.key_service->now().wall;
     const bool succeeded = result.end == OwnResult::End::done;
     if (!document || !document->called(reminder, succeeded, now)) return std::nullopt;
     if (succeeded && was_cancelled(result)) document->remove_reminder(reminder.name);

@@ -39,7 +39,7 @@ class ReplayStage final : public Stage, Upstream {
       head.fields.push_back({Fingerprint::body_field, body_digest, http::Name::ringside});
     return std::make_shared<const keys::StoredResponse>(
         keys::StoredResponse{gate_.turn.repeat, to_bytes(std::move(head), body, trailers),
-                             net::wall_now() + context_.config.state.answer_ttl});
+                             context_.key_service->now().wall + context_.config.state.answer_ttl});
   }
 
   // Replays the stored response, if any. The fingerprint gets the buffered body here, the rest in on_body().

@@ -2,7 +2,6 @@
 // For calls of /v1/state, StateApiStage runs instead.
 #pragma once
 
-#include "daemon/net/clock.hpp"
 #include "daemon/worker/stages/gate.hpp"
 #include "daemon/worker/stages/report.hpp"
 #include "daemon/worker/state/state_call.hpp"
@@ -30,7 +29,7 @@ class StateStage final : public Stage {
     remove_state_fields(exchange_, trailers, why_not);
     if (!why_not.empty() || !(fields.any() || request_.alarm)) return std::optional<keys::Change>();
 
-    auto change = change_of(fields, seen(), context_.config.state.ttl, net::wall_now());
+    auto change = change_of(fields, seen(), context_.config.state.ttl, context_.key_service->now().wall);
     if (const auto refused = change ? objection_to(*change) : change.error()) {
       warn_of_field(exchange_, refused->name, "the response is refused: it " + refused->cause);
       return api::Problem{.code = api::Code::app_error,

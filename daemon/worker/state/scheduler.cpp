@@ -1,10 +1,10 @@
 #include "daemon/worker/state/scheduler.hpp"
 
+#include <algorithm>
 #include <boost/asio/post.hpp>
 
 #include "daemon/base/text.hpp"
 #include "daemon/key_service/store_threads.hpp"
-#include "daemon/net/clock.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/state/adapter.hpp"
@@ -85,8 +85,8 @@ void Delivery::report() {
 
 void Delivery::finish(AlarmEnd end) {
   if (lane_ == Lane::stored)
-    scheduler_.service_.with_key(due.key,
-                                 [&](keys::Table& table) { table.end_alarm(due.key, end, net::now()); });
+    scheduler_.service_.with_key(
+        due.key, [&](keys::Table& table) { table.end_alarm(due.key, end, scheduler_.service_.now()); });
   scheduler_.windows_.of(lane_).end(slot_);
   scheduler_.spare_.push_back(this);
   scheduler_.run_soon();
@@ -122,24 +122,50 @@ void Scheduler::cut(Cut what) {
   for (const Delivery& delivery : deliveries_) delivery.exchange_->cut(what);
 }
 
-void Scheduler::poll() {
-  next_poll_.after(limits::alarm_poll);
-  if (context_.view->app.state == api::AppState::up) polls_.tick(net::wall_now());
-  read_page();
+// This node serves the keys of its ranges and those that stay at it. It also serves actors in place of members
+// whose apps lack their types.
+keys::Slices Scheduler::own_slices() const {
+  const api::View& view = *context_.view;
+  const api::MemberView* const self = api::member_at(view, view.address);
+  const auto may_be_skipped = [&](std::string_view address) {
+    if (self == nullptr || self->actor_types.empty()) return false;
+    const api::MemberView* const other = api::member_at(view, address);
+    return other == nullptr || other->actor_types != self->actor_types;
+  };
+  return keys::slices_at(*view.ring, view.address, may_be_skipped) | service_.slices_with_stays();
 }
 
-void Scheduler::read_page() {
-  auto page = polls_.next(service_.untried_alarms());
-  if (!page) return;
-  context_.store->poll_alarms(std::move(*page), [this](store::Answer<std::vector<keys::Alarm>> result) {
-    // A failed read counts as an empty page. The store's thread logs it, and the next poll tries again.
-    auto found = result ? std::move(*result) : std::vector<keys::Alarm>();
-    boost::asio::post(context_.io, [this, found = std::move(found)] {
-      add(found);
-      polls_.read(found);
-      read_page();
-    });
-  });
+void Scheduler::poll() {
+  next_poll_.after(limits::alarm_poll);
+  if (context_.view->app.state == api::AppState::up) {
+    const keys::Slices own = own_slices();
+    std::map<keys::ServerId, keys::Slices> slices;
+    for (std::size_t slice = 0; slice < keys::slice_count; ++slice)
+      if (own[slice]) slices[service_.store.map[slice]].set(slice);
+    for (const auto& [server, its] : slices) polls_.try_emplace(server);
+    const Now now = service_.now();
+    for (auto& [server, polls] : polls_)
+      polls.tick(now.wall, slices[server], service_.has_due(Lane::stored, now.steady));
+  }
+  read_pages();
+}
+
+void Scheduler::read_pages() {
+  for (auto& [server, polls] : polls_) {
+    auto scan = polls.next(service_.untried_alarms());
+    if (!scan) continue;
+    context_.store->scan_alarms(
+        server, std::move(*scan), [this, id = server](store::Answer<keys::AlarmPage> result) {
+          boost::asio::post(context_.io, [this, id, page = std::move(result)]() mutable {
+            if (!page)
+              return polls_[id].failed();  // the store's thread logs it, and the next poll tries again
+            std::ranges::sort(page->alarms, {}, &keys::Alarm::due);
+            add(page->alarms);
+            polls_[id].read(*page);
+            read_pages();
+          });
+        });
+  }
 }
 
 void Scheduler::add(std::span<const keys::Alarm> alarms) {
@@ -150,7 +176,7 @@ void Scheduler::add(std::span<const keys::Alarm> alarms) {
       return place_of(context_, alarm.key, ring::fingerprint32(alarm.key), {}, {}).member;
     };
     if (place.member.address == self || (place.rule == keys::Place::Rule::holder && owner().address == self))
-      service_.with_key(alarm.key, [&](keys::Table& table) { table.add_alarm(alarm, net::now()); });
+      service_.with_key(alarm.key, [&](keys::Table& table) { table.add_alarm(alarm, service_.now()); });
   }
 }
 
@@ -166,7 +192,7 @@ void Scheduler::run_soon() {
 void Scheduler::run() {
   if (on_idle_ && idle()) on_idle_();
   if (on_idle_) return;
-  const Now now = net::now();
+  const Now now = service_.now();
   Instant wake_at = never;
   for (const Lane lane : keys::lanes) {
     const keys::SendWindow& window = windows_.of(lane);
@@ -175,7 +201,7 @@ void Scheduler::run() {
     wake_at = std::min(wake_at, std::max(service_.next_due(lane), window.opens_at()));
   }
   if (wake_at != never) next_due_.at(wake_at);
-  read_page();
+  read_pages();
 
   if (const std::size_t slow = windows_.of(Lane::stored).slow(); slow > 0 && slow_.due(now.steady))
     obs::log(obs::Level::warn, "alarms_slow",

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <deque>
+#include <map>
 
 #include "daemon/worker/exchange/exchange_handle.hpp"
 #include "daemon/worker/state/row_edit.hpp"
@@ -81,8 +82,9 @@ class Scheduler {
  private:
   friend class Delivery;
 
+  [[nodiscard]] keys::Slices own_slices() const;
   void poll();
-  void read_page();
+  void read_pages();
   void add(std::span<const keys::Alarm>);
   void run_soon();
   void run();
@@ -94,7 +96,7 @@ class Scheduler {
 
   Context& context_;
   keys::KeyService& service_;
-  keys::AlarmPolls polls_;
+  std::map<keys::ServerId, keys::AlarmPolls> polls_;
   keys::PerLane<keys::SendWindow> windows_;
   std::deque<Delivery> deliveries_;  // grows to the peak number in flight
   std::vector<Delivery*> spare_;

@@ -9,7 +9,6 @@
 #include "daemon/api/state_keys.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/key_service/store_threads.hpp"
-#include "daemon/net/clock.hpp"
 #include "daemon/worker/state/adapter.hpp"
 #include "proto/http/syntax.hpp"
 
@@ -104,7 +103,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
     if (method_ == Method::erase)
       return refuse(
           {.code = Code::bad_request, .detail = "erasure deletes the alarm, and takes no Ringside-Alarm"});
-    const auto time = parse_alarm(text, net::wall_now());
+    const auto time = parse_alarm(text, context_.key_service->now().wall);
     if (!time) return refuse({.code = Code::bad_request, .detail = "Ringside-Alarm: " + time.error()});
     alarm_ = *time;
   }

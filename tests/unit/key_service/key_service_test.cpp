@@ -177,15 +177,15 @@ TEST_CASE("the store's writer learns of a change whose turn passes to another le
   REQUIRE(first.lease.commit(&change) == Committed::waits);
   worker.poll();
   CHECK(second.grants == 1);
-  CHECK(node.service.to_write.take(Clock::now()) != 0);
+  CHECK(node.service.to_write[0].take(Clock::now()) != 0);
 }
 
 TEST_CASE("the store's reader learns of all keys of an iteration at its end") {
   Node node(true);
   const Request first(node.workers[0], node.key_in(0)), second(node.workers[0], node.key_in(2));
-  CHECK(node.service.to_read.take(Clock::now()) == 0);
+  CHECK(node.service.to_read[0].take(Clock::now()) == 0);
   node.workers[0].poll();
-  CHECK(node.service.to_read.take(Clock::now()) == 0b101);
+  CHECK(node.service.to_read[0].take(Clock::now()) == 0b101);
 }
 
 TEST_CASE("a stay ends after its idle time only when its lease is destroyed") {
@@ -500,8 +500,9 @@ TEST_CASE("a change is stored although its worker has stopped before the end of 
   const store::Options options{.where = "file:" + folder.path("state.db")};
   Node node(true);
   Worker& worker = node.workers[0];
-  StoreThreads store_threads(node.service, options, node.metrics);
-  REQUIRE(store_threads.start([](std::string, std::string) {}).has_value());
+  StoreThreads store_threads(node.service, store::connector(options), node.metrics,
+                             [](const StoreHealth::Report&) {});
+  REQUIRE(store_threads.start().has_value());
   Request request(worker, "k");
   const auto work = boost::asio::make_work_guard(worker.io);
   while (request.grants == 0) REQUIRE(worker.io.run_one_for(2min) == 1);
@@ -526,8 +527,9 @@ TEST_CASE("changes that several workers make to the keys of all shards are all s
     shards.insert(node.service.shard_of(ring::fingerprint32(keys.emplace_back(key_name(i)))));
   REQUIRE(shards.size() == limits::key_shards);
 
-  StoreThreads store_threads(node.service, options, node.metrics);
-  REQUIRE(store_threads.start([](std::string, std::string) {}).has_value());
+  StoreThreads store_threads(node.service, store::connector(options), node.metrics,
+                             [](const StoreHealth::Report&) {});
+  REQUIRE(store_threads.start().has_value());
   std::vector<std::deque<Append>> appends(worker_count);
   {
     std::vector<std::jthread> threads;

@@ -61,13 +61,17 @@ class World {
     Instant listed_at = never;         // when a listing of its stored responses has first arrived
     int changes = 0;                   // made by its requests
   };
+  struct OfServer {  // a member's threads for one server of the store
+    Instant cut_off_until{};
+    Instant retry_at = never;  // when the next retry of its locked rows is planned
+    bool reading = false, writing = false, listing = false;
+  };
   struct Node {
     std::unique_ptr<StoreStatus> status;
     std::unique_ptr<Table> table;  // null: the member is dead
     int life = 0;
-    Instant asleep_until{}, cut_off_until{};
-    Instant retry_at = never;  // when the next retry of its locked rows is planned
-    bool reading = false, writing = false, listing = false;
+    Instant asleep_until{};
+    std::array<OfServer, 3> servers{};
     std::vector<OfKey> keys;
   };
 
@@ -84,6 +88,7 @@ class World {
   void kill_node(std::size_t node);
   void plan_trouble();
   void make_trouble();
+  void move_slice(std::size_t node, std::size_t key);
   void move_key(std::size_t key);
   void ask_for_keys_in_use();
   void tell_keys_in_use(std::size_t node, const std::vector<std::string>& keys);
@@ -107,15 +112,16 @@ class World {
 
   // --- the store
   void pump(std::size_t node);
+  [[nodiscard]] bool pump_server(std::size_t node, ServerId server);
   [[nodiscard]] bool runs_same(std::uint64_t id) const;
-  Trip draw_trip(std::size_t node);
-  void start_read(std::size_t node);
-  void start_lookup(std::size_t node);
+  Trip draw_trip(std::size_t node, ServerId server);
+  void start_read(std::size_t node, ServerId server);
+  void start_lookup(std::size_t node, ServerId server);
   void check_lookup(const Request& first);
-  void start_listing(std::size_t node);
+  void start_listing(std::size_t node, ServerId server);
   [[nodiscard]] ResponseList response_ids(std::size_t key, std::size_t most) const;
-  void start_write(std::size_t node);
-  void fail_reads(std::size_t node);
+  void start_write(std::size_t node, ServerId server);
+  void fail_reads(std::size_t node, ServerId server);
   [[nodiscard]] Instant after_pause() { return now_ + 10ms + up_to(200ms); }  // of a failed store thread
   std::vector<Written> write(const std::vector<std::pair<std::size_t, Write>>& writes);
 
@@ -142,6 +148,9 @@ class World {
 
   Rng rng_;
   bool is_traced_;
+  Rng server_rng_;  // separate, so that a seed with one server plays the run in which it once found a fault
+  // Keys lie on these servers. All servers share one `store_`, because each passes on the work of the others.
+  std::size_t servers_;
   bool is_calm_ = rng_.chance(1, 3);
   bool moves_keys_ = rng_.chance(2, 3);
   bool is_mostly_read_ = rng_.chance(1, 4);

@@ -47,7 +47,7 @@ struct ListingNode : Node {
   }
   // Sends a request with this id, which gives up afterwards. The store has no response for it.
   bool looks_up(std::uint64_t number) {
-    if (begin(++last, "k", {.repeat = id(number)}) == Begun::waits && table.has_reads()) read();
+    if (begin(++last, "k", {.repeat = id(number)}) == Begun::waits && table.servers_with_reads() != 0) read();
     const std::size_t lookups = take_lookups().size();
     listing = table.take_listing();
     table.looked_up(std::vector<StoredResponsePtr>(lookups), now);
@@ -109,7 +109,7 @@ TEST_CASE("a key remembers the ids of the responses that it stores") {
   const auto response = std::make_shared<const StoredResponse>(StoredResponse{id(1), "done", far});
   REQUIRE(node.begin(1, "k", {.repeat = id(1)}) == Begun::runs);
   REQUIRE(node.begin(2, "k", {.takes_turn = false, .repeat = id(1)}) == Begun::waits);
-  CHECK_FALSE(node.table.has_lookups());
+  CHECK(node.table.servers_with_reads() == 0);
   const Change change{.response = response};
   REQUIRE(node.table.commit("k", {1}, &change, node.now) == Committed::waits);
   CHECK(node.events() == "2 runs");
@@ -153,7 +153,7 @@ TEST_CASE("a refused write discards the ids, so a waiting request looks its resp
   REQUIRE(node.begin(2) == Begun::waits);
   REQUIRE(node.begin(3, "k", {.repeat = id(1)}) == Begun::waits);
   REQUIRE(node.change(1, "mine") == Committed::waits);
-  CHECK_FALSE(node.table.has_lookups());
+  CHECK(node.table.servers_with_reads() == 0);
   node.others_write("theirs");
   node.write(node.take());
   CHECK(node.take_lookups() == std::vector{id(1)});

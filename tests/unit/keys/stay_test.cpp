@@ -110,6 +110,27 @@ TEST_CASE("a key is held while a request is open, and for a while after it") {
   }
 }
 
+TEST_CASE("a slice is listed for as long as one of its keys has a stay") {
+  Node node;
+  std::string neighbour;
+  for (int i = 0; slice_of(neighbour) != slice_of("room"); ++i) neighbour = std::to_string(i);
+  const auto only = [](std::string_view key) {
+    return Slices().set(static_cast<std::size_t>(slice_of(key)));
+  };
+  const auto lists = [&](const Slices& slices) { return node.table.slices_with_stays() == slices; };
+  node.enter("room", start, StayUse::visit);
+  CHECK(lists({}));
+  node.serve("room", start);
+  node.serve(neighbour, start + 1s);
+  node.learn("hall", "b", start + 1s);
+  CHECK(lists(only("room") | only("hall")));
+  node.table.use_stay("hall", start + 1s, &Stay::forget);
+  node.fire_timers(start + limits::stay_idle);
+  CHECK(lists(only("room")));
+  node.fire_timers(start + 1s + limits::stay_idle);
+  CHECK(lists({}));
+}
+
 TEST_CASE("a visit neither begins a stay nor restarts its idle time") {
   Node node;
   CHECK_FALSE(node.enter("room", start, StayUse::visit));

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "daemon/keys/table.hpp"
+#include "daemon/ring/hash.hpp"
 
 namespace ringside::table_node {
 
@@ -31,28 +32,32 @@ struct Node {
   Committed unchanged(std::uint64_t id, std::string_view key = "k") {
     return table.commit(key, {id}, nullptr, now);
   }
-  std::vector<Loaded> take_reads() {
+  std::vector<Loaded> take_reads(ServerId server = 0) {
     std::vector<std::string_view> keys;
-    const std::size_t count = table.take_reads(keys, now.steady);
+    const std::size_t count = table.take_reads(keys, now.steady, server);
     REQUIRE(count == keys.size());
     std::vector<Loaded> rows;
     for (const auto key : keys) rows.push_back({store[std::string(key)], listed});
     return rows;
   }
-  void read() { table.read(take_reads(), now); }
-  std::vector<RepeatId> take_lookups() {
+  void read(ServerId server = 0) { table.read(take_reads(server), now, server); }
+  std::vector<RepeatId> take_lookups(ServerId server = 0) {
+    std::vector<WantedResponse> wanted;
+    const std::size_t count = table.take_lookups(wanted, now.steady, server);
+    REQUIRE(count == wanted.size());
     std::vector<RepeatId> ids;
-    const std::size_t count = table.take_lookups(ids, now.steady);
-    REQUIRE(count == ids.size());
+    for (const WantedResponse& each : wanted) ids.push_back(each.id);
     return ids;
   }
-  std::vector<Write> take() {
-    Batch batch = status.next_batch(now.steady);
+  std::vector<Write> take(ServerId server = 0) {
+    Batch batch = status.next_batch(now.steady, server);
     const std::size_t count = table.take_writes(batch, now.steady);
     REQUIRE(count == batch.writes.size());
     return batch.writes;
   }
-  void write(const std::vector<Write>& writes) { table.written(reach_store(writes), now); }
+  void write(const std::vector<Write>& writes, ServerId server = 0) {
+    table.written(reach_store(writes), now, server);
+  }
   std::vector<Written> reach_store(const std::vector<Write>& writes) {
     std::vector<Written> results;
     for (const auto& each : writes) {
@@ -61,22 +66,33 @@ struct Node {
         results.push_back({false, row, found->second, "why"});
         continue;
       }
-      const bool takes = row.version == each.was;
+      const bool was_missing = row.version == Version{} && each.was != Version{};
+      const bool takes = row.version == each.was || was_missing;
       if (takes) row = each.row;
-      results.push_back({takes, takes ? Row{} : row});
+      results.push_back({.stored = takes, .now = takes ? Row{} : row, .was_missing = was_missing});
     }
     return results;
   }
   // A request reads the key from the store, and changes it.
   void put(std::uint64_t id, const std::string& key, const std::string& value) {
     REQUIRE(begin(id, key) == Begun::waits);
-    read();
+    read(server_of(key));
     REQUIRE(events() == std::to_string(id) + " runs");
     REQUIRE(change(id, value, key) == Committed::waits);
   }
+  // Like put(), and the store confirms the change.
+  void put_stored(std::uint64_t id, const std::string& key, const std::string& value) {
+    put(id, key, value);
+    write(take(server_of(key)), server_of(key));
+    REQUIRE(events() == std::to_string(id) + " stored");
+  }
+  [[nodiscard]] ServerId server_of(std::string_view key) const {
+    return status.server_of(ring::fingerprint32(key));
+  }
+  void move(std::string_view key, ServerId to) { status.map[static_cast<std::size_t>(slice_of(key))] = to; }
   void retry() {
-    REQUIRE(status.retry_at.load() != never);
-    now.steady = status.retry_at.load();
+    REQUIRE(status.servers[0].retry_at.load() != never);
+    now.steady = status.servers[0].retry_at.load();
     write(take());
   }
   void others_write(const std::string& value, const std::string& key = "k") {

@@ -32,7 +32,7 @@ TEST_CASE("the first request reads the row, the next ones have it from memory") 
   CHECK(node.begin(2) == Begun::runs);
   CHECK(node.value() == "a");
   CHECK(node.unchanged(2) == Committed::stored);
-  CHECK_FALSE(node.table.has_reads());
+  CHECK(node.table.servers_with_reads() == 0);
 }
 
 TEST_CASE("requests for one key take turns, and each sees the change of the previous one") {
@@ -99,7 +99,7 @@ TEST_CASE("reads are served from memory while the store is unavailable, and othe
   CHECK(node.unchanged(3) == Committed::stored);
   CHECK(node.begin(4, "k", writer) == Begun::store_unavailable);
   CHECK(node.begin(5, "other", reader) == Begun::store_unavailable);
-  node.status.read_failed = false;
+  node.status.servers[0].read_failed = false;
   REQUIRE(node.begin(6, "k", writer) == Begun::waits);
 
   // A store that does not respond counts as unavailable, too.
@@ -301,7 +301,7 @@ TEST_CASE("an alarm is part of the row: a response sets it, and deleting the val
   Node node;
   const auto change = [&](std::uint64_t id, Change with) {
     REQUIRE(node.begin(id) != Begun::store_unavailable);
-    if (node.table.has_reads()) {
+    if (node.table.servers_with_reads() != 0) {
       node.read();
       CHECK(node.events() == std::to_string(id) + " runs");
     }
@@ -450,7 +450,7 @@ TEST_CASE("a repeated request gets the first response, from memory or from the s
     node.table.looked_up(std::vector{std::move(found)}, node.now);
   };
   REQUIRE(node.begin(1, "k", named) == Begun::waits);
-  CHECK_FALSE(node.table.has_lookups());  // the row comes first
+  CHECK(node.take_lookups().empty());  // the row comes first
   node.read();
   REQUIRE(node.begin(2, "k", named) == Begun::waits);
   REQUIRE(node.take_lookups() == std::vector<RepeatId>{{1, 2}, {1, 2}});
@@ -572,7 +572,7 @@ TEST_CASE("a locked row is tried again apart from the others, and is stored when
   node.put(1, "k", "a");
   node.write(node.take());
   CHECK(node.events().empty());
-  CHECK_FALSE(node.table.has_writes());
+  CHECK(node.table.servers_with_writes() == 0);
   CHECK(node.table.counts().unstored == 1);
   node.put(2, "other", "a");
   node.retry();
@@ -584,7 +584,7 @@ TEST_CASE("a locked row is tried again apart from the others, and is stored when
   node.obstacles.clear();
   node.retry();
   CHECK(node.events() == "1 stored");
-  CHECK(node.status.retry_at.load() == never);
+  CHECK(node.status.servers[0].retry_at.load() == never);
 }
 
 TEST_CASE("after a slow retry of locked rows, the other rows are written first") {
@@ -596,7 +596,7 @@ TEST_CASE("after a slow retry of locked rows, the other rows are written first")
     node.write(node.take());
   }
   node.put(3, "free", "v");
-  node.now.steady = node.status.retry_at.load();
+  node.now.steady = node.status.servers[0].retry_at.load();
   Batch retry = node.status.next_batch(node.now.steady);
   REQUIRE(node.table.take_writes(retry, node.now.steady) == 1);
   node.now.steady += 2 * node.status.lock_pause;
@@ -649,7 +649,7 @@ TEST_CASE("a failure of the store is not blamed on an earlier lock") {
   node.put(1, "k", "a");
   node.write(node.take());
   REQUIRE(node.table.lock_cause("k") == "why");
-  node.now.steady = node.status.retry_at.load();
+  node.now.steady = node.status.servers[0].retry_at.load();
   REQUIRE(node.take().size() == 1);
   node.table.write_failed(node.now);
   CHECK(node.begin(2) == Begun::store_unavailable);
@@ -771,12 +771,12 @@ TEST_CASE("the locked rows of two tables are retried together, and apart from ot
   first.put(5, "e", "x");
   first.obstacles.clear();
   second.obstacles.clear();
-  first.now.steady = second.now.steady = first.status.retry_at;
+  first.now.steady = second.now.steady = first.status.servers[0].retry_at;
   CHECK(shards.take() == "a|d");
   shards.write();
   CHECK(first.events() == "1 stored");
   CHECK(second.events() == "4 stored");
-  CHECK(first.status.retry_at.load() == never);
+  CHECK(first.status.servers[0].retry_at.load() == never);
   CHECK(shards.take() == "e|");
 }
 

@@ -3,10 +3,10 @@
 
 #include <algorithm>
 #include <catch2/catch.hpp>
-#include <tuple>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/keys/table.hpp"
+#include "tests/unit/keys/stored_alarms.hpp"
 
 namespace ringside::timers_test {
 namespace {
@@ -16,7 +16,6 @@ using namespace keys;
 
 constexpr Instant start{1h};
 constexpr WallTime wall{1'000'000'000ms};  // at `start`
-constexpr auto page_size = static_cast<std::size_t>(limits::alarm_page);
 
 constexpr Now after(Millis time) {
   return {start + time, wall + time};
@@ -48,21 +47,18 @@ struct Backlog : Alarms {
   static_assert(overdue > limits::alarms_untried);
 
   explicit Backlog(Settings settings = {}) : Alarms(settings) {
-    for (std::size_t i = 0; i < overdue; ++i) store.push_back({std::to_string(100'000 + i), wall - 1h});
-    store.push_back({"later", wall + 4s});
+    for (std::size_t i = 0; i < overdue; ++i) alarms.push_back({std::to_string(100'000 + i), wall - 1h});
+    alarms.push_back({"later", wall + 4s});
+    for (const Alarm& alarm : alarms) store.add(0, alarm);
   }
+  void tick(Millis now) { polls.tick(wall + now, all_slices, next_due() <= start + now); }
   // Reads pages for as long as `polls` asks for them, and returns their alarms.
   std::vector<Alarm> read(Millis now) {
-    const auto order = [](const Alarm& alarm) { return std::tie(alarm.due, alarm.key); };
     std::vector<Alarm> all;
-    while (const auto page = polls.next(untried())) {
-      const std::size_t before = all.size();
-      for (auto at = std::ranges::upper_bound(store, order(page->after), {}, order);
-           at != store.end() && at->due <= page->until && all.size() < before + page_size; ++at) {
-        all.push_back(*at);
-        table.add_alarm(*at, after(now));
-      }
-      polls.read(std::span(all).subspan(before));
+    while (const auto scan = polls.next(untried())) {
+      const AlarmPage page = store.page(*scan, limits::alarm_page);
+      for (const Alarm& alarm : page.alarms) table.add_alarm(all.emplace_back(alarm), after(now));
+      polls.read(page);
     }
     return all;
   }
@@ -76,7 +72,8 @@ struct Backlog : Alarms {
     return has_later;
   }
 
-  std::vector<Alarm> store;  // in the order of store::Store::alarms()
+  std::vector<Alarm> alarms;  // in the order of a scan
+  test::StoredAlarms store;
   AlarmPolls polls;
 };
 
@@ -188,39 +185,24 @@ TEST_CASE("a slow alarm frees its slot for the next one, and the number of slow 
   CHECK(window.opens_at() <= start + 24h);
 }
 
-TEST_CASE("one page of alarms is read at a time, and a short or failed page ends the sweep") {
-  AlarmPolls polls;
-  CHECK_FALSE(polls.next(0));
-  for (const auto now : {wall, wall + limits::alarm_poll}) {
-    polls.tick(now);
-    const auto page = polls.next(0);
-    REQUIRE(page);
-    CHECK(page->after == Alarm{});
-    CHECK(page->until == now + limits::alarm_ahead);
-    CHECK_FALSE(polls.next(0));
-    polls.read(std::vector<Alarm>(now == wall ? page_size - 1 : 0, {"a", wall}));
-    CHECK_FALSE(polls.next(0));
-  }
-}
-
 TEST_CASE("a sweep continues where it has paused") {
   Backlog node;
-  const auto pause = node.store.begin() + limits::alarms_untried;
-  node.polls.tick(wall);
-  CHECK(std::ranges::equal(node.read(0s), std::span(node.store.begin(), pause)));
-  node.polls.tick(wall + 1s);
+  const auto pause = node.alarms.begin() + limits::alarms_untried;
+  node.tick(0s);
+  CHECK(std::ranges::equal(node.read(0s), std::span(node.alarms.begin(), pause)));
+  node.tick(1s);
   CHECK(node.read(1s).empty());
   CHECK_FALSE(node.fail_all(1s));
-  CHECK(std::ranges::equal(node.read(1s), std::span(pause, node.store.end() - 1)));
+  CHECK(std::ranges::equal(node.read(1s), std::span(pause, node.alarms.end() - 1)));
 }
 
 TEST_CASE("a current alarm is read while a sweep pauses") {
   Backlog node;
-  node.polls.tick(wall);
+  node.tick(0s);
   REQUIRE(node.read(0s).size() == limits::alarms_untried);
-  node.polls.tick(wall + 3s);
+  node.tick(3s);
   CHECK_FALSE(node.polls.next(2 * limits::alarms_untried));  // the current alarms have a limit, too
-  CHECK(node.read(3s) == std::vector{node.store.back()});
+  CHECK(node.read(3s) == std::vector{node.alarms.back()});
 }
 
 TEST_CASE("30,000 alarms that keep failing do not hide one that is due later") {
@@ -228,7 +210,7 @@ TEST_CASE("30,000 alarms that keep failing do not hide one that is due later") {
   Backlog node({.failing_alarms = GENERATE(Settings().failing_alarms, std::size_t{100})});
   for (Millis now{}; now <= 4s; now += limits::alarm_poll) {
     CAPTURE(now.count());
-    node.polls.tick(wall + now);
+    node.tick(now);
     node.read(now);
     CHECK(node.fail_all(now) == (now == 4s));
   }

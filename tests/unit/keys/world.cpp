@@ -27,7 +27,11 @@ std::vector<SimulatedKey> draw_keys(Rng& rng) {
   return keys;
 }
 
-World::World(std::uint64_t seed, bool is_traced) : rng_(seed), is_traced_(is_traced) {
+World::World(std::uint64_t seed, bool is_traced)
+    : rng_(seed),
+      is_traced_(is_traced),
+      server_rng_(~seed),
+      servers_(seed % 2 == 1 ? 1 : 2 + server_rng_.below(2)) {
   store_.resize(keys_.size());
   known_.resize(keys_.size());
   settings_.stored = !rng_.chance(1, 20);
@@ -107,6 +111,14 @@ void World::start_node(std::size_t node) {
   local.status = std::make_unique<StoreStatus>();
   local.status->batch_bytes = batch_bytes_;
   local.table = std::make_unique<Table>(settings_, *local.status, rng_.next());
+  for (std::size_t key = 0; key < keys_.size(); ++key) move_slice(node, key);
+}
+
+// Each member has its own map, because members learn of a change at different times.
+void World::move_slice(std::size_t node, std::size_t key) {
+  const auto server = static_cast<ServerId>(server_rng_.below(servers_));
+  say(node, "has ", keys_[key].name, " at server ", server);
+  nodes_[node].status->map[static_cast<std::size_t>(slice_of(keys_[key].name))] = server;
 }
 
 void World::kill_node(std::size_t node) {
@@ -131,15 +143,32 @@ void World::plan_trouble() {
   if (is_calm_ && moves_keys_)
     for (std::size_t i = 1 + rng_.below(6); i > 0; --i)
       queue_.plan(start + up_to(troubled_time), [this] { move_key(rng_.below(keys_.size())); });
+  for (std::size_t i = servers_ == 1 ? 0 : rng_.below(8 * servers_); i > 0; --i) {
+    const std::size_t node = rng_.below(nodes_.size());
+    at(node, start + up_to(troubled_time), [this, node] {
+      if (rng_.chance(2, 3)) return move_slice(node, rng_.below(keys_.size()));
+      const auto server = static_cast<ServerId>(server_rng_.below(servers_));
+      if (!is_calm_ && rng_.chance(1, 2)) {
+        say(node, "finds the reads of server ", server, " late");
+        return nodes_[node].table->reads_are_late(now(), server);
+      }
+      say(node, "verifies server ", server);
+      nodes_[node].table->verify(server);
+    });
+  }
   queue_.plan(start + troubled_time, [this] {
     is_troubled_ = false;
     obstacles_.clear();
-    for (Node& node : nodes_) node.asleep_until = node.cut_off_until = {};
+    for (Node& node : nodes_) {
+      node.asleep_until = {};
+      for (OfServer& each : node.servers) each.cut_off_until = {};
+    }
   });
 }
 
 void World::make_trouble() {
   const std::size_t node = rng_.below(nodes_.size()), key = rng_.below(keys_.size());
+  const std::size_t server = server_rng_.below(servers_);
   const Instant until = now_ + up_to(3s);
   switch (rng_.below(8)) {
     case 0: return kill_node(node);
@@ -148,11 +177,11 @@ void World::make_trouble() {
       nodes_[node].asleep_until = until;
       return;
     case 2:
-      say(node, "does not reach the store");
-      nodes_[node].cut_off_until = until;
+      say(node, "does not reach server ", server);
+      nodes_[node].servers[server].cut_off_until = until;
       return;
     case 3:
-      for (Node& each : nodes_) each.cut_off_until = until;
+      for (Node& each : nodes_) each.servers[server].cut_off_until = until;
       return;
     case 4:
       say(nodes_.size(), "has a lock on ", keys_[key].name);
@@ -212,21 +241,35 @@ void World::pump(std::size_t node) {
   Node& local = nodes_[node];
   for (const Event& event : local.table->take_events())
     if (judge_.violations().empty()) on_event(event);
-  if (!local.reading && local.table->has_reads()) start_read(node);
-  if (!local.reading && local.table->has_lookups()) start_lookup(node);
-  if (!local.writing && (local.table->has_writes() || local.status->retry_at.load() <= now_))
-    start_write(node);
-  if (local.reading || local.writing) return;
-  if (const Instant retry_at = local.status->retry_at.load(); retry_at != never) {
-    if (std::exchange(local.retry_at, retry_at) != retry_at) at(node, retry_at, [] {});
-    return;
-  }
+  if (!local.table->take_losses().empty()) judge_.violated("a loss is reported, but the store loses nothing");
+  bool is_idle = true;
+  for (ServerId server = 0; server < servers_; ++server) is_idle = pump_server(node, server) && is_idle;
+  if (!is_idle) return;
   for (const OfKey& key : local.keys) {
     if (key.queue.empty() || key.is_elsewhere || runs_same(key.queue.front())) continue;
     const Request& next = requests_[key.queue.front() - 1];
     if (has_room(next, next.access.may_share && !record_of(next).reads_change))
       judge_.violated("a request waits for nothing");
   }
+}
+
+// Returns whether the member has no work for the server.
+bool World::pump_server(std::size_t node, ServerId server) {
+  const Table& table = *nodes_[node].table;
+  OfServer& threads = nodes_[node].servers[server];
+  const auto& retry_at = nodes_[node].status->servers[server].retry_at;
+  const auto is_among = [server](ServerSet servers) { return (servers >> server & 1) != 0; };
+  if (!threads.reading && is_among(table.servers_with_reads())) start_read(node, server);
+  if (!threads.reading && is_among(table.servers_with_reads())) start_lookup(node, server);
+  if (!threads.writing && (is_among(table.servers_with_writes()) || retry_at.load() <= now_))
+    start_write(node, server);
+  // The keys of a failed write may have moved away. The idle writer then finds that the server works again.
+  if (!threads.writing && retry_at.load() == never)
+    nodes_[node].status->servers[server].writes_fail_since = never;
+  if (threads.reading || threads.writing) return false;
+  if (retry_at.load() == never) return true;
+  if (std::exchange(threads.retry_at, retry_at.load()) != retry_at.load()) at(node, retry_at, [] {});
+  return false;
 }
 
 // The request repeats one that is at the app of the same member.
@@ -237,11 +280,11 @@ bool World::runs_same(std::uint64_t id) const {
   });
 }
 
-Trip World::draw_trip(std::size_t node) {
+Trip World::draw_trip(std::size_t node, ServerId server) {
   Trip trip{up_to(8ms), up_to(8ms)};
   if (rng_.chance(1, 20)) (rng_.chance(1, 2) ? trip.there : trip.back) += up_to(is_troubled_ ? 3s : 300ms);
   if (!is_troubled_) return trip;
-  const bool is_cut_off = nodes_[node].cut_off_until > now_;
+  const bool is_cut_off = nodes_[node].servers[server].cut_off_until > now_;
   if (is_cut_off || rng_.chance(lost_replies_, 100)) {
     trip.is_answered = false;
     trip.arrives = rng_.chance(1, is_cut_off ? 8 : 2);
@@ -250,53 +293,58 @@ Trip World::draw_trip(std::size_t node) {
   return trip;
 }
 
-void World::start_read(std::size_t node) {
-  nodes_[node].reading = true;
+void World::start_read(std::size_t node, ServerId server) {
   std::vector<std::string_view> names;
-  nodes_[node].table->take_reads(names, now_);
+  nodes_[node].table->take_reads(names, now_, server);
+  if (names.empty()) return;  // the keys to verify have been evicted
+  nodes_[node].servers[server].reading = true;
   std::vector<std::size_t> keys;
   for (const auto name : names) keys.push_back(key_called(name));
-  const Trip trip = draw_trip(node);
+  const Trip trip = draw_trip(node, server);
   if (!trip.is_answered)
-    return at(node, now_ + trip.back, [this, node] {
+    return at(node, now_ + trip.back, [this, node, server] {
       say(node, "cannot read");
-      fail_reads(node);
+      fail_reads(node, server);
     });
   queue_.plan(now_ + trip.there,
-              [this, node, back = trip.back, keys = std::move(keys), life = nodes_[node].life] {
+              [this, node, server, back = trip.back, keys = std::move(keys), life = nodes_[node].life] {
                 if (nodes_[node].life != life) return;
                 std::vector<Loaded> rows;
                 for (const std::size_t key : keys)
                   rows.push_back({store_[key], response_ids(key, ids_with_row_)});
-                at(node, now_ + back, [this, node, rows = std::move(rows)] {
+                at(node, now_ + back, [this, node, server, rows = std::move(rows)] {
                   for (const Loaded& each : rows)
                     say(node, "has read ", each.row.version, each.responses ? " with ids" : "");
-                  nodes_[node].reading = false;
-                  nodes_[node].table->read(rows, now());
+                  nodes_[node].servers[server].reading = false;
+                  nodes_[node].table->read(rows, now(), server);
                 });
               });
 }
 
-void World::start_lookup(std::size_t node) {
-  std::vector<RepeatId> ids;
-  if (nodes_[node].table->take_lookups(ids, now_) == 0) return;
-  nodes_[node].reading = true;
-  for (const RepeatId id : ids) check_lookup(requests_[id.high - 1]);
-  if (!nodes_[node].listing) start_listing(node);
-  const Trip trip = draw_trip(node);
+void World::start_lookup(std::size_t node, ServerId server) {
+  std::vector<WantedResponse> wanted;
+  if (nodes_[node].table->take_lookups(wanted, now_, server) == 0) return;
+  nodes_[node].servers[server].reading = true;
+  for (const auto& [id, slice] : wanted) {
+    const Request& first = requests_[id.high - 1];
+    if (slice != slice_of(keys_[first.key].name)) judge_.violated("a response is looked up in another slice");
+    check_lookup(first);
+  }
+  if (!nodes_[node].servers[server].listing) start_listing(node, server);
+  const Trip trip = draw_trip(node, server);
   if (!trip.is_answered)
-    return at(node, now_ + trip.back, [this, node] {
+    return at(node, now_ + trip.back, [this, node, server] {
       say(node, "cannot look for answers");
-      fail_reads(node);
+      fail_reads(node, server);
     });
-  queue_.plan(now_ + trip.there, [this, node, back = trip.back, ids, life = nodes_[node].life] {
+  queue_.plan(now_ + trip.there, [this, node, server, back = trip.back, wanted, life = nodes_[node].life] {
     if (nodes_[node].life != life) return;
     std::vector<StoredResponsePtr> found;
-    for (const RepeatId id : ids) found.push_back(answers_.contains(id) ? answers_.at(id) : nullptr);
-    at(node, now_ + back, [this, node, found = std::move(found)] {
+    for (const auto& [id, slice] : wanted) found.push_back(answers_.contains(id) ? answers_.at(id) : nullptr);
+    at(node, now_ + back, [this, node, server, found = std::move(found)] {
       for (const auto& answer : found) say(node, "finds ", answer ? "an answer" : "no answer");
-      nodes_[node].reading = false;
-      nodes_[node].table->looked_up(found, now());
+      nodes_[node].servers[server].reading = false;
+      nodes_[node].table->looked_up(found, now(), server);
     });
   });
 }
@@ -313,22 +361,22 @@ void World::check_lookup(const Request& first) {
 }
 
 // The listing runs beside reads and lookups. It may fail even in a calm run, because it may be too long.
-void World::start_listing(std::size_t node) {
-  const auto listing = nodes_[node].table->take_listing();
+void World::start_listing(std::size_t node, ServerId server) {
+  const auto listing = nodes_[node].table->take_listing(server);
   if (!listing) return;
-  nodes_[node].listing = true;
-  const Trip trip = draw_trip(node);
+  nodes_[node].servers[server].listing = true;
+  const Trip trip = draw_trip(node, server);
   const Duration back = trip.back + up_to(rng_.chance(1, 2) ? 10ms : 1s);
   if (!trip.is_answered || rng_.chance(1, 10))
-    return at(node, now_ + back, [this, node] { nodes_[node].listing = false; });
-  queue_.plan(now_ + trip.there, [this, node, back, listing = *listing, life = nodes_[node].life] {
+    return at(node, now_ + back, [this, node, server] { nodes_[node].servers[server].listing = false; });
+  queue_.plan(now_ + trip.there, [this, node, server, back, listing = *listing, life = nodes_[node].life] {
     if (nodes_[node].life != life) return;
     const std::size_t key = key_called(listing.key);
     const ResponseIds::Generation ids(*response_ids(key, limits::response_ids));
-    at(node, now_ + back, [this, node, key, listing, ids] {
+    at(node, now_ + back, [this, node, server, key, listing, ids] {
       say(node, "has listed ", ids.ids.size(), " ids of ", listing.key, " since ", listing.since);
       Node& local = nodes_[node];
-      local.listing = false;
+      local.servers[server].listing = false;
       local.keys[key].listed_at = std::min(local.keys[key].listed_at, now_);
       local.table->listed(listing, ids);
     });
@@ -342,41 +390,42 @@ ResponseList World::response_ids(std::size_t key, std::size_t most) const {
   return ids.size() <= most ? ResponseList(std::move(ids)) : std::nullopt;
 }
 
-void World::start_write(std::size_t node) {
-  nodes_[node].writing = true;
-  Batch batch = nodes_[node].status->next_batch(now_);
+void World::start_write(std::size_t node, ServerId server) {
+  nodes_[node].servers[server].writing = true;
+  Batch batch = nodes_[node].status->next_batch(now_, server);
   nodes_[node].table->take_writes(batch, now_);
   std::vector<std::pair<std::size_t, Write>> writes;
   for (const Write& write : batch.writes) {
     say(node, "writes ", write.row.version, " over ", write.was);
     writes.emplace_back(key_called(write.key), write);
   }
-  const Trip trip = draw_trip(node);
+  const Trip trip = draw_trip(node, server);
   if (!trip.is_answered)
-    at(node, now_ + trip.back, [this, node] {
+    at(node, now_ + trip.back, [this, node, server] {
       say(node, "cannot write");
-      nodes_[node].table->write_failed(now());
-      at(node, after_pause(), [this, node] { nodes_[node].writing = false; });
+      nodes_[node].table->write_failed(now(), server);
+      at(node, after_pause(), [this, node, server] { nodes_[node].servers[server].writing = false; });
     });
   if (!trip.arrives) return;
-  queue_.plan(now_ + trip.there, [this, node, trip, writes = std::move(writes), life = nodes_[node].life] {
-    auto results = write(writes);
-    if (!trip.is_answered || nodes_[node].life != life) return;
-    at(node, now_ + trip.back, [this, node, results = std::move(results)] {
-      nodes_[node].writing = false;
-      nodes_[node].table->written(results, now());
-    });
-  });
+  queue_.plan(now_ + trip.there,
+              [this, node, server, trip, writes = std::move(writes), life = nodes_[node].life] {
+                auto results = write(writes);
+                if (!trip.is_answered || nodes_[node].life != life) return;
+                at(node, now_ + trip.back, [this, node, server, results = std::move(results)] {
+                  nodes_[node].servers[server].writing = false;
+                  nodes_[node].table->written(results, now(), server);
+                });
+              });
 }
 
-// Like key_service/store_threads, the member probes the store until it responds, and reads nothing meanwhile.
-void World::fail_reads(std::size_t node) {
-  nodes_[node].table->reads_failed(now());
-  at(node, after_pause(), [this, node] {
+// Like key_service/server_threads, the member probes the store until it responds, and reads nothing meanwhile.
+void World::fail_reads(std::size_t node, ServerId server) {
+  nodes_[node].table->reads_failed(now(), server);
+  at(node, after_pause(), [this, node, server] {
     Node& local = nodes_[node];
-    if (local.cut_off_until > now_) return fail_reads(node);
-    local.reading = false;
-    local.status->read_failed = false;
+    if (local.servers[server].cut_off_until > now_) return fail_reads(node, server);
+    local.servers[server].reading = false;
+    local.status->servers[server].read_failed = false;
   });
 }
 
@@ -388,9 +437,9 @@ std::vector<Written> World::write(const std::vector<std::pair<std::size_t, Write
       results.push_back({false, row, found->second.first, "an obstacle"});
       continue;
     }
-    const bool takes =
-        row.version == write.was || row.version == Version{};  // the latter as the real stores do
-    results.push_back({takes, takes ? Row{} : row});
+    const bool was_missing = row.version == Version{} && write.was != Version{};
+    const bool takes = row.version == write.was || was_missing;
+    results.push_back({.stored = takes, .now = takes ? Row{} : row, .was_missing = was_missing});
     if (!takes) continue;
     for (const auto& answer : write.answers) answers_[answer->id] = answer;
     judge_.on_row(key, row, write.row, now_);

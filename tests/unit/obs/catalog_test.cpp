@@ -179,9 +179,12 @@ const std::vector<Gauge ControlMetrics::*> control_gauges = {&ControlMetrics::me
 
 const std::vector<Counter StateMetrics::*> state_counters = {
     &StateMetrics::reads,         &StateMetrics::writes,          &StateMetrics::writes_refused,
-    &StateMetrics::writes_locked, &StateMetrics::writes_rejected, &StateMetrics::store_failures};
-const std::vector<Gauge StateMetrics::*> state_gauges = {&StateMetrics::store_up, &StateMetrics::keys,
-                                                         &StateMetrics::bytes, &StateMetrics::unstored};
+    &StateMetrics::writes_locked, &StateMetrics::writes_rejected, &StateMetrics::store_failures,
+    &StateMetrics::lost};
+const std::vector<Gauge StateMetrics::*> state_gauges = {
+    &StateMetrics::store_up,    &StateMetrics::keys,    &StateMetrics::bytes,
+    &StateMetrics::unstored,    &StateMetrics::servers, &StateMetrics::servers_failing,
+    &StateMetrics::clock_offset};
 
 }  // namespace
 

@@ -498,8 +498,8 @@ class World {
   void serve_table(Node& node) {
     for (keys::Event& event : node.table.take_events())
       after({}, node, [this, event = std::move(event)] { on_event(event); });
-    if (!node.reads && node.table.has_reads()) read_rows(node);
-    if (!node.writes && node.table.has_writes()) write_rows(node);
+    if (!node.reads && node.table.servers_with_reads() != 0) read_rows(node);
+    if (!node.writes && node.table.servers_with_writes() != 0) write_rows(node);
     const Instant due =
         std::min(node.table.next_due(keys::Lane::stored), node.table.next_due(keys::Lane::memory));
     if (due >= node.armed) return;

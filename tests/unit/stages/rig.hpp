@@ -135,7 +135,8 @@ class Rig : worker::Dispatcher, worker::Control {
  public:
   // At first `a` owns all keys.
   explicit Rig(void (*configure)(Config&) = [](Config&) {}) : config_(config_of(configure)) {
-    if (!config_.state.store.empty()) shared_.store.emplace(service, store::Options{}, all_metrics.state);
+    if (!config_.state.store.empty())
+      shared_.store.emplace(service, store::Connector(), all_metrics.state, nullptr);
     static_cast<worker::Parts&>(context) = {.control = this,
                                             .dispatcher = this,
                                             .app_queue = &app_queue_,
@@ -351,10 +352,10 @@ class Rig : worker::Dispatcher, worker::Control {
       for (const auto name : names) found.push_back({rows[std::string(name)]});
       if (!found.empty()) table.read(found, net::now());
 
-      std::vector<keys::RepeatId> ids;
+      std::vector<keys::WantedResponse> wanted;
       std::vector<keys::StoredResponsePtr> stored;
-      table.take_lookups(ids, Clock::now());
-      for (const auto id : ids) stored.push_back(responses_[id]);
+      table.take_lookups(wanted, Clock::now());
+      for (const auto& each : wanted) stored.push_back(responses_[each.id]);
       if (!stored.empty()) table.looked_up(stored, net::now());
     });
   }

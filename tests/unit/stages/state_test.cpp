@@ -42,7 +42,7 @@ TEST_CASE("a value that fits no field is announced, and the app cannot replace i
 
 TEST_CASE("the app gets no request whose value cannot be read") {
   Rig rig(with_store);
-  rig.service.store.read_failed = true;
+  rig.service.store.servers[0].read_failed = true;
   CHECK(rig.send()["Ringside-Error"] == "store_unreachable");
   CHECK(rig.sent() == "");
   CHECK(rig.held() == "");

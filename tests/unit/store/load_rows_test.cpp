@@ -1,5 +1,6 @@
 // Rows together with the ids of their stored responses, for both engines.
 #include <algorithm>
+#include <map>
 
 #include "daemon/base/limits.hpp"
 #include "tests/unit/store/place.hpp"
@@ -61,6 +62,34 @@ TEST_CASE("a row is loaded with the ids of its responses, unless they are too ma
   CHECK(ids_of(loaded->at(4).responses) == of_odd);
 }
 
+TEST_CASE("keys with many responses do not displace the ids of other keys in a batch") {
+  const test::StorePlace place(GENERATE(from_range(test::engines())));
+  const auto store = test::open_store(place.where());
+  Rng rng(1);
+  std::map<std::string, Ids> written;
+  for (std::uint64_t i = 0; i < 16; ++i) {
+    const std::string key = "key " + std::to_string(i);
+    const std::array<std::size_t, 8> counts{0, 1, most - 1, most, most + 1, 2 * most + 1, 2, 20 * most};
+    written[key] = write_key(*store, key, i * 100 * most, counts[i % counts.size()]);
+  }
+  Keys all;
+  for (const auto& [key, ids] : written) all.push_back(key);
+  for (int round = 0; round < 30; ++round) {
+    rng.shuffle(std::span(all));
+    const auto keys = std::span(all).first(1 + rng.below(all.size()));
+    const auto loaded = store->load(keys);
+    REQUIRE((loaded && loaded->size() == keys.size()));
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      CAPTURE(round, keys[i]);
+      const auto& [row, responses] = loaded->at(i);
+      const Ids& ids = written.at(std::string(keys[i]));
+      CHECK(row.value->bytes() == keys[i]);
+      REQUIRE(responses.has_value() == (ids.size() <= most));
+      if (responses) CHECK(ids_of(responses) == ids);
+    }
+  }
+}
+
 TEST_CASE("the ids of responses are loaded even if their key's row has been removed") {
   const test::StorePlace place(GENERATE(from_range(test::engines())));
   const auto store = test::open_store(place.where());
@@ -87,11 +116,16 @@ TEST_CASE("the ids of a key's responses are listed completely or not at all") {
   CHECK(ids_of(list("missing", 40)).empty());
 }
 
-TEST_CASE("PostgreSQL lists no ids until the table of answers has its index by key") {
+TEST_CASE("PostgreSQL lists no ids while the index of answers by key is invalid") {
   if (test::is_without_postgres()) return;
   test::PostgresSchema schema;
   const Ids ids = write_key(*test::open_store(schema.url()), "k", 1, 2);
-  schema.ask("DROP INDEX ringside_answers_key");
+  // CREATE INDEX CONCURRENTLY leaves an index in this state until it is complete.
+  const auto set_valid = [&](const std::string& to) {
+    schema.ask("UPDATE pg_index SET indisvalid = " + to +
+               " WHERE indexrelid = 'ringside_answers_key'::regclass");
+  };
+  set_valid("false");
   const auto store = test::open_store(schema.url());
   auto loaded = store->load(Keys{"k", "missing"});
   REQUIRE(loaded.has_value());
@@ -101,8 +135,8 @@ TEST_CASE("PostgreSQL lists no ids until the table of answers has its index by k
   const auto listed = store->response_ids("k", 40);
   CHECK((listed.has_value() && !listed->has_value()));
 
-  REQUIRE(store->maintain(test::store_now).has_value());
-  loaded = store->load(Keys{"k"});
+  set_valid("true");
+  loaded = test::open_store(schema.url())->load(Keys{"k"});
   REQUIRE(loaded.has_value());
   CHECK(ids_of(loaded->at(0).responses) == ids);
 }

@@ -29,10 +29,15 @@ inline bool is_without_postgres() {
   return true;
 }
 
+inline std::shared_ptr<store::PgEndpoint> endpoint_of(const std::string& url) {
+  auto settings = store::parse_url(url);
+  REQUIRE(settings.has_value());
+  return std::make_shared<store::PgEndpoint>(std::move(*settings));
+}
+
 class PostgresSchema {
  public:
-  PostgresSchema() : url_(std::getenv("RINGSIDE_TEST_POSTGRES")), admin_(url_) {
-    REQUIRE(admin_.check().has_value());
+  PostgresSchema() : url_(std::getenv("RINGSIDE_TEST_POSTGRES")), admin_(endpoint_of(url_)) {
     if (!admin_.connect()) FAIL(admin_.failure().text);
     ask("CREATE SCHEMA " + name_);
     ask("SET search_path TO " + name_);

@@ -1,6 +1,7 @@
 // Failures and behaviour that are specific to the PostgreSQL store.
 #include <thread>
 
+#include "daemon/store/schema.hpp"
 #include "tests/support/reserved_port.hpp"
 #include "tests/unit/store/place.hpp"
 
@@ -81,7 +82,7 @@ TEST_CASE("a table of a later format is refused") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
   (void)open(schema.url(), "");
-  schema.ask("UPDATE ringside_store SET format = format + 1");
+  schema.ask("UPDATE ringside_store SET format = " + std::to_string(store::distributed_format + 1));
   const auto failure = refused(schema.url());
   CHECK(failure.is_lasting);
   CHECK(has(failure, "update this ringside"));
@@ -183,7 +184,8 @@ TEST_CASE("locked rows are named, and the others of their batch are stored") {
   CHECK(written->front().now.version == first.version);
   CHECK_THAT(written->front().cause, Catch::Contains("locked the row"));
   CHECK(test::outcomes(store->write(std::vector<Write>{writes[0], writes[2]}, now)) == "ll");
-  CHECK(store->maintain(now + std::chrono::hours(2)).has_value());  // the locked answer has expired
+  CHECK(store->maintain(now + std::chrono::hours(2), keys::all_slices)
+            .has_value());  // the locked answer has expired
   schema.ask("ROLLBACK");
   CHECK(test::outcomes(store->write(writes, now)) == "svsssv");
 }

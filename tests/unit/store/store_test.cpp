@@ -102,10 +102,35 @@ TEST_CASE("rows are written if they replace the version that they name, and read
       one->write(std::vector<Write>{{"user:42", {row(2, "").version, nullptr, now}, first.version}}, now);
   REQUIRE((written && written->front().stored));
   CHECK(one->list("user:", "", 10, now)->empty());
-  REQUIRE(one->maintain(now).has_value());
+  REQUIRE(one->maintain(now, keys::all_slices).has_value());
   CHECK(one->read(std::vector<std::string_view>{"user:42"})->front().version.count() == 2);
-  REQUIRE(one->maintain(now + 25h).has_value());
+  REQUIRE(one->maintain(now + 25h, keys::all_slices).has_value());
   CHECK(one->read(std::vector<std::string_view>{"user:42"})->front().version.count() == 0);
+}
+
+TEST_CASE("a stored row reports whether the row that it was to replace was missing") {
+  const StorePlace place(GENERATE(from_range(engines())));
+  const auto store = open(place.where(), "");
+  const Row one = row(1, "a"), two = row(2, "b");
+  REQUIRE(test::outcomes(store->write(std::vector<Write>{{"kept", one, {}}, {"other", two, {}}}, now)) ==
+          "ss");
+  std::vector<Write> writes{
+      {"kept", two, one.version}, {"lost", two, one.version}, {"new", one, {}}, {"other", two, one.version}};
+  SECTION("values only") {}
+  SECTION("with a response") {
+    writes[1].answers = {test::store_answer(1, "a")};
+  }
+  SECTION("with an erasure") {
+    writes[1].erases = true;
+  }
+  const auto written = store->write(writes, now);
+  REQUIRE(test::outcomes(written) == "sssv");
+  for (std::size_t i = 0; i < writes.size(); ++i)
+    CHECK(written->at(i).was_missing == (writes[i].key == "lost"));
+
+  const auto next = store->write(std::vector<Write>{{"lost", row(3, "c"), two.version}}, now);
+  REQUIRE(test::outcomes(next) == "s");
+  CHECK_FALSE(next->front().was_missing);
 }
 
 TEST_CASE("a large batch is written at once, and each refused row reports the current version") {
@@ -153,11 +178,11 @@ TEST_CASE("alarms are listed by time, and their rows stay until they are over") 
   CHECK(store->alarms({}, now + 1h, 2)->size() == 2);
   CHECK(store->list("", "", 10, now)->size() == 3);
 
-  REQUIRE(store->maintain(now + 25h).has_value());
+  REQUIRE(store->maintain(now + 25h, keys::all_slices).has_value());
   const auto rows = *store->read(std::vector<std::string_view>{"a", "d"});
   CHECK((rows[0].alarm == now + 2s && rows[0].version == second.version && rows[1].version == Version{}));
   REQUIRE(store->write(std::vector<Write>{{"a", with(2, {}), second.version}}, now)->front().stored);
-  REQUIRE(store->maintain(now + 50h).has_value());
+  REQUIRE(store->maintain(now + 50h, keys::all_slices).has_value());
   CHECK(store->read(std::vector<std::string_view>{"a"})->front().version == Version{});
 }
 
@@ -203,7 +228,9 @@ TEST_CASE("a response is stored together with its row, or not at all") {
       std::vector<Write>{{"a", two, {}, {late}}, {"b", two, one.version, {answer(4, "b")}}}, now);
   REQUIRE((written && !written->at(0).stored && written->at(1).stored));
 
-  const std::vector<keys::RepeatId> ids{{2, 7}, {9, 9}, {1, 7}, {3, 7}, {1, 7}};
+  const keys::Slice a = keys::slice_of("a");
+  const std::vector<keys::WantedResponse> ids{
+      {{2, 7}, a}, {{9, 9}, a}, {{1, 7}, a}, {{3, 7}, a}, {{1, 7}, a}};
   const auto found = store->answers(ids, now);
   REQUIRE((found && found->size() == ids.size()));
   CHECK((*found->at(0) == *second && !found->at(1) && *found->at(2) == *first && !found->at(3) &&
@@ -217,9 +244,11 @@ TEST_CASE("a response is stored together with its row, or not at all") {
   REQUIRE(store->add_answers(std::vector<store::KeyedResponse>{{"a", answer(1, "new")}, {"c", late}})
               .has_value());
   CHECK(store->answers(ids, now)->at(2)->response == "new");
-  CHECK(store->answers(ids, now)->at(3)->response == "late");
+  CHECK(store->answers(std::vector<keys::WantedResponse>{{{3, 7}, keys::slice_of("c")}}, now)
+            ->front()
+            ->response == "late");
 
-  REQUIRE(store->maintain(now + 2h).has_value());
+  REQUIRE(store->maintain(now + 2h, keys::all_slices).has_value());
   CHECK(store->list_answers({}, 10, now)->empty());
 }
 
@@ -251,7 +280,8 @@ TEST_CASE("erasure removes the stored responses of its key, except those written
   written = store->write(std::vector<Write>{{"b", gone, one.version, {}, true}}, now);
   REQUIRE((written && written->at(0).stored));
   CHECK(responses() == "erased erased Alice Alice ");
-  CHECK(*store->answers(std::vector<keys::RepeatId>{{1, 7}}, now)->front() == *keys::erased(*answer(1)));
+  CHECK(*store->answers(std::vector<keys::WantedResponse>{{{1, 7}, keys::slice_of("a b")}}, now)->front() ==
+        *keys::erased(*answer(1)));
 }
 
 TEST_CASE("a table of answers in PostgreSQL from an earlier version gets the index for erasure") {
@@ -259,7 +289,7 @@ TEST_CASE("a table of answers in PostgreSQL from an earlier version gets the ind
   test::PostgresSchema schema;
   (void)open(schema.url(), "");
   schema.ask("DROP INDEX ringside_answers_key");
-  REQUIRE(open(schema.url(), "")->maintain(now).has_value());
+  (void)open(schema.url(), "");
   CHECK(schema
             .ask("SELECT 1 FROM pg_indexes WHERE indexname = 'ringside_answers_key' AND schemaname = "
                  "current_schema()")
@@ -372,7 +402,7 @@ TEST_CASE("a row that cannot be deleted is not a store failure, and expired resp
                 ? "CREATE TABLE holder (key text REFERENCES ringside_state)"
                 : "CREATE TRIGGER a BEFORE DELETE ON ringside_state BEGIN SELECT RAISE(ABORT, 'no'); END");
   if (engine == "postgres") place.run("INSERT INTO holder VALUES ('a')");
-  const auto swept = store->maintain(now + 25h);
+  const auto swept = store->maintain(now + 25h, keys::all_slices);
   REQUIRE_FALSE(swept.has_value());
   CHECK(swept.error().obstacle == keys::Obstacle::rejected);
   CHECK(store->list_answers({}, 10, now)->empty());

@@ -1,0 +1,362 @@
+#include "daemon/key_service/server_threads.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <numeric>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/obs/log.hpp"
+
+namespace ringside::keys {
+
+// Records which part of a batch each shard has added, so that each shard gets the results of its own part.
+class ServerThreads::Shares {
+ public:
+  // `take` adds a table's work to the batch, and returns the number of items that it has added.
+  Shares(const ServerThreads& server, ShardSet shards, std::size_t first,
+         const std::function<std::size_t(Table&)>& take)
+      : server_(server) {
+    const auto add = [&](Table& table, std::size_t shard) {
+      const std::size_t count = take(table);
+      parts_[shard] = {size_, count};
+      size_ += count;
+      if (count > 0) shards_ |= ShardSet{1} << shard;
+    };
+    server.service_.in_shards(shards, add, first);
+  }
+
+  [[nodiscard]] bool empty() const { return size_ == 0; }
+
+  template <class Result>
+  void give(const std::vector<Result>& results,
+            void (Table::*report)(std::span<const Result>, Now, ServerId)) const {
+    const Now now = server_.service_.now();
+    std::vector<Loss> losses;
+    server_.service_.in_shards(shards_, [&](Table& table, std::size_t shard) {
+      (table.*report)(std::span(results).subspan(parts_[shard].first, parts_[shard].second), now,
+                      server_.id_);
+      std::ranges::move(table.take_losses(), std::back_inserter(losses));
+    });
+    server_.shared_.health.report(losses);
+  }
+
+ private:
+  const ServerThreads& server_;
+  ShardSet shards_ = 0;
+  std::array<std::pair<std::size_t, std::size_t>, limits::key_shards> parts_{};  // per shard: offset, count
+  std::size_t size_ = 0;
+};
+
+// --- connections
+
+store::Answer<store::Store*> ServerThreads::store_of(Role role) {
+  auto& store = stores_[static_cast<std::size_t>(role)];
+  if (store) return store.get();
+  auto opened = shared_.connector(id_);
+  if (!opened) return std::move(opened).error();
+  store = std::move(*opened);
+  return store.get();
+}
+
+template <class Ask>
+std::invoke_result_t<Ask, store::Store&> ServerThreads::ask(Role role, const Ask& ask) {
+  const auto store = store_of(role);
+  if (!store) return store.error();
+  return ask(**store);
+}
+
+// Runs a check of the server. A worker that has no slices any more is not checked, and its connection is closed.
+store::Answer<void> ServerThreads::while_used(Role role, const std::function<store::Answer<void>()>& check) {
+  if (id_ == 0 || service_.store.slices_of(id_).any()) return check();
+  stores_[static_cast<std::size_t>(role)].reset();
+  return {};
+}
+
+void ServerThreads::works(Role role) {
+  const auto& store = stores_[static_cast<std::size_t>(role)];
+  shared_.health.works(id_, role, store ? store->id() : std::string());
+}
+
+// All connections are opened now: a member that lacks one must not become ready, and if a file were deleted, a
+// later open would create an empty store.
+store::Answer<void> ServerThreads::open() {
+  for (const Role role : roles)
+    if (const auto store = store_of(role); !store) return store.error();
+  if (auto checked = check_server(); !checked) return checked;
+  for (const Role role : roles) works(role);
+  return {};
+}
+
+void ServerThreads::start() {
+  for (const auto serve :
+       {&ServerThreads::serve_reads, &ServerThreads::serve_writes, &ServerThreads::maintain})
+    threads_.emplace_back(serve, this);
+}
+
+void ServerThreads::stop() {
+  {
+    const std::lock_guard lock(mutex_);
+    stopping_ = true;
+  }
+  has_queries_.notify_all();
+  has_stopped_.notify_all();
+  service_.to_read[id_].add(all_shards);  // wakes the thread, which then sees `stopping_`
+  service_.to_write[id_].add(all_shards);
+}
+
+void ServerThreads::join() {
+  for (auto& thread : std::exchange(threads_, {})) thread.join();
+}
+
+bool ServerThreads::stops_within(Duration pause) {
+  std::unique_lock lock(mutex_);
+  return has_stopped_.wait_for(lock, pause, [this] { return stopping_.load(); });
+}
+
+// --- reads
+
+// Like the writer, the thread keeps its connection open while it is idle. Otherwise a member would not notice
+// that the server has none left for it until a request fails.
+void ServerThreads::serve_reads() {
+  const auto connect = [this] {
+    return ask(Role::reader, [](store::Store& store) { return store.connect(); });
+  };
+  for (Instant idle_until{};; idle_until = Clock::now() + limits::store_check) {
+    const ShardSet shards = service_.to_read[id_].take(idle_until);
+    if (stopping_) return;
+    auto outcome = shards == 0 ? while_used(Role::reader, connect) : read_rows(shards);
+    if (outcome) outcome = read_responses(shards);
+    for (; !outcome; outcome = while_used(Role::reader, [this] { return probe_reads(); })) {
+      shared_.health.failed(id_, Role::reader, outcome.error());
+      service_.in_shards(all_shards,
+                         [this](Table& table, std::size_t) { table.reads_failed(service_.now(), id_); });
+      if (stops_within(limits::store_pause)) return;
+    }
+    service_.store.servers[id_].read_failed = false;
+    works(Role::reader);
+  }
+}
+
+store::Answer<void> ServerThreads::read_rows(ShardSet shards) {
+  std::vector<std::string_view> keys;
+  const Shares shares(*this, shards, 0,
+                      [&](Table& table) { return table.take_reads(keys, Clock::now(), id_); });
+  if (shares.empty()) return {};
+  const auto rows = ask(Role::reader, [&](store::Store& store) { return store.load(keys); });
+  if (!rows) return rows.error();
+  shared_.health.count_reads(rows->size());
+  shares.give(*rows, &Table::read);
+  return {};
+}
+
+store::Answer<void> ServerThreads::read_responses(ShardSet shards) {
+  std::vector<WantedResponse> wanted;
+  std::optional<Listing> listing;
+  const Shares shares(*this, shards, 0, [&](Table& table) {
+    const std::size_t count = table.take_lookups(wanted, Clock::now(), id_);
+    if (!listing && !is_listing_) listing = table.take_listing(id_);
+    return count;
+  });
+  if (listing) list_responses(std::move(*listing));
+  if (shares.empty()) return {};
+  const auto responses =
+      ask(Role::reader, [&](store::Store& store) { return store.answers(wanted, service_.now().wall); });
+  if (!responses) return responses.error();
+  shares.give(*responses, &Table::looked_up);
+  return {};
+}
+
+// Tests whether reads work again. Reads a row and a stored response, as either SQL table may have failed. The
+// key must be one of this server, or the result would depend on another.
+store::Answer<void> ServerThreads::probe_reads() {
+  const Slices slices = service_.store.slices_of(id_);
+  return ask(Role::reader, [&](store::Store& store) -> store::Answer<void> {
+    if (slices.none()) return store.connect();
+    std::string any_key;
+    for (int i = 0; !slices[static_cast<std::size_t>(slice_of(any_key))]; ++i) any_key = std::to_string(i);
+    const std::string_view key = any_key;
+    const WantedResponse response{{}, slice_of(key)};
+    const auto rows = store.load(std::span(&key, 1));
+    const auto found = rows ? store.answers(std::span(&response, 1), service_.now().wall) : rows.error();
+    return found ? store::Answer<void>() : found.error();
+  });
+}
+
+// --- writes
+
+// Each batch begins with a different shard, so that no shard starves when batches are full.
+void ServerThreads::serve_writes() {
+  const auto connect = [this] {
+    return ask(Role::writer, [](store::Store& store) { return store.connect(); });
+  };
+  ServerStatus& status = service_.store.servers[id_];
+  Instant idle_until{};
+  for (std::size_t first = 0;; ++first) {
+    // When stopping, the thread stores all pending changes except those of locked rows. It checks every
+    // shard, because a worker may have stopped before it added its shards to `to_write`.
+    const bool is_last = stopping_, is_failing = status.writes_fail_since.load() != never;
+    const ShardSet shards = is_last || is_failing
+                                ? all_shards
+                                : service_.to_write[id_].take(std::min(status.retry_at.load(), idle_until));
+    Batch batch = is_last ? Batch{.server = id_} : service_.store.next_batch(Clock::now(), id_);
+    const Shares shares(*this, batch.retries_locked ? all_shards : shards, first,
+                        [&](Table& table) { return table.take_writes(batch, Clock::now()); });
+    if (shares.empty() && is_last) return;
+    if (shares.empty() && (batch.retries_locked || (!is_failing && Clock::now() < idle_until))) continue;
+
+    const auto outcome = shares.empty() ? while_used(Role::writer, connect) : write_batch(batch, shares);
+    idle_until = Clock::now() + limits::store_check;
+    if (outcome && shares.empty()) {
+      status.writes_fail_since = never;
+      works(Role::writer);
+    }
+    if (outcome) continue;
+    shared_.health.failed(id_, Role::writer, outcome.error());
+    service_.in_shards(all_shards,
+                       [this](Table& table, std::size_t) { table.write_failed(service_.now(), id_); });
+    if (stops_within(limits::store_pause)) return;
+  }
+}
+
+store::Answer<void> ServerThreads::write_batch(const Batch& batch, const Shares& shares) {
+  const Instant begun = Clock::now();
+  const auto results = write(batch.writes);
+  if (!results) return results.error();
+  shared_.health.count_writes(batch.writes, *results, Clock::now() - begun);
+  works(Role::writer);
+
+  std::vector<Alarm> alarms;
+  const WallTime soon = service_.now().wall + limits::alarm_ahead;
+  for (std::size_t i = 0; i < results->size(); ++i)
+    if (const WallTime alarm = batch.writes[i].row.alarm;
+        alarm != WallTime{} && alarm < soon && (*results)[i].obstacle == Obstacle::none)
+      alarms.push_back({std::string(batch.writes[i].key), alarm});
+
+  const bool had_more = service_.to_write[id_].any();  // before any client can react to this batch
+  shares.give(*results, &Table::written);
+  service_.store.end_batch(batch, Clock::now());
+  if (!alarms.empty()) shared_.on_alarms(std::move(alarms));
+  if (Clock::now() < begun + limits::commit_period && expects_changes(batch, had_more))
+    std::this_thread::sleep_until(begun + limits::commit_period);
+  return {};
+}
+
+// Whether many changes are about to come, so that the next transaction should wait for them. Otherwise nearly
+// each change gets its own, and those take the processor from the app. A lone writer must not wait, however
+// many other keys are in use: its batches have one row, and its next change comes only after the result.
+bool ServerThreads::expects_changes(const Batch& last, bool had_more) {
+  if (last.queued >= limits::commit_siblings) return true;
+  if (last.writes.size() == 1 && !had_more) return false;
+  std::size_t in_use = 0;
+  service_.in_shards(all_shards,
+                     [&](Table& table, std::size_t) { in_use += table.size(Table::List::in_use); });
+  return in_use >= limits::commit_siblings;
+}
+
+// Sorts the writes by key, as all members do; otherwise two transactions could deadlock. The results are in
+// the order of `writes`.
+store::Answer<std::vector<Written>> ServerThreads::write(std::span<const Write> writes) {
+  std::vector<std::size_t> order(writes.size());
+  std::iota(order.begin(), order.end(), 0);
+  std::ranges::sort(order, {}, [writes](std::size_t i) { return writes[i].key; });
+  std::vector<Write> sorted;
+  sorted.reserve(order.size());
+  for (const std::size_t i : order) sorted.push_back(writes[i]);
+
+  auto results =
+      ask(Role::writer, [&](store::Store& store) { return store.write(sorted, service_.now().wall); });
+  if (!results) return results;
+  std::vector<Written> in_order(writes.size());
+  for (std::size_t i = 0; i < order.size(); ++i) in_order[order[i]] = std::move((*results)[i]);
+  return in_order;
+}
+
+// --- queries and maintenance
+
+void ServerThreads::add_query(Query query, bool is_urgent) {
+  std::unique_lock lock(mutex_);
+  if (is_urgent || queries_.size() < limits::state_lists) {
+    queries_.insert(is_urgent ? queries_.begin() : queries_.end(), std::move(query));
+    return has_queries_.notify_one();
+  }
+  lock.unlock();
+  static_cast<void>(query(store::Failure{std::to_string(limits::state_lists) +
+                                         " lists are waiting for the store; ask for fewer at a time"}));
+}
+
+void ServerThreads::list_responses(Listing listing) {
+  is_listing_ = true;
+  const auto run = [key = listing.key](store::Store& store) {
+    return store.response_ids(key, limits::response_ids);
+  };
+  const auto take = [this, listing](const store::Answer<ResponseList>& list) {
+    if (list && *list) {
+      const ResponseIds::Generation ids(**list);
+      service_.with_key(listing.key, [&](Table& table) { table.listed(listing, ids); });
+    }
+    is_listing_ = false;
+  };
+  query(run, take, true);
+}
+
+// Dequeues and returns up to `most` queries. If the queue is empty, waits for a query until `until`.
+std::vector<ServerThreads::Query> ServerThreads::take_queries(std::size_t most, Instant until) {
+  std::unique_lock lock(mutex_);
+  has_queries_.wait_until(lock, until, [this] { return stopping_ || !queries_.empty(); });
+  std::vector<Query> taken;
+  for (; !stopping_ && !queries_.empty() && taken.size() < most; queries_.pop_front())
+    taken.push_back(std::move(queries_.front()));
+  return taken;
+}
+
+// Runs the maintenance, and the listings of keys and alarms: they may be slow, and no request for a key waits
+// for this thread. After a failed query the server is checked at once; if that fails too, the server has failed.
+void ServerThreads::maintain() {
+  obs::LogPace query_failures;
+  for (Instant due{}; !stopping_;) {
+    store::Answer<void> queried;
+    for (const Query& query : take_queries(1, due)) queried = query(store_of(Role::maintainer));
+    if (stopping_ || (queried && Clock::now() < due)) continue;
+
+    const auto outcome = while_used(Role::maintainer, [this] {
+      const auto checked = check_server();
+      return checked ? clean() : checked;
+    });
+    due = Clock::now() + (outcome ? Duration(limits::store_check) : limits::store_pause);
+    if (outcome) {
+      if (clean_at_ > Clock::now()) due = std::min(due, clean_at_);
+      works(Role::maintainer);
+      if (!queried && shared_.health.trouble(id_).empty() && query_failures.due(Clock::now()))
+        obs::log(obs::Level::warn, "state_query_failed", {{"cause", queried.error().text}});
+      continue;
+    }
+    shared_.health.failed(id_, Role::maintainer, outcome.error());
+    // Fails all queued queries now. With an unresponsive server each would wait for its own timeout.
+    for (const Query& query : take_queries(queried ? 0 : limits::state_lists + 2, Clock::now()))
+      static_cast<void>(query(outcome.error()));
+  }
+}
+
+store::Answer<void> ServerThreads::check_server() {
+  const auto status = ask(Role::maintainer, [](store::Store& store) { return store.status(); });
+  if (!status) return status.error();
+  if (id_ == 0) shared_.on_status(*status);
+  shared_.health.warn(id_, status->warning);
+  if (const auto former = std::exchange(incarnation_, status->incarnation); former && former != incarnation_)
+    service_.in_shards(all_shards, [this](Table& table, std::size_t) { table.verify(id_); });
+  return {};
+}
+
+store::Answer<void> ServerThreads::clean() {
+  if (Clock::now() < clean_at_) return {};
+  const auto next = ask(Role::maintainer, [this](store::Store& store) {
+    return store.maintain(service_.now().wall, service_.store.slices_of(id_));
+  });
+  if (!next && next.error().obstacle == Obstacle::none) return next.error();
+  if (!next && sweep_failures_.due(Clock::now()))  // some rows failed, but the server is available
+    obs::log(obs::Level::warn, "state_sweep_failed", {{"cause", next.error().text}});
+  clean_at_ = Clock::now() + (next ? *next : Millis(limits::store_timeout));
+  return {};
+}
+
+}  // namespace ringside::keys

@@ -1,0 +1,95 @@
+// The threads that wait for one server of the store, so that no worker does. One reads rows, one writes them,
+// and one checks the server, does maintenance and runs queries. Each has its own connection. A batch has the work
+// of all shards, so a busy node needs few transactions.
+#pragma once
+
+#include <deque>
+#include <thread>
+
+#include "daemon/key_service/key_service.hpp"
+#include "daemon/key_service/store_health.hpp"
+
+namespace ringside::keys {
+
+class ServerThreads {
+ public:
+  // What the threads of all servers use. The callbacks run on these threads.
+  struct Shared {
+    KeyService& service;
+    StoreHealth& health;
+    store::Connector connector;
+    std::function<void(const store::Status&)> on_status;  // of server 0, once per limits::store_check
+    // Gets the alarms that this node has stored and that are due too soon to wait for the next poll.
+    std::function<void(std::vector<Alarm>)> on_alarms{};
+  };
+
+  ServerThreads(const Shared& shared, ServerId id) : shared_(shared), service_(shared.service), id_(id) {}
+
+  // Opens all connections and checks the server. Optional; start() retries in the background.
+  [[nodiscard]] store::Answer<void> open();
+  void start();
+  void stop();  // the threads store pending changes, and end
+  void join();  // required after start() and stop()
+
+  // Queues `run` for the maintenance thread, and passes its result to `on_result` on any thread. Only an
+  // `is_urgent` query jumps the queue and is not limited by limits::state_lists; its caller must limit their number.
+  template <class Run, class OnResult>
+  void query(Run run, OnResult on_result, bool is_urgent) {
+    add_query(
+        [run, on_result](store::Answer<store::Store*> store) {
+          auto result = store ? run(**store) : store.error();
+          const auto outcome = result ? store::Answer<void>() : result.error();
+          on_result(std::move(result));
+          return outcome;
+        },
+        is_urgent);
+  }
+
+ private:
+  // Passes its result to the requester, and returns any failure to the thread.
+  using Query = std::function<store::Answer<void>(store::Answer<store::Store*>)>;
+  class Shares;
+
+  // Opens the role's store on first use. If that fails, the next use tries again.
+  [[nodiscard]] store::Answer<store::Store*> store_of(Role);
+  template <class Ask>
+  [[nodiscard]] std::invoke_result_t<Ask, store::Store&> ask(Role, const Ask&);
+  [[nodiscard]] store::Answer<void> while_used(Role, const std::function<store::Answer<void>()>& check);
+  void works(Role);
+
+  void serve_reads();
+  [[nodiscard]] store::Answer<void> read_rows(ShardSet);
+  [[nodiscard]] store::Answer<void> read_responses(ShardSet);
+  [[nodiscard]] store::Answer<void> probe_reads();
+  void serve_writes();
+  [[nodiscard]] store::Answer<void> write_batch(const Batch&, const Shares&);
+  [[nodiscard]] bool expects_changes(const Batch& last, bool had_more);
+  [[nodiscard]] store::Answer<std::vector<Written>> write(std::span<const Write>);
+  void add_query(Query, bool is_urgent);
+  void list_responses(Listing);
+  [[nodiscard]] std::vector<Query> take_queries(std::size_t most, Instant until);
+  void maintain();
+  [[nodiscard]] store::Answer<void> check_server();
+  [[nodiscard]] store::Answer<void> clean();
+  [[nodiscard]] bool stops_within(Duration);
+
+  const Shared& shared_;
+  KeyService& service_;
+  const ServerId id_;
+  std::array<std::unique_ptr<store::Store>, roles.size()> stores_;  // each is used only by its role's thread
+  std::atomic<bool> stopping_ = false;
+  std::atomic<bool> is_listing_ = false;  // a query of list_responses() is queued or running
+
+  // --- of the maintenance thread
+  std::optional<std::string> incarnation_;
+  Instant clean_at_{};
+  obs::LogPace sweep_failures_;
+
+  std::mutex mutex_;
+  std::condition_variable has_queries_, has_stopped_;
+  std::deque<Query> queries_;
+
+  std::vector<std::thread> threads_;
+};
+
+}  // namespace ringside::keys

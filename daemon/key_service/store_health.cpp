@@ -1,0 +1,137 @@
+#include "daemon/key_service/store_health.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/base/text.hpp"
+#include "daemon/obs/log.hpp"
+
+namespace ringside::keys {
+
+std::string StoreHealth::Server::trouble() const {
+  for (const Thread& thread : threads)
+    if (thread.failure) return (address.empty() ? "" : "the worker " + address + ": ") + thread.failure->text;
+  return {};
+}
+
+std::string StoreHealth::trouble(ServerId server) const {
+  const std::lock_guard lock(mutex_);
+  return servers_[server].trouble();
+}
+
+void StoreHealth::works(ServerId server, Role role, const std::string& store_id) {
+  const std::lock_guard lock(mutex_);
+  Thread& thread = servers_[server].threads[static_cast<std::size_t>(role)];
+  if (thread.has_worked && !thread.failure) return;
+  thread = {.has_worked = true};
+  publish(store_id);
+}
+
+void StoreHealth::failed(ServerId id, Role role, const store::Failure& failure) {
+  const std::lock_guard lock(mutex_);
+  metrics_.store_failures.add();
+  Server& server = servers_[id];
+  const bool is_known = std::ranges::any_of(
+      server.threads, [&](const Thread& each) { return each.failure && each.failure->text == failure.text; });
+  server.threads[static_cast<std::size_t>(role)].failure = failure;
+  publish({});
+  if (is_known) return;
+  if (server.address.empty())
+    obs::log(obs::Level::error, "store_failed", {{"cause", failure.text}});
+  else
+    obs::log(obs::Level::error, "store_failed", {{"server", server.address}, {"cause", failure.text}});
+}
+
+void StoreHealth::publish(const std::string& store_id) {
+  Report report{.id = report_.id};
+  const auto& first = servers_.front().threads;
+  if (report.id.empty() &&
+      std::ranges::all_of(first, [](const Thread& each) { return each.has_worked && !each.failure; }))
+    report.id = store_id;
+  report.lacks_connections = std::ranges::any_of(
+      first, [](const Thread& each) { return each.failure && each.failure->lacks_connections; });
+  std::int64_t failing = 0;
+  for (const Server& server : servers_)
+    if (const std::string trouble = server.trouble(); !trouble.empty() && ++failing == 1)
+      report.trouble = trouble;
+
+  const bool is_up = !report.id.empty() && failing == 0;
+  if (is_up && metrics_.store_up.value() == 0)
+    obs::log(obs::Level::info, "store_works", {{"store", report.id}});
+  metrics_.store_up.set(is_up ? 1 : 0);
+  metrics_.servers_failing.set(failing);
+  if (std::exchange(report_, report) != report) on_change_(report);
+}
+
+void StoreHealth::set_layout(const store::Layout* layout) {
+  const std::lock_guard lock(mutex_);
+  std::string described;
+  std::int64_t count = 1;
+  for (std::size_t id = 1; id < most_servers; ++id) {
+    const std::string& address = servers_[id].address = layout != nullptr ? layout->addresses[id] : "";
+    if (address.empty()) continue;
+    described += (++count == 2 ? "" : ", ") + address + " has " +
+                 std::to_string(std::ranges::count(layout->map, id)) + " slices";
+  }
+  metrics_.servers.set(count);
+  if (count > 1) obs::log(obs::Level::info, "store_servers", {{"servers", described}});
+}
+
+void StoreHealth::warn(ServerId server, const std::string& warning) {
+  const std::lock_guard lock(mutex_);
+  if (std::exchange(servers_[server].warning, warning) != warning && !warning.empty())
+    obs::log(obs::Level::warn, "store_warning", {{"cause", warning}});
+}
+
+// A difference is reported again only after it has fallen to half of the tolerance.
+void StoreHealth::set_clock_offset(Millis offset) {
+  const std::lock_guard lock(mutex_);
+  const auto seconds = std::chrono::round<std::chrono::seconds>(offset);
+  metrics_.clock_offset.set(seconds.count());
+  if (2 * std::chrono::abs(offset) < limits::clock_tolerance) clock_differs_ = false;
+  if (std::chrono::abs(offset) <= limits::clock_tolerance || std::exchange(clock_differs_, true)) return;
+  obs::log(obs::Level::warn, "clock_differs",
+           {{"cause", "the store's clock is " + print_duration(std::chrono::abs(seconds)) +
+                          (offset > Millis::zero() ? " ahead of" : " behind") +
+                          " this host's; the times of keys follow the store's"},
+            {"remedy", "synchronize the clocks of both hosts"}});
+}
+
+void StoreHealth::count_reads(std::size_t rows) {
+  const std::lock_guard lock(mutex_);
+  metrics_.reads.add(rows);
+}
+
+void StoreHealth::count_writes(std::span<const Write> writes, std::span<const Written> results,
+                               Duration took) {
+  const std::lock_guard lock(mutex_);
+  metrics_.write_seconds.observe(took);
+  for (std::size_t i = 0; i < writes.size(); ++i) {
+    const Written& result = results[i];
+    if (result.obstacle == Obstacle::none) {
+      (result.stored ? metrics_.writes : metrics_.writes_refused).add();
+      continue;
+    }
+    (result.obstacle == Obstacle::locked ? metrics_.writes_locked : metrics_.writes_rejected).add();
+    if (row_failures_.due(Clock::now()))
+      obs::log(obs::Level::warn, "state_row_failed", {{"key", writes[i].key}, {"cause", result.cause}});
+  }
+}
+
+// Each key gets a line, because the operator needs their names to repair the data.
+void StoreHealth::report(std::span<const Loss> losses) {
+  if (losses.empty()) return;
+  const std::lock_guard lock(mutex_);
+  metrics_.lost.add(losses.size());
+  for (const Loss& loss : losses)
+    obs::log(obs::Level::error, "state_lost",
+             {{"key", loss.key},
+              {"had", to_string(loss.had)},
+              {"has", to_string(loss.has)},
+              {"remedy",
+               "the store has lost confirmed changes, by a failover to a lagging replica or a restored "
+               "backup; check "
+               "this key's data, and use a synchronous standby"}});
+}
+
+}  // namespace ringside::keys

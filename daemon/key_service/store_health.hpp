@@ -1,0 +1,71 @@
+// Collects how the store's threads fare, and reports it to the log, the metrics and the control plane. All
+// functions are thread-safe.
+#pragma once
+
+#include <array>
+#include <functional>
+#include <mutex>
+#include <span>
+
+#include "daemon/obs/catalog.hpp"
+#include "daemon/obs/log_pace.hpp"
+#include "daemon/store/store.hpp"
+
+namespace ringside::keys {
+
+// The threads of a server. Each has its own connection, and may fail alone, as if a privilege is missing.
+enum class Role : std::uint8_t { reader, writer, maintainer };
+inline constexpr std::array roles{Role::reader, Role::writer, Role::maintainer};
+static_assert(roles.size() == store::connections_per_server);
+
+class StoreHealth {
+ public:
+  struct Report {
+    std::string id{};       // of the store; empty until all threads of server 0 have worked at the same time
+    std::string trouble{};  // why a server fails; empty: all work
+    bool lacks_connections = false;  // server 0 may work for other members, so they should serve the keys
+
+    friend bool operator==(const Report&, const Report&) = default;
+  };
+  // `on_change` is called on any thread, and must not call this object.
+  StoreHealth(obs::StateMetrics& metrics, std::function<void(const Report&)> on_change)
+      : metrics_(metrics), on_change_(std::move(on_change)) {}
+
+  void works(ServerId, Role, const std::string& store_id);
+  void failed(ServerId, Role, const store::Failure&);
+  void set_layout(const store::Layout*);  // null: there is only server 0
+  // Logs the warning unless it is the server's previous one.
+  void warn(ServerId, const std::string& warning);
+  void set_clock_offset(Millis);  // the store's clock minus this host's
+
+  void count_reads(std::size_t rows);
+  void count_writes(std::span<const Write>, std::span<const Written>, Duration took);
+  void report(std::span<const Loss>);
+
+  [[nodiscard]] std::string trouble(ServerId) const;  // why the server fails; empty: it works
+
+ private:
+  struct Thread {
+    bool has_worked = false;
+    std::optional<store::Failure> failure{};  // nullopt: it has succeeded since its last failure
+  };
+  struct Server {
+    std::array<Thread, roles.size()> threads{};
+    std::string address{}, warning{};
+
+    [[nodiscard]] std::string trouble() const;
+  };
+
+  void publish(const std::string& store_id);
+
+  obs::StateMetrics& metrics_;
+  const std::function<void(const Report&)> on_change_;
+
+  mutable std::mutex mutex_;  // also guards the metrics, which allow only one writer at a time
+  std::array<Server, most_servers> servers_;
+  Report report_;
+  bool clock_differs_ = false;
+  obs::LogPace row_failures_;
+};
+
+}  // namespace ringside::keys

@@ -1,0 +1,41 @@
+#include "daemon/keys/slice.hpp"
+
+#include <vector>
+
+#include "daemon/ring/hash.hpp"
+
+namespace ringside::keys {
+
+Slice slice_of(std::string_view key) {
+  return slice_of(ring::fingerprint32(key));
+}
+
+// Walks the ring backwards, twice, because the keys of a skipped member go to the next point, which may wrap.
+Slices slices_at(const ring::Snapshot& ring, std::string_view self,
+                 const std::function<bool(std::string_view)>& may_be_skipped) {
+  enum class Role : std::uint8_t { own, skipped, other };
+  std::vector<Role> roles;
+  for (const ring::Server& each : ring.servers())
+    roles.push_back(each.address == self           ? Role::own
+                    : may_be_skipped(each.address) ? Role::skipped
+                                                   : Role::other);
+
+  Slices slices;
+  const auto add = [&slices](std::uint32_t from, std::uint32_t to) {
+    for (Slice slice = slice_of(from); slice <= slice_of(to); ++slice)
+      slices.set(static_cast<std::size_t>(slice));
+  };
+  const auto points = ring.points();
+  bool is_ours = false;
+  for (std::size_t step = 2 * points.size(); step-- > 0;) {
+    const std::size_t at = step % points.size();
+    const Role role = roles[points[at].server.value];
+    is_ours = role == Role::own || (role == Role::skipped && is_ours);
+    if (!is_ours) continue;
+    add(at == 0 ? 0 : points[at - 1].hash, points[at].hash);
+    if (at == 0) add(points.back().hash, ~std::uint32_t{0});
+  }
+  return slices;
+}
+
+}  // namespace ringside::keys

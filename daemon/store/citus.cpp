@@ -1,0 +1,183 @@
+#include "daemon/store/citus.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+#include "daemon/store/schema.hpp"
+
+namespace ringside::store {
+namespace {
+
+// More shards let Citus rebalance more evenly, but each shard of a batch costs a statement in the worker.
+constexpr std::int64_t shards_per_worker = 4;
+constexpr std::int64_t filled_at_once = 5000;
+constexpr auto distribution_time = std::chrono::hours(1);  // copying all rows is one statement
+
+PgSettings at(PgSettings settings, const std::string& host, const std::string& port) {
+  settings.erase("hostaddr");
+  settings["host"] = host;
+  settings["port"] = port;
+  return settings;
+}
+
+// Citus copies a table's constraints to all workers, so the name of one tells them the store's id.
+std::string mark_of(const std::string& store_id) {
+  return "ringside_" + store_id;
+}
+
+bool read_slices(PgConnection& connection, CitusShards& shards) {
+  const PgRows rows = connection.ask(
+      R"(SELECT get_shard_id_for_distribution_column('ringside_state', slice)
+         FROM generate_series(0, $1 - 1) AS slice ORDER BY slice)",
+      PgParameters::of(static_cast<std::int64_t>(keys::slice_count)));
+  for (int slice = 0; rows && slice < rows.size(); ++slice) {
+    // If Citus has just split a shard, its slices count as the first shard's until the next call.
+    const auto found = std::ranges::find(shards.ids, rows.number(slice, 0));
+    shards.shard_of.at(static_cast<std::size_t>(slice)) =
+        static_cast<std::uint16_t>(found == shards.ids.end() ? 0 : found - shards.ids.begin());
+  }
+  return bool(rows);
+}
+
+// Returns the id of the worker, which is added if it is new. Returns 0 if there are too many.
+keys::ServerId add_worker(CitusShards& shards, const PgSettings& coordinator, const std::string& host,
+                          const std::string& port) {
+  auto& workers = shards.workers;
+  auto found = std::ranges::find_if(
+      workers, [&](const auto& each) { return each && each->address == host + ":" + port; });
+  if (found == workers.end()) found = std::find(workers.begin() + 1, workers.end(), nullptr);
+  if (found == workers.end()) return 0;
+  if (!*found) *found = std::make_shared<CitusWorker>(coordinator, host, port);
+  return static_cast<keys::ServerId>(found - workers.begin());
+}
+
+// Gives the rows of earlier versions their slices. The database cannot compute them.
+bool fill_slices(PgConnection& connection, const std::string& table) {
+  for (std::string last;;) {
+    const PgRows rows = connection.ask(
+        "SELECT DISTINCT key FROM " + table + " WHERE key > $1 AND slice < 0 ORDER BY key LIMIT $2",
+        PgParameters::of(last, filled_at_once));
+    if (!rows || rows.size() == 0) return bool(rows);
+    std::vector<std::string> texts;
+    std::vector<std::int64_t> slices;
+    for (int i = 0; i < rows.size(); ++i)
+      slices.push_back(keys::slice_of(key_of(texts.emplace_back(rows.text(i, 0)))));
+    last = texts.back();
+    if (!connection.ask("UPDATE " + table +
+                            " SET slice = new.slice FROM unnest($1, $2) AS new (key, slice) WHERE " + table +
+                            ".key = new.key",
+                        PgParameters::of(texts, slices)))
+      return false;
+  }
+}
+
+// Citus requires the distribution column in each primary key. It comes last, so that keys stay ordered.
+bool add_slice_to_key(PgConnection& connection, const std::string& table, const std::string& column) {
+  return fill_slices(connection, table) &&
+         connection.ask("ALTER TABLE " + table + " ALTER slice DROP DEFAULT, DROP CONSTRAINT " + table +
+                        "_pkey, ADD PRIMARY KEY (" + column + ", slice)");
+}
+
+bool distribute_tables(PgConnection& connection, const std::string& store_id, std::int64_t workers) {
+  if (!connection.ask("LOCK TABLE ringside_state, ringside_answers") ||
+      !add_slice_to_key(connection, "ringside_state", "key") ||
+      !add_slice_to_key(connection, "ringside_answers", "id") ||
+      !connection.ask("ALTER TABLE ringside_state ADD CONSTRAINT " + mark_of(store_id) +
+                      " CHECK (slice >= 0)"))
+    return false;
+  std::string how = "colocate_with => 'none', shard_count => " + std::to_string(shards_per_worker * workers);
+  for (const std::string table :
+       {"ringside_state", "ringside_answers", "ringside_messages", "ringside_streams", "ringside_chunks"}) {
+    // Citus leaves a copy of the rows on the coordinator, which no erasure would reach.
+    if (!connection.ask("SELECT create_distributed_table('" + table + "', 'slice', " + how + ")") ||
+        !connection.ask("SELECT truncate_local_data_after_distributing_table('" + table + "')"))
+      return false;
+    how = "colocate_with => 'ringside_state'";
+  }
+  return bool(connection.ask("UPDATE ringside_store SET format = $1", PgParameters::of(distributed_format)));
+}
+
+}  // namespace
+
+CitusWorker::CitusWorker(const PgSettings& coordinator, const std::string& host, const std::string& port)
+    : address(host + ":" + port),
+      direct(std::make_shared<PgEndpoint>(at(coordinator, host, port))),
+      detour(std::make_shared<PgEndpoint>(coordinator)) {}
+
+Answer<CitusShardsPtr> read_shards(PgConnection& connection, const CitusShardsPtr& known) {
+  const PgRows rows = connection.ask(
+      R"(SELECT DISTINCT ON (shardid) shardid, nodename, CAST(nodeport AS text), CAST(groupid AS bigint)
+         FROM pg_dist_shard JOIN pg_dist_placement USING (shardid) JOIN pg_dist_node USING (groupid)
+         WHERE logicalrelid = to_regclass('ringside_state') AND noderole = 'primary' ORDER BY shardid, groupid)");
+  if (!rows) return connection.failure();
+  if (rows.size() == 0) return CitusShardsPtr();
+
+  const auto shards = std::make_shared<CitusShards>();
+  const auto address_in = [&rows](int row) {
+    return std::string(rows.text(row, 1)) + ":" + std::string(rows.text(row, 2));
+  };
+  for (int row = 0; row < rows.size(); ++row) {
+    shards->ids.push_back(rows.number(row, 0));
+    for (std::size_t id = 0; known && id < keys::most_servers; ++id)
+      if (known->addresses[id] == address_in(row)) shards->workers[id] = known->workers[id];
+  }
+  if (known && known->ids == shards->ids)
+    shards->shard_of = known->shard_of;
+  else if (!read_slices(connection, *shards))
+    return connection.failure();
+
+  std::vector<keys::ServerId> servers;  // of each shard
+  for (int row = 0; row < rows.size(); ++row) {
+    const bool is_coordinator = rows.number(row, 3) == 0;
+    servers.push_back(is_coordinator
+                          ? 0
+                          : add_worker(*shards, connection.endpoint().settings(),
+                                       std::string(rows.text(row, 1)), std::string(rows.text(row, 2))));
+    if (servers.back() != 0) shards->addresses[servers.back()] = address_in(row);
+  }
+  std::ranges::transform(shards->shard_of, shards->map.begin(),
+                         [&](std::size_t shard) { return servers[shard]; });
+  const bool is_same =
+      known && known->ids == shards->ids && known->map == shards->map && known->workers == shards->workers;
+  return is_same ? known : CitusShardsPtr(shards);
+}
+
+Answer<std::int64_t> count_workers(PgConnection& connection) {
+  const PgRows rows = connection.ask(
+      "SELECT count(*) FROM pg_dist_node WHERE groupid <> 0 AND noderole = 'primary' AND isactive AND "
+      "shouldhaveshards");
+  if (!rows) return connection.failure();
+  return rows.number(0, 0);
+}
+
+Answer<void> distribute(PgConnection& connection, const std::string& store_id, std::int64_t workers) {
+  connection.send("BEGIN");
+  connection.send("SET LOCAL lock_timeout = '2500ms'");
+  connection.send("SET LOCAL idle_in_transaction_session_timeout = '10s'");
+  const PgRows format = connection.ask("SELECT format FROM ringside_store FOR UPDATE");
+  const auto usual = connection.set_timeout(distribution_time);
+  const bool is_done = format &&
+                       (format.size() == 0 || format.number(0, 0) != plain_format ||
+                        distribute_tables(connection, store_id, workers)) &&
+                       connection.ask("COMMIT");
+  connection.set_timeout(usual);
+  if (is_done) return {};
+  Failure failure = connection.failure();
+  failure.text = "the tables cannot be distributed among the workers of Citus: " + failure.text;
+  return failure;
+}
+
+Answer<void> has_shards_of(PgConnection& connection, const std::string& store_id) {
+  const std::string mark = mark_of(store_id);
+  const PgRows rows = connection.ask(
+      "SELECT 1 FROM pg_constraint WHERE conrelid = to_regclass('ringside_state') AND conname = $1",
+      PgParameters::of(mark));
+  if (!rows) return connection.failure();
+  if (rows.size() > 0) return {};
+  return Failure{
+      connection.database() +
+      " does not have the tables of this store; check that the worker's name in pg_dist_node is valid on "
+      "this host, and that the worker has Citus's metadata"};
+}
+
+}  // namespace ringside::store

@@ -1,0 +1,40 @@
+// Distributes the tables among the workers of Citus, and reads where Citus has placed them. Private to store/.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "daemon/store/postgres_connection.hpp"
+
+namespace ringside::store {
+
+struct CitusWorker {
+  CitusWorker(const PgSettings& coordinator, const std::string& host, const std::string& port);
+
+  const std::string address;                         // host:port, as the coordinator knows it
+  const std::shared_ptr<PgEndpoint> direct, detour;  // the worker itself, and the coordinator
+  std::atomic<bool> is_reachable = true;             // whether the last direct login has worked
+};
+
+// The placement of the slices at one time. Immutable.
+struct CitusShards : Layout {
+  std::vector<std::int64_t> ids;                          // of the shards of ringside_state, ascending
+  std::array<std::uint16_t, keys::slice_count> shard_of;  // for each slice, an index in `ids`
+  std::array<std::shared_ptr<CitusWorker>, keys::most_servers> workers;  // by ServerId; null: none
+};
+using CitusShardsPtr = std::shared_ptr<const CitusShards>;
+
+// All functions need a connection to the coordinator, except has_shards_of().
+
+// Returns the current placement: `known` itself if nothing has changed, and null if the tables are not
+// distributed. A worker keeps the ServerId that it has in `known`.
+[[nodiscard]] Answer<CitusShardsPtr> read_shards(PgConnection&, const CitusShardsPtr& known);
+// Returns the number of workers that accept shards.
+[[nodiscard]] Answer<std::int64_t> count_workers(PgConnection&);
+// Distributes the tables with their rows, in one transaction, unless another member has done so.
+[[nodiscard]] Answer<void> distribute(PgConnection&, const std::string& store_id, std::int64_t workers);
+// Fails unless the server is a worker of the store with this id. A worker's address may mean another server on
+// this host than it does on the coordinator.
+[[nodiscard]] Answer<void> has_shards_of(PgConnection&, const std::string& store_id);
+
+}  // namespace ringside::store

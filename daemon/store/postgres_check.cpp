@@ -1,0 +1,164 @@
+// `ringside state check` for PostgreSQL: what a server needs, and which promises its set-up keeps.
+#include <algorithm>
+#include <iterator>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/store/postgres_session.hpp"
+
+namespace ringside::store {
+namespace {
+
+using Level = Finding::Level;
+using Findings = std::vector<Finding>;
+
+// The arguments of these two are settings of the server, and the number of its standbys.
+Finding durability(std::string_view fsync, std::string_view commit) {
+  if (fsync == "off")
+    return {Level::warning, "fsync is off, so a power cut can destroy the store; turn it on"};
+  if (commit == "off")
+    return {Level::warning,
+            "synchronous_commit is off, so a crash of the server loses confirmed changes; turn it on"};
+  return {Level::ok, "changes are on disk before they are confirmed"};
+}
+
+Finding replication(std::string_view commit, std::string_view names, std::int64_t standbys) {
+  if (!names.empty() && commit != "local" && commit != "off")
+    return standbys > 0
+               ? Finding{Level::ok, "changes wait for a synchronous standby, so a failover to it loses none"}
+               : Finding{Level::error,
+                         "changes wait for a synchronous standby, and none is connected; start it, or "
+                         "correct synchronous_standby_names"};
+  if (standbys == 0)
+    return {Level::ok, "there is no standby; the state is as safe as this server's disk and backups"};
+  return {Level::warning,
+          "the standbys are asynchronous, so a failover can lose confirmed changes; set "
+          "synchronous_standby_names, "
+          "and leave synchronous_commit on"};
+}
+
+Finding connections(std::int64_t free, bool is_pooled) {
+  if (is_pooled)
+    return {Level::ok, "there is a pool in front of the server; it must accept " +
+                           std::to_string(connections_per_server) + " client connections for each member"};
+  const std::string text = std::to_string(free) + " connections are free, enough for " +
+                           std::to_string(free / connections_per_server) + " more members";
+  if (free >= connections_per_server) return {Level::ok, text};
+  return {Level::error, text + "; raise max_connections, or use a pool"};
+}
+
+// Returns the findings for one server. Other users' rows in pg_stat_activity have a `datid`, but no type.
+Findings check_server(PgConnection& connection) {
+  const auto before = std::chrono::system_clock::now();
+  const PgRows row = connection.ask(
+      R"(SELECT current_setting('server_version'), CAST(extract(epoch FROM clock_timestamp()) * 1000 AS bigint),
+           current_setting('fsync'), current_setting('synchronous_commit'), current_setting('synchronous_standby_names'),
+           (SELECT count(*) FROM pg_stat_replication),
+           CAST(current_setting('max_connections') AS bigint) + 1
+             - CAST(current_setting('superuser_reserved_connections') AS bigint)
+             - (SELECT count(*) FROM pg_stat_activity WHERE datid IS NOT NULL AND usesysid IS NOT NULL),
+           NULLIF(pg_is_in_recovery(), false))");
+  if (!row) return {{Level::warning, "the settings of the server are unknown: " + connection.failure().text}};
+  const std::string database = connection.database();
+  if (!row.is_null(0, 7)) {
+    connection.refuse_standby();
+    return {{Level::error, connection.failure().text}};
+  }
+  Findings found{{Level::ok, database + " answers, with version " + std::string(row.text(0, 0))},
+                 durability(row.text(0, 2), row.text(0, 3)),
+                 replication(row.text(0, 3), row.text(0, 4), row.number(0, 5)),
+                 connections(row.number(0, 6), connection.is_pooled())};
+  const WallTime its(Millis(row.number(0, 1)));
+  const auto offset =
+      its - std::clamp<std::chrono::system_clock::time_point>(its, before, std::chrono::system_clock::now());
+  if (std::chrono::abs(offset) > limits::clock_tolerance)
+    found.push_back({Level::warning,
+                     "its clock differs from this host's by " +
+                         print_duration(std::chrono::round<std::chrono::seconds>(std::chrono::abs(offset))) +
+                         "; the times of keys follow the store's clock, so synchronize both"});
+  return found;
+}
+
+Finding privileges(PgConnection& connection, const PgContents& has, bool distributes) {
+  const bool changes = !has.missing.empty() || distributes;
+  const PgRows lacking = connection.ask(
+      R"(SELECT 'CREATE in the first schema of the search_path' WHERE $1 = 1
+           AND NOT coalesce(has_schema_privilege(current_schema(), 'CREATE'), false)
+         UNION ALL SELECT 'the ownership of ' || relname FROM pg_class WHERE $1 = 1
+           AND oid IN (to_regclass('ringside_state'), to_regclass('ringside_answers')) AND NOT pg_has_role(relowner, 'USAGE')
+         UNION ALL SELECT what || ' on ' || name FROM unnest(ARRAY['ringside_state', 'ringside_answers']) AS name,
+           unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS what WHERE NOT has_table_privilege(to_regclass(name), what))",
+      PgParameters::of(changes ? 1 : 0));
+  if (!lacking)
+    return {Level::warning, "the privileges of this user are unknown: " + connection.failure().text};
+  if (lacking.size() == 0) return {Level::ok, "this user has the privileges that a member needs"};
+  std::string text = "this user lacks ";
+  for (int i = 0; i < lacking.size(); ++i) text += (i == 0 ? "" : ", ") + std::string(lacking.text(i, 0));
+  return {Level::error,
+          text + "; grant that" + (changes ? ", or run this command with --write as the tables' owner" : "")};
+}
+
+// Only a member that goes through the coordinator depends on the coordinator's connection to the worker.
+Findings check_worker(PgConnection& coordinator, const CitusWorker& worker, std::int64_t slice,
+                      const std::string& id) {
+  PgConnection connection(worker.direct);
+  const auto reached = connection.connect() ? has_shards_of(connection, id) : connection.failure();
+  Findings found;
+  if (reached)
+    found = check_server(connection);
+  else if (coordinator.ask("SELECT 1 FROM ringside_state WHERE slice = $1 AND key = ''",
+                           PgParameters::of(slice)))
+    found = {{Level::warning,
+              "it can only be reached through the coordinator, which is slower: " + reached.error().text}};
+  else
+    found = {{Level::error, reached.error().text}};
+  for (Finding& each : found) each.text = "worker " + worker.address + ": " + each.text;
+  return found;
+}
+
+Answer<void> check_all(PgConnection& connection, Findings& found) {
+  if (!connection.connect()) return connection.failure();
+  found = check_server(connection);
+  if (!connection.is_open())
+    return found.back().level == Level::error ? Answer<void>() : connection.failure();
+  const auto has = read_contents(connection, {}, {});
+  if (!has) return has.error();
+  found.push_back(describe_tables(*has, has->missing));
+  for (const std::string& index : has->invalid_indexes)
+    found.push_back(
+        {Level::warning,
+         "the index " + index + " is invalid; unless it is being built, drop it and restart a member"});
+
+  const auto workers = has->has_citus ? count_workers(connection) : Answer<std::int64_t>(0);
+  if (!workers) return workers.error();
+  const auto shards = has->has_citus ? read_shards(connection, nullptr) : CitusShardsPtr();
+  if (!shards) return shards.error();
+  found.push_back(privileges(connection, *has, *workers > 0 && !*shards));
+  if (!has->has_citus) return {};
+  found.push_back(
+      {Level::ok, "workers of Citus: " + std::to_string(*workers) + "; " +
+                      (*shards ? "the tables are distributed"
+                               : "a member distributes the tables at its start if there are any")});
+  for (std::size_t id = 0; *shards && has->identity && id < keys::most_servers; ++id) {
+    const auto& map = (*shards)->map;
+    if (const auto& worker = (*shards)->workers[id])
+      std::ranges::move(
+          check_worker(connection, *worker, std::ranges::find(map, id) - map.begin(), has->identity->id),
+          std::back_inserter(found));
+  }
+  return {};
+}
+
+}  // namespace
+
+Findings check_postgres(const std::string& url) {
+  auto settings = parse_url(url);
+  if (!settings) return {{Level::error, settings.error().text}};
+  PgConnection connection(std::make_shared<PgEndpoint>(std::move(*settings)));
+  Findings found;
+  if (const auto checked = check_all(connection, found); !checked)
+    found.push_back({Level::error, checked.error().text});
+  return found;
+}
+
+}  // namespace ringside::store

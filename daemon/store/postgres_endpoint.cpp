@@ -1,0 +1,110 @@
+#include "daemon/store/postgres_endpoint.hpp"
+
+#include <algorithm>
+#include <vector>
+
+#include "daemon/store/libraries.hpp"
+
+namespace ringside::store {
+namespace {
+
+constexpr Millis shortest_pause{100}, longest_pause{10'000};
+
+// Whether the URL is safe to give to libpq. With special characters in the password, libpq splits the URL at
+// the wrong places, and its messages then quote part of the password as a host, a port or a database.
+bool is_plain(const std::string& url) {
+  const bool has_scheme = url.starts_with("postgres://") || url.starts_with("postgresql://");
+  const std::string_view rest = std::string_view(url).substr(has_scheme ? url.find("//") + 2 : 0);
+  const auto at = rest.find('@');
+  return has_scheme && (at == rest.npos || (rest.rfind('@') == at && rest.find('/') > at));
+}
+
+// Returns the items of a parameter that is a list. An empty item stands for libpq's default.
+std::vector<std::string> items_of(const PgSettings& settings, const std::string& keyword) {
+  std::vector<std::string> items(1);
+  if (const auto found = settings.find(keyword); found != settings.end())
+    for (const char c : found->second) {
+      if (c == ',')
+        items.emplace_back();
+      else
+        items.back() += c;
+    }
+  return items;
+}
+
+}  // namespace
+
+Answer<PgSettings> parse_url(const std::string& url) {
+  if (libpq() == nullptr)
+    return Failure{
+        "state.store is in PostgreSQL, and its client library libpq.so.5 is missing or older than version "
+        "14; "
+        "install the package libpq5",
+        true};
+  char* why = nullptr;  // libpq's error message; never shown, because it may quote the password
+  PQconninfoOption* const options = is_plain(url) ? libpq()->PQconninfoParse(url.c_str(), &why) : nullptr;
+  PgSettings settings;
+  for (const auto* each = options; each != nullptr && each->keyword != nullptr; ++each)
+    if (each->val != nullptr) settings.emplace(each->keyword, each->val);
+  const bool is_valid =
+      options != nullptr && settings["port"].find_first_not_of("0123456789,") == std::string::npos;
+  libpq()->PQconninfoFree(options);
+  libpq()->PQfreemem(why);
+  if (!is_valid)
+    return Failure{
+        "state.store is neither file:/path nor a valid URL of PostgreSQL; write "
+        "postgres://user@host/database?passfile=/path, with special characters as %XX",
+        true};
+  settings.insert({{"connect_timeout", "2"},  // defaults: insert() keeps the values of the URL
+                   {"tcp_user_timeout", "3000"},
+                   {"keepalives_idle", "10"},
+                   {"keepalives_interval", "1"},
+                   {"keepalives_count", "3"},
+                   {"target_session_attrs", "read-write"},
+                   {"fallback_application_name", "ringside"}});
+  return settings;
+}
+
+Answer<PgSettings> PgEndpoint::next_login() const {
+  const std::lock_guard lock(mutex_);
+  if (Clock::now() < paused_until_) return refusal_;
+  PgSettings settings = settings_;
+  for (const char* const keyword : {"host", "hostaddr", "port"}) {
+    const auto items = items_of(settings_, keyword);
+    std::string& list = settings[keyword];
+    list.clear();
+    for (std::size_t i = 0; i < items.size(); ++i)
+      list += (i == 0 ? "" : ",") + items[(first_host_ + i) % items.size()];
+  }
+  return settings;
+}
+
+std::size_t PgEndpoint::index_of(const std::string& host, const std::string& port) const {
+  const auto names = items_of(settings_, "host"), ports = items_of(settings_, "port");
+  const auto hosts = names.front().empty() ? items_of(settings_, "hostaddr") : names;
+  for (std::size_t i = 0; i < hosts.size(); ++i)
+    if (const std::string& its = ports[i % ports.size()]; hosts[i] == host && (its.empty() || its == port))
+      return i;
+  return 0;
+}
+
+void PgEndpoint::logged_in(const std::string& host, const std::string& port) {
+  const std::lock_guard lock(mutex_);
+  first_host_ = index_of(host, port);
+  pause_ = {};
+}
+
+void PgEndpoint::refused(const Failure& failure) {
+  if (!failure.is_lasting && !failure.lacks_connections) return;
+  const std::lock_guard lock(mutex_);
+  refusal_ = failure;
+  pause_ = std::clamp(2 * pause_, shortest_pause, longest_pause);
+  paused_until_ = Clock::now() + pause_;
+}
+
+void PgEndpoint::was_silent(const std::string& host, const std::string& port) {
+  const std::lock_guard lock(mutex_);
+  first_host_ = index_of(host, port) + 1;
+}
+
+}  // namespace ringside::store

@@ -1,0 +1,253 @@
+#include "daemon/store/postgres_session.hpp"
+
+#include <algorithm>
+
+namespace ringside::store {
+namespace {
+
+constexpr int most_races = 20;  // of creating the tables while other members do the same
+// An attempt blocks for 2 s if a firewall drops the packets.
+constexpr auto direct_retry_pause = std::chrono::minutes(1);
+
+// Whether the last statement failed because another session created the same thing at the same time. Even
+// with IF NOT EXISTS, PostgreSQL then reports a duplicate key, table, type or column.
+bool is_race(const PgConnection& connection) {
+  const auto state = connection.sqlstate();
+  return connection.may_repeat() || state == "23505" || state == "42P07" || state == "42710" ||
+         state == "42701";
+}
+
+// The server must time out waits for table locks itself. If the store cannot be opened, its connection is
+// destroyed, so await_abandoned() could not keep blocked statements from piling up on the server.
+PgRows ask_briefly(PgConnection& connection, const std::string& sql,
+                   const PgParameters& parameters = PgParameters(0)) {
+  if (!connection.is_cockroach()) connection.send("SELECT set_config('lock_timeout', '2500ms', true)");
+  return connection.ask(sql, parameters);
+}
+
+// Each statement is a transaction, as YugabyteDB cannot create tables in a larger one, and so that reads go on
+// while an index is built. The row of ringside_store comes last, so its presence implies the tables.
+bool complete_tables(PgConnection& connection, const PgContents& has, const std::string& app) {
+  for (const std::string& sql : has.missing)
+    if (!ask_briefly(connection, sql)) return false;
+  return has.identity || ask_briefly(connection,
+                                     R"(INSERT INTO ringside_store (id, format, app) SELECT $1, $2, $3
+                        WHERE NOT EXISTS (SELECT 1 FROM ringside_store) ON CONFLICT (format) DO NOTHING)",
+                                     PgParameters::of(new_id(), plain_format, app));
+}
+
+Identity identity_in(const PgRows& rows, int first) {
+  return {std::string(rows.text(0, first)), rows.number(0, first + 1), std::string(rows.text(0, first + 2))};
+}
+
+}  // namespace
+
+Answer<PgContents> read_contents(PgConnection& connection, const std::string& app,
+                                 const std::string& known_id) {
+  PgContents has;
+  const PgRows about = ask_briefly(connection, "SELECT id, format, app FROM ringside_store");
+  if (!about && connection.sqlstate() != "42P01") return connection.failure();
+  if (about && about.size() > 0) has.identity = identity_in(about, 0);
+
+  const PgRows parts = connection.ask(
+      R"(SELECT relname, attname, nspname, current_schema(), NULLIF(indisvalid, true)
+         FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
+           LEFT JOIN pg_index ON indexrelid = pg_class.oid
+           LEFT JOIN pg_attribute ON attrelid = pg_class.oid AND attnum > 0 AND indexrelid IS NULL
+         WHERE (relname LIKE 'ringside\_%' OR relname = 'pg_dist_partition') AND pg_table_is_visible(pg_class.oid))");
+  if (!parts) return connection.failure();
+  for (int i = 0; i < parts.size(); ++i) {
+    const std::string name(parts.text(i, 0)), schema(parts.text(i, 2)), first(parts.text(i, 3));
+    if ((name == "ringside_store" || name == "ringside_state") && schema != first)
+      return Failure{connection.database() + " has the tables of ringside in the schema '" + schema +
+                         "', but the search_path begins with '" + first +
+                         "', so they may be another app's; set it to '" + schema +
+                         "' alone to use them, or to '" + first + "' alone for a store of its own",
+                     true};
+    has.parts.insert({name, name + "." + std::string(parts.text(i, 1))});
+    if (!parts.is_null(i, 4)) has.invalid_indexes.push_back(name);
+  }
+  has.has_citus = has.parts.contains("pg_dist_partition");
+
+  // CockroachDB sorts bytewise by default, and rejects COLLATE "C".
+  const ColumnTypes types{connection.is_cockroach() ? "text" : "text COLLATE \"C\"", "bytea"};
+  auto missing = missing_parts(has, types, connection.database(), app, known_id);
+  if (!missing) return std::move(missing).error();
+  has.missing = std::move(*missing);
+  return has;
+}
+
+// --- connecting
+
+Answer<void> PgSession::connect() {
+  return connect(false);
+}
+
+Answer<void> PgSession::connect(bool retries_direct) {
+  known_ = database_->known();
+  if (auto worker = shards() != nullptr ? shards()->workers[server_] : nullptr; worker != worker_) {
+    worker_ = std::move(worker);
+    direct_ = {PgConnection(worker_ ? worker_->direct : database_->endpoint)};
+    detour_.reset();
+  }
+  return worker_ ? connect_to_worker(retries_direct) : open(direct_, &PgSession::prepare_tables);
+}
+
+// A connection whose check fails stays open, so that the retries cost the server no logins.
+Answer<void> PgSession::open(Link& link, Check check) {
+  PgConnection& connection = link.connection;
+  if (!connection.is_open()) {
+    link.is_checked = false;
+    if (!connection.connect()) return connection.failure();
+  }
+  if (link.is_checked) return {};
+  if (!connection.await_abandoned()) return connection.failure();
+  ++checks_;
+  auto checked = (this->*check)(connection);
+  link.is_checked = checked.has_value();
+  return checked;
+}
+
+// A detour that works is kept until a direct login has worked. Only status() tries one, as it delays no request.
+Answer<void> PgSession::connect_to_worker(bool retries_direct) {
+  if (detour_ && detour_->connection.has_server_failed()) detour_->is_checked = false;
+  if (detour_ && detour_->is_checked && !worker_->is_reachable && !retries_direct)
+    return open(*detour_, &PgSession::check_detour);
+
+  const bool was_open = direct_.is_checked && direct_.connection.is_open();
+  auto opened = was_open ? Answer<void>() : open(direct_, &PgSession::check_worker);
+  // A worker that is still busy with an abandoned statement would be no faster through the coordinator.
+  const bool is_reachable = opened || (direct_.connection.is_open() && direct_.connection.has_abandoned());
+  if (!was_open) worker_->is_reachable = is_reachable;
+  if (is_reachable) {
+    detour_.reset();
+    return opened;
+  }
+  detour_cause_ = opened.error().text;
+  retry_direct_at_ = Clock::now() + direct_retry_pause;
+  if (!detour_) detour_.emplace(Link{PgConnection(worker_->detour)});
+  return open(*detour_, &PgSession::check_detour) ? Answer<void>() : opened;
+}
+
+// Reads from the worker, so that a dead one does not seem to work because its coordinator does.
+Answer<void> PgSession::check_detour(PgConnection& connection) {
+  if (auto has = read_contents(connection, database_->options.app, identity().id); !has)
+    return std::move(has).error();
+  const auto& map = shards()->map;
+  const std::int64_t slice = std::ranges::find(map, server_) - map.begin();
+  if (!connection.ask("SELECT 1 FROM ringside_state WHERE slice = $1 AND key = ''", PgParameters::of(slice)))
+    return connection.failure();
+  return {};
+}
+
+Answer<void> PgSession::prepare_tables(PgConnection& connection) {
+  const std::string& app = database_->options.app;
+  for (int tries = 0; tries < most_races; ++tries) {
+    auto has = read_contents(connection, app, identity().id);
+    if (!has) return std::move(has).error();
+    if (!has->identity || !has->missing.empty()) {
+      if (!complete_tables(connection, *has, app) && !is_race(connection)) return connection.failure();
+      continue;
+    }
+    // Only a starting member distributes the tables, because that blocks all others until it is done.
+    const bool may_distribute =
+        has->has_citus && has->identity->format == plain_format && identity().id.empty();
+    const auto workers = may_distribute ? count_workers(connection) : Answer<std::int64_t>(0);
+    if (!workers) return workers.error();
+    if (*workers > 0) {
+      if (auto done = distribute(connection, has->identity->id, *workers); !done) return done;
+      continue;
+    }
+    has_key_index_ = std::ranges::count(has->invalid_indexes, "ringside_answers_key") == 0;
+    return learn(std::move(*has->identity), has->has_citus);
+  }
+  return Failure{"the tables in " + connection.database() + " keep changing while ringside creates them"};
+}
+
+Answer<void> PgSession::learn(Identity identity, bool has_citus) {
+  auto shards = has_citus ? read_shards(direct_.connection, database_->known().shards) : CitusShardsPtr();
+  if (!shards) return std::move(shards).error();
+  known_ = {std::move(identity), std::move(*shards)};
+  database_->learn(known_);
+  return {};
+}
+
+// A pool can switch to another server without closing the connection, so the store is identified each time. A
+// failover changes the start time, recovery from a crash resets the statistics, and a restore gives a table a new file.
+Answer<Status> PgSession::status() {
+  if (auto there = connect(Clock::now() >= retry_direct_at_); !there) return std::move(there).error();
+  std::string sql = "SELECT CAST(extract(epoch FROM clock_timestamp()) * 1000000 AS bigint), ";
+  sql += connection().is_cockroach()
+             ? "''"
+             : "concat(pg_postmaster_start_time(), pg_stat_get_bgwriter_stat_reset_time(), "
+               "pg_relation_filenode('ringside_state'))";
+  if (!worker_) sql += ", to_regclass('pg_dist_partition'), id, format, app FROM ringside_store";
+
+  Status status{.asked = Clock::now()};
+  const auto results = run([&](PgConnection& to) { to.send_prepared(sql); });
+  status.answered = Clock::now();
+  if (!results && (connection().sqlstate() != "42P01" || !connection().is_open()))
+    return connection().failure();
+  const PgRows* const row = results && results->front().size() > 0 ? &results->front() : nullptr;
+  if (row == nullptr || (!worker_ && row->text(0, 3) != identity().id)) {
+    connection().endpoint().next_generation();  // makes all sessions check the tables again
+    auto there = connect();
+    return there ? Failure{"the tables of the store were missing for a moment"} : std::move(there).error();
+  }
+  if (!worker_)
+    if (auto learned = learn(identity_in(*row, 3), !row->is_null(0, 2)); !learned)
+      return std::move(learned).error();
+
+  status.clock += std::chrono::microseconds(row->number(0, 0));
+  // The coordinator cannot tell what has become of a worker, so each of its failures counts.
+  status.incarnation = detour_ ? std::to_string(checks_) : std::string(row->text(0, 1));
+  status.layout = known_.shards;
+  if (detour_)
+    status.warning = "the worker " + worker_->address +
+                     " is reached through the coordinator, which is slower: " + detour_cause_;
+  return status;
+}
+
+// --- transactions
+
+// Citus runs a statement for several shards in the worker's own process only within a transaction block. Each
+// statement of ringside has an index for its order. With few or outdated statistics the planner would rather
+// read the whole table, or the alarms of all slices; and the cost of a forbidden plan would turn on JIT.
+std::optional<std::vector<PgRows>> PgSession::run(const std::function<void(PgConnection&)>& send) {
+  PgConnection& to = connection();
+  const bool is_block = shards() != nullptr;
+  if (is_block) to.send("BEGIN");
+  to.send_prepared(
+      to.is_cockroach()
+          ? "SELECT NULL"
+          : R"(SELECT NULLIF(pg_is_in_recovery(), false), set_config('enable_seqscan', 'off', true),
+                                            set_config('enable_sort', 'off', true), set_config('jit', 'off', true))");
+  send(to);
+  if (is_block) to.send("COMMIT");
+  auto results = to.results();
+  if (!results) return results;
+  const auto first = results->begin() + (is_block ? 1 : 0);
+  if (!first->is_null(0, 0)) {
+    to.refuse_standby();
+    return std::nullopt;
+  }
+  results->erase(results->begin(), first + 1);
+  return results;
+}
+
+void PgSession::begin_write(bool is_block) {
+  PgConnection& to = connection();
+  const std::string lock_wait = "'" + std::to_string(database_->options.lock_wait.count()) + "'";
+  if (!is_block) {
+    // CockroachDB cannot change a setting by a function.
+    if (!to.is_cockroach()) to.send_prepared("SELECT set_config('lock_timeout', " + lock_wait + ", true)");
+    return;
+  }
+  to.send_prepared("BEGIN");
+  if (is_indirect()) to.send_prepared("SET LOCAL citus.propagate_set_commands = 'local'");
+  to.send_prepared("SET LOCAL lock_timeout = " + lock_wait);
+  // Without this timeout, a host that vanishes before COMMIT leaves its rows locked until TCP times out.
+  to.send_prepared("SET LOCAL idle_in_transaction_session_timeout = '10s'");
+}
+
+}  // namespace ringside::store

@@ -1,0 +1,105 @@
+// The connection of one Store to its PostgreSQL server. It connects again when needed, checks that the server
+// has the right store, and begins transactions. Private to store/.
+//
+// Nothing is kept in the server's session, except prepared statements where there is no pool. So a pool may
+// give each transaction another connection.
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <optional>
+
+#include "daemon/store/citus.hpp"
+#include "daemon/store/postgres_connection.hpp"
+#include "daemon/store/schema.hpp"
+
+namespace ringside::store {
+
+// What all sessions of a process share.
+class PgDatabase {
+ public:
+  struct Known {
+    Identity identity{};      // an empty id: no session has reached the store yet
+    CitusShardsPtr shards{};  // null: the tables are not distributed
+  };
+
+  PgDatabase(Options given, PgSettings settings)
+      : options(std::move(given)), endpoint(std::make_shared<PgEndpoint>(std::move(settings))) {}
+
+  [[nodiscard]] Known known() const {
+    const std::lock_guard lock(mutex_);
+    return known_;
+  }
+  void learn(Known known) {
+    const std::lock_guard lock(mutex_);
+    known_ = std::move(known);
+  }
+
+  const Options options;
+  const std::shared_ptr<PgEndpoint> endpoint;  // of server 0
+
+ private:
+  mutable std::mutex mutex_;
+  Known known_;
+};
+
+// What the catalog of server 0 says of the store.
+struct PgContents : Contents {
+  std::vector<std::string> missing{};          // see missing_parts()
+  std::vector<std::string> invalid_indexes{};  // CREATE INDEX CONCURRENTLY is running, or has failed
+  bool has_citus = false;
+};
+// Fails if this ringside must not use the store. `app` and `known_id` are as for missing_parts().
+[[nodiscard]] Answer<PgContents> read_contents(PgConnection&, const std::string& app,
+                                               const std::string& known_id);
+
+class PgSession {
+ public:
+  PgSession(std::shared_ptr<PgDatabase> database, keys::ServerId server)
+      : database_(std::move(database)), server_(server), direct_{PgConnection(database_->endpoint)} {}
+
+  // Call before each transaction. The functions below describe the connection that it has chosen.
+  [[nodiscard]] Answer<void> connect();
+  [[nodiscard]] Answer<Status> status();  // see Store::status()
+
+  [[nodiscard]] PgConnection& connection() { return (detour_ ? *detour_ : direct_).connection; }
+  [[nodiscard]] const Identity& identity() const { return known_.identity; }
+  [[nodiscard]] const CitusShards* shards() const { return known_.shards.get(); }  // null: not distributed
+  // Whether Citus passes statements on to other nodes. One that spans shards then needs a two-phase commit.
+  [[nodiscard]] bool is_indirect() const { return shards() != nullptr && (!worker_ || detour_); }
+  [[nodiscard]] bool has_key_index() const { return has_key_index_; }  // of ringside_answers
+
+  // Runs the statements that `send` sends, in one transaction and one round trip, on the primary and with
+  // index scans. Returns their results; nullopt: see connection().failure().
+  [[nodiscard]] std::optional<std::vector<PgRows>> run(const std::function<void(PgConnection&)>& send);
+  // Sends what precedes a write, and limits its waits for locks. `is_block`: the write ends with a COMMIT.
+  void begin_write(bool is_block);
+
+ private:
+  struct Link {
+    PgConnection connection;
+    bool is_checked = false;  // the server has the right store
+  };
+  using Check = Answer<void> (PgSession::*)(PgConnection&);
+
+  [[nodiscard]] Answer<void> connect(bool retries_direct);
+  [[nodiscard]] Answer<void> open(Link&, Check);
+  [[nodiscard]] Answer<void> connect_to_worker(bool retries_direct);
+  [[nodiscard]] Answer<void> prepare_tables(PgConnection&);
+  [[nodiscard]] Answer<void> check_worker(PgConnection& to) { return has_shards_of(to, identity().id); }
+  [[nodiscard]] Answer<void> check_detour(PgConnection&);
+  [[nodiscard]] Answer<void> learn(Identity, bool has_citus);
+
+  const std::shared_ptr<PgDatabase> database_;
+  const keys::ServerId server_;
+  PgDatabase::Known known_;
+  std::shared_ptr<CitusWorker> worker_;  // null: the session is with server 0
+  Link direct_;
+  std::optional<Link> detour_;  // to the coordinator, while the worker cannot be reached directly
+  std::string detour_cause_;
+  Instant retry_direct_at_{};
+  std::uint64_t checks_ = 0;  // counts how often a link had to be opened or checked
+  bool has_key_index_ = true;
+};
+
+}  // namespace ringside::store

@@ -1,0 +1,100 @@
+#include "daemon/store/schema.hpp"
+
+namespace ringside::store {
+namespace {
+
+struct Part {
+  std::string name, sql;
+};
+
+Part table(const std::string& name, const std::string& columns) {
+  return {name, "CREATE TABLE IF NOT EXISTS " + name + " (" + columns + ")"};
+}
+Part index(const std::string& name, const std::string& on) {
+  return {name, "CREATE INDEX IF NOT EXISTS " + name + " ON " + on};
+}
+// The default is for existing rows, and for members of earlier versions, which keep writing during an upgrade.
+Part column(const std::string& table, const std::string& name, int otherwise) {
+  return {table + "." + name, "ALTER TABLE " + table + " ADD COLUMN " + name + " bigint NOT NULL DEFAULT " +
+                                  std::to_string(otherwise)};
+}
+
+// A new store and a store of an earlier version both get their parts from this list, in this order.
+std::vector<Part> all_parts(const ColumnTypes& types) {
+  const std::string of_key = "key " + types.key + " NOT NULL, slice bigint NOT NULL, ";
+  return {
+      table("ringside_state",
+            "key " + types.key + " PRIMARY KEY, version bigint NOT NULL, was bigint NOT NULL, value " +
+                types.bytes + ", type text NOT NULL, expires bigint NOT NULL, changed bigint NOT NULL"),
+      column("ringside_state", "alarm", 0),
+      index("ringside_state_expires", "ringside_state (expires) WHERE expires > 0"),
+      index("ringside_state_alarm", "ringside_state (alarm, key) WHERE alarm > 0"),
+      table("ringside_answers", "id " + types.key + " PRIMARY KEY, key text NOT NULL, answer " + types.bytes +
+                                    " NOT NULL, expires bigint NOT NULL"),
+      index("ringside_answers_expires", "ringside_answers (expires)"),
+      index("ringside_answers_key", "ringside_answers (key)"),
+      column("ringside_answers", "slice", keys::unknown_slice),
+      column("ringside_state", "slice", keys::unknown_slice),
+      index("ringside_state_due", "ringside_state (slice, alarm, key) WHERE alarm > 0"),
+      table("ringside_messages",
+            of_key + "number bigint NOT NULL, id text NOT NULL, name text, receiver " + types.key +
+                " NOT NULL, request " + types.bytes +
+                " NOT NULL, due bigint NOT NULL, every bigint NOT NULL, failures bigint NOT NULL, "
+                "failing_since bigint NOT NULL, cause text, PRIMARY KEY (key, slice, number)"),
+      index("ringside_messages_due", "ringside_messages (slice, due, key) WHERE due > 0"),
+      table("ringside_streams",
+            of_key + "name " + types.key +
+                " NOT NULL, version bigint NOT NULL, type text NOT NULL, length bigint NOT NULL, "
+                "closed bigint NOT NULL, lifetime bigint NOT NULL, expires bigint NOT NULL, producers " +
+                types.bytes + ", PRIMARY KEY (key, slice, name)"),
+      table("ringside_chunks", of_key + "name " + types.key + " NOT NULL, start bigint NOT NULL, bytes " +
+                                   types.bytes + " NOT NULL, PRIMARY KEY (key, slice, name, start)"),
+      // The primary key lets only one of several starting members insert the row.
+      table("ringside_store", "id text NOT NULL, format bigint PRIMARY KEY, app text NOT NULL"),
+  };
+}
+
+// Returns why the store must not be used; empty: it may be. An empty table must never replace a dropped one.
+std::string objection(const Contents& has, const std::string& app, const std::string& known_id) {
+  const std::string restore =
+      "; restore a backup, or drop all tables of ringside and restart all members to begin empty";
+  if (!has.identity) return known_id.empty() ? "" : "has lost its state: the tables were dropped" + restore;
+  if (!known_id.empty() && has.identity->id != known_id)
+    return "holds another store than before: its tables were dropped and created again, or its address now "
+           "leads "
+           "elsewhere; bring back the former tables, or restart all members to use these";
+  if (has.identity->format > distributed_format)
+    return "has state of format " + std::to_string(has.identity->format) + ", and this ringside knows " +
+           std::to_string(distributed_format) + "; update this ringside";
+  if (!app.empty() && !has.identity->app.empty() && has.identity->app != app)
+    return "has the state of the app '" + has.identity->app + "', and this one is '" + app +
+           "'; give each app a store of its own (state.store)";
+  if (!has.parts.contains("ringside_state"))
+    return "has lost its values: ringside_state was dropped" + restore;
+  if (!has.parts.contains("ringside_answers") && has.parts.contains("ringside_state.slice"))
+    return "has lost its stored answers: ringside_answers was dropped" + restore;
+  return {};
+}
+
+}  // namespace
+
+Answer<std::vector<std::string>> missing_parts(const Contents& has, const ColumnTypes& types,
+                                               const std::string& where, const std::string& app,
+                                               const std::string& known_id) {
+  if (const std::string why = objection(has, app, known_id); !why.empty())
+    return Failure{where + " " + why, true};
+  std::vector<std::string> statements;
+  for (Part& part : all_parts(types))
+    if (!has.parts.contains(part.name)) statements.push_back(std::move(part.sql));
+  return statements;
+}
+
+Finding describe_tables(const Contents& has, const std::vector<std::string>& missing) {
+  if (!has.identity) return {Finding::Level::ok, "there are no tables yet; the first member creates them"};
+  const std::string store = "the store " + has.identity->id +
+                            (has.identity->app.empty() ? "" : " of the app '" + has.identity->app + "'");
+  if (missing.empty()) return {Finding::Level::ok, store + " has all its tables"};
+  return {Finding::Level::ok, store + " is of an earlier version; the first member converts it"};
+}
+
+}  // namespace ringside::store

@@ -1,0 +1,57 @@
+// The tables of a store, for both engines. Private to store/. decisions/0089 has the reasons.
+//
+//   ringside_state     one keys::Row for each key
+//     key      text    percent-encoded where it is not plain ASCII (%XX), as in all tables
+//     version  bigint  change count and random bits (keys::Version)
+//     was      bigint  the version that a write expects; it has no meaning in a stored row
+//     value    bytes   null: deleted
+//     type     text    media type of the value; empty: not specified
+//     expires  bigint  milliseconds since 1970 by the store's clock, as all times; 0: never
+//     changed  bigint  time of the last write
+//     alarm    bigint  when the app gets a request for the key; 0: never
+//     slice    bigint  keys::Slice of the key, as in all tables that have a key
+//   ringside_answers   one keys::StoredResponse for each request with an Idempotency-Key
+//   ringside_messages, ringside_streams, ringside_chunks   empty so far
+//   ringside_store     one row: the store's random id, its format, and the app that owns it
+#pragma once
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "daemon/store/store.hpp"
+
+namespace ringside::store {
+
+// The format changes only if earlier versions could not use the tables any more. Added columns do not change it.
+inline constexpr int plain_format = 1;
+inline constexpr int distributed_format = 2;  // each primary key includes the slice, and no slice is unknown
+
+// The row of ringside_store.
+struct Identity {
+  std::string id;
+  std::int64_t format = plain_format;
+  std::string app;
+};
+
+// What a store has now.
+struct Contents {
+  std::optional<Identity> identity{};  // read it before `parts`: it is written after them
+  std::set<std::string> parts{};       // names of tables and indexes, and of columns as TABLE.COLUMN
+};
+
+struct ColumnTypes {
+  std::string key, bytes;  // `key` must sort bytewise
+};
+
+// Returns the statements that create what the store lacks, except the row of ringside_store. Fails if this
+// ringside must not use the store. `where` describes it for messages. `app`: Options::app. `known_id`: the id
+// that the store had earlier in this process; empty: none.
+[[nodiscard]] Answer<std::vector<std::string>> missing_parts(const Contents&, const ColumnTypes&,
+                                                             const std::string& where, const std::string& app,
+                                                             const std::string& known_id);
+
+// Describes the tables for `ringside state check`. `missing` is a result of missing_parts().
+[[nodiscard]] Finding describe_tables(const Contents&, const std::vector<std::string>& missing);
+
+}  // namespace ringside::store

@@ -1,0 +1,294 @@
+"""Keyed state on Citus, with a coordinator and two workers. RINGSIDE_CITUS names the installation (scripts/lib/citus.py).
+test_state_servers.py tests the code for several servers without Citus."""
+import concurrent.futures
+import contextlib
+import subprocess
+import unittest
+
+import pytest
+
+from keyed import WAIT_SECONDS, state
+from several_servers import SeveralServers
+from stores import TABLES, drop_tables, slice_of
+from support import run
+from citus import MISSING, Citus, installation
+from postgres import Postgres
+
+pytestmark = [pytest.mark.keyed, pytest.mark.skipif(not installation(), reason=MISSING)]
+OTHERS = [f"other:{number}" for number in range(20)]  # keys that the load does not change
+FAULT_SECONDS = 8  # a member abandons a statement after 3 s, and then a login
+
+
+class OnCitus(SeveralServers):
+    """The tests of a class share one Citus. Each begins without tables."""
+    settings = {}
+
+    @classmethod
+    def setUpClass(cls):
+        cls.database = cls.enterClassContext(Citus(fsync=False, settings=cls.settings))
+
+    def setUp(self):
+        super().setUp()
+        drop_tables(self.database)
+
+    def fill(self):
+        """Gives each of OTHERS the value 1, a stored response, and an alarm that is not due."""
+        for key in OTHERS:
+            self.set_alarm(key, "1h")
+            self.assertEqual(self.post(key, "first").body, b"1")
+
+    def assert_filled(self):
+        self.assertCountEqual([each["key"] for each in self.entry.get("/v1/alarms").json()["alarms"]], OTHERS)
+        self.assertEqual([each["key"] for each in self.entry.get("/v1/state").json()["keys"]], sorted(OTHERS))
+        for key in OTHERS:
+            repeat = self.post(key, "first")
+            self.assertEqual((key, repeat.body, repeat["Ringside-Repeat"], self.post(key).body), (key, b"1", "replayed", b"2"))
+
+    @staticmethod
+    def connections(node):
+        return int(node.sql("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'ringside'"))
+
+
+class Distribution(OnCitus):
+    def assert_distributed(self):
+        tables = self.database.sql("""SELECT logicalrelid, column_to_column_name(logicalrelid, partkey), count(*) OVER (PARTITION BY colocationid)
+                                      FROM pg_dist_partition WHERE partmethod = 'h'""")
+        self.assertCountEqual(tables.splitlines(), [f"{table}|slice|{len(TABLES)}" for table in TABLES])
+        shards = self.database.sql("SELECT nodeport, count(*) FROM citus_shards WHERE table_name = 'ringside_state'::regclass GROUP BY 1")
+        self.assertCountEqual(shards.splitlines(), [f"{worker.port}|4" for worker in self.database.workers])
+        for table in ("ringside_state", "ringside_answers"):
+            self.assertCountEqual(self.database.sql(f"SELECT key, slice FROM {table}").splitlines(),
+                                  [f"{key}|{slice_of(key)}" for key in OTHERS])
+        self.wait_servers(3)
+
+    def check_first_start(self, names):
+        self.start(self.database.store(), names)
+        self.fill()
+        self.assert_distributed()
+        self.assert_filled()
+        for node in self.database.workers:
+            self.assertIn(self.connections(node), range(1, 3 * len(names) + 1))
+
+    def test_the_first_member_distributes_the_tables(self):
+        self.check_first_start("a")
+
+    def test_three_members_that_start_at_once_distribute_the_tables(self):
+        self.check_first_start("abc")
+
+    def check_existing_store(self, change=None):
+        """The store of a plain server is restored at the coordinator."""
+        with Postgres(fsync=False, folder_of_programs=installation()) as plain:
+            self.start(plain.store(), "a")
+            self.fill()
+            self.stop()
+            if change:
+                plain.sql(change)
+            dump = subprocess.check_output([plain.programs / "pg_dump", plain.url])
+        subprocess.run([installation() / "psql", "-Xq", "-v", "ON_ERROR_STOP=1", self.database.url], input=dump, check=True,
+                       stdout=subprocess.DEVNULL)
+        self.start(self.database.store(), "abc")
+        self.assert_distributed()
+        self.assert_filled()
+        self.database.sql("UPDATE ringside_state SET alarm = 1, value = '0', version = version + 16777216")  # as a former owner would
+        self.wait_alarms(OTHERS)
+
+    def test_an_existing_store_is_distributed_with_its_values_responses_and_alarms(self):
+        self.check_existing_store()
+
+    def test_a_store_without_slices_is_distributed_with_its_values_responses_and_alarms(self):
+        self.check_existing_store("DROP TABLE ringside_messages, ringside_streams, ringside_chunks; "
+                                  "ALTER TABLE ringside_state DROP slice; ALTER TABLE ringside_answers DROP slice")
+
+    def test_a_store_is_copied_into_citus_and_out_of_it(self):
+        def copy(*arguments):
+            code, _, text = run("state", "copy", *arguments, timeout=WAIT_SECONDS)
+            self.assertEqual(code, 0, text)
+
+        first, second = (f"file:{self.folder}/{name}.db" for name in ("first", "second"))
+        self.start(first, "a")
+        self.fill()
+        self.stop()
+        copy(first, self.database.store())
+        copy(first, self.database.store(), "--replace")
+        copy(self.database.store(), second)
+        self.start(second, "a")
+        self.assert_filled()
+        self.stop()
+        self.start(self.database.store(), "a")
+        self.assert_distributed()
+        self.assert_filled()
+
+
+class Commits(OnCitus):
+    settings = {"log_statement": "all", "log_parameter_max_length": 0}
+
+    def prepared(self):
+        """A sample of pg_prepared_xacts misses most two-phase commits. The logs have all."""
+        return sum(node.process.log().count("PREPARE TRANSACTION") for node in self.database.nodes)
+
+    def sample(self):
+        while not self.load.stopping:
+            self.assertEqual([node.sql("SELECT gid FROM pg_prepared_xacts") for node in self.database.nodes], [""] * 3)
+
+    def repeat_erase_and_set_alarms(self):
+        with concurrent.futures.ThreadPoolExecutor(len(OTHERS)) as pool:  # at once, so that a batch has keys of both workers
+            for repeat in (None, "replayed"):
+                self.assertEqual({(each.body, each["Ringside-Repeat"]) for each in pool.map(lambda key: self.post(key, "first"), OTHERS)},
+                                 {(b"1", repeat)})
+            erased = pool.map(lambda key: self.entry.get(f"/v1/state/{key}?erase=true", method="POST", timeout=WAIT_SECONDS), OTHERS)
+            self.assertEqual({each.status for each in erased}, {204})
+            list(pool.map(lambda key: self.set_alarm(key, "500ms"), OTHERS))
+        self.wait_alarms(OTHERS)
+
+    def test_no_commit_has_two_phases(self):
+        expired = "SELECT key FROM ringside_state WHERE expires = 1 UNION ALL SELECT key FROM ringside_answers WHERE expires = 1"
+        self.start(self.database.store())
+        before = self.prepared()
+        old = "(VALUES " + ", ".join(f"('old:{number}', {slice_of(f'old:{number}')})" for number in range(100)) + ") old (key, slice)"
+        self.database.sql(f"""INSERT INTO ringside_state (key, version, was, value, type, expires, changed, slice)
+                              SELECT key, 16777216, 0, '1', '', 1, 1, slice FROM {old};
+                              INSERT INTO ringside_answers (id, key, answer, expires, slice) SELECT key, key, '', 1, slice FROM {old}""")
+        self.assertGreater(self.prepared(), before, "the logs show the two phases of this statement, which spans the workers")
+        before = self.prepared()
+        self.begin_load()
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            samples = pool.submit(self.sample)
+            try:
+                self.repeat_erase_and_set_alarms()
+                self.start(self.database.store(), "c")  # a member deletes expired rows when it starts
+                self.wait(lambda: not self.database.sql(expired), "the expired rows are deleted")
+                self.assertEqual(self.entry.get("/v1/state?prefix=other:").status, 200)
+                self.go_on(2)
+            finally:
+                self.end_load()
+            samples.result()
+        self.assert_counts()
+        self.assertEqual(self.prepared(), before)
+
+
+@contextlib.contextmanager
+def killed(node):
+    node.kill()
+    try:
+        yield
+    finally:
+        node.start()
+
+
+@contextlib.contextmanager
+def stopped(node):
+    node.pause()
+    try:
+        yield
+    finally:
+        node.resume()
+
+
+class Faults(OnCitus):
+    def check_loss_of_a_worker(self, fault):
+        self.start(self.database.store())
+        self.wait_servers(3)
+        lost, left = self.database.workers
+        keys, others = self.keys_by_port(), self.keys_by_port(OTHERS)
+        for key in OTHERS:
+            self.set_alarm(key, "1h")
+        self.begin_load()
+        self.go_on(0.3)  # the other keys have to be read during the fault
+        with fault(lost):
+            self.wait_servers(3, failing=1)
+            for key in others[left.port]:  # the members can find these alarms only in the store
+                left.sql(f"UPDATE ringside_state SET alarm = 1, version = version + 16777216 WHERE slice = {slice_of(key)} AND key = '{key}'")
+            self.wait_alarms(others[left.port])
+            self.go_on(FAULT_SECONDS)
+            requests = self.end_load()
+            self.assertEqual(self.post(keys[lost.port][0]).status, 503)
+        self.assert_succeed(requests, keys[left.port])
+        self.wait_servers(3)
+        self.assert_counts()
+
+    def test_the_keys_and_alarms_of_one_worker_go_on_while_the_other_is_killed(self):
+        self.check_loss_of_a_worker(killed)
+
+    def test_the_keys_and_alarms_of_one_worker_go_on_while_the_other_is_stopped(self):
+        self.check_loss_of_a_worker(stopped)
+
+    def test_keys_and_alarms_go_on_and_listings_fail_while_the_coordinator_is_down(self):
+        self.start(self.database.store())
+        self.wait_servers(3)
+        self.begin_load()
+        self.go_on(0.3)
+        with killed(self.database.coordinator):
+            self.wait_servers(3, failing=1)
+            self.assertEqual(self.entry.get("/v1/state", timeout=WAIT_SECONDS).status, 503)
+            for key in OTHERS:
+                self.set_alarm(key, "2s")
+            self.wait_alarms(OTHERS)
+            self.go_on(2)
+            self.assert_succeed(self.end_load())
+        self.wait(lambda: self.entry.get("/v1/state", timeout=WAIT_SECONDS).status == 200, "listings work again")
+        self.assert_counts()
+
+    def test_a_worker_that_refuses_the_members_is_reached_through_the_coordinator(self):
+        direct, refusing = self.database.workers
+        passfile = self.folder / "passfile"
+        passfile.touch(0o600)
+        passfile.write_text("".join(f"127.0.0.1:{node.port}:*:ringside:{node.password}\n" for node in (self.database.coordinator, direct)),
+                            encoding="ascii")
+        self.start(f"postgres://ringside@127.0.0.1:{self.database.coordinator.port}/postgres?passfile={passfile}")
+        for host in self.hosts:
+            self.wait(lambda host=host: any("store_warning" in line and str(refusing.port) in line for line in host.daemon.log().splitlines()),
+                      "a warning names the worker")
+        self.begin_load()
+        self.fill()
+        for key in OTHERS:
+            self.assertEqual(self.post(key, "first")["Ringside-Repeat"], "replayed")
+            self.set_alarm(key, "100ms")
+        self.wait_alarms(OTHERS)
+        self.go_on(2)
+        self.assert_succeed(self.end_load())
+        self.assert_counts()
+        self.assertEqual((self.connections(direct) > 0, self.connections(refusing)), (True, 0))
+
+    def test_a_locked_row_stops_only_its_key(self):
+        self.start(self.database.store())
+        self.assertEqual(self.post("locked").body, b"1")
+        with subprocess.Popen([installation() / "psql", "-XqAt", self.database.url], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              text=True) as psql:
+            print(f"BEGIN; SELECT key FROM ringside_state WHERE slice = {slice_of('locked')} AND key = 'locked' FOR UPDATE;",
+                  file=psql.stdin, flush=True)
+            self.assertEqual(psql.stdout.readline(), "locked\n")
+            self.begin_load()
+            for _ in range(5):
+                answer = self.post("locked")
+                self.assertEqual(answer["Ringside-Error"], "state_not_stored")
+                self.assertIn("locked the row", answer.json()["detail"])
+                self.go_on(1)
+            self.assert_succeed(self.end_load(), share=0.999)
+            self.assertLessEqual(max(map(self.connections, self.database.nodes)), 3 * len(self.hosts))
+        self.wait(lambda: self.post("locked").status == 200, "the key can be changed again")
+        self.assertEqual(state(self.entry, "locked").body, b"2")
+        self.assert_counts()
+
+
+class Growth(OnCitus):
+    def test_shards_move_to_a_third_worker_under_load_without_a_wrong_count(self):
+        self.start(self.database.store())
+        self.fill()
+        self.begin_load()
+        self.go_on(1)
+        third = self.database.add_worker()
+        self.database.sql("SELECT rebalance_table_shards(rebalance_strategy => 'by_shard_count')")
+        self.assertTrue(self.keys_by_port()[third.port], "the third worker has no keys")
+        self.wait_servers(4)
+        self.go_on(2)
+        self.assert_succeed(self.end_load())
+        self.assert_counts()
+        self.assertGreater(self.connections(third), 0)
+        self.stop()
+        self.start(self.database.store())
+        self.assertCountEqual([each["key"] for each in self.entry.get("/v1/alarms").json()["alarms"]], OTHERS)
+        self.assertEqual({self.post(key, "first")["Ringside-Repeat"] for key in OTHERS}, {"replayed"})
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,92 @@
+"""`ringside state check` says before the first start whether a store is fit, and why not."""
+import unittest
+
+import pytest
+
+from keyed import WAIT_SECONDS
+from store_case import FileTest, ServerTest, needs_pgbouncer
+from support import free_port, run
+from postgres import PgBouncer, Postgres
+from test_state import count
+
+pytestmark = pytest.mark.keyed
+
+
+class Checks:
+    def check(self, *arguments):
+        """Returns the texts of the findings, by their level."""
+        code, output, errors = run("state", "check", *arguments, timeout=WAIT_SECONDS)
+        self.assertRegex(output, r"\A((ok|warning|error) +\S.*\n)+\Z", errors)
+        found = {level: "\n".join(line for line in output.splitlines() if line.startswith(level)) for level in ("ok", "warning", "error")}
+        self.assertEqual(code, 1 if found["error"] else 0, output + errors)
+        return found
+
+    def test_write_creates_tables_that_a_member_uses(self):
+        self.assertEqual(self.check("--write", self.store)["error"], "")
+        made = self.select("SELECT id FROM ringside_store")
+        host = self.start_alone()
+        self.assertEqual(count(host, "k"), 1)
+        self.wait_logged(host, "store_works", made)
+        self.assertEqual(self.check(self.store)["error"], "")
+
+    def test_a_missing_table_is_an_error_and_is_not_created(self):
+        self.check("--write", self.store)
+        self.execute("DROP TABLE ringside_answers")
+        for flags in [], ["--write"]:
+            self.assertIn("ringside_answers", self.check(*flags, self.store)["error"])
+        self.assertNotIn("ringside_answers", self.tables())
+
+    def test_a_newer_format_is_an_error(self):
+        self.check("--write", self.store)
+        self.execute("UPDATE ringside_store SET format = 99")
+        self.assertIn("format 99", self.check(self.store)["error"])
+
+
+class File(Checks, FileTest):
+    def test_a_new_file_is_fit_and_is_not_created(self):
+        self.assertEqual(self.check(self.store)["error"], "")
+        self.assertEqual(list(self.folder.iterdir()), [])
+
+    def test_a_file_that_is_no_database_or_cannot_be_made_is_an_error(self):
+        self.file.write_text("no database" * 1000, encoding="ascii")
+        self.assertIn("not a database", self.check(self.store)["error"])
+        self.assertIn(str(self.file), self.check(f"{self.store}/state.db")["error"])
+
+
+class Server(Checks, ServerTest):
+    def test_an_empty_database_is_fit_and_stays_empty_and_a_risky_setting_is_a_warning(self):
+        found = self.check(self.store)
+        self.assertEqual((found["error"], self.tables()), ("", []))
+        self.assertIn("fsync", found["warning"])
+
+    def test_a_server_that_cannot_be_used_is_an_error(self):
+        self.assertIn("refused", self.check(self.server.store(free_port()))["error"])
+        store = self.role(self.server, "member")
+        self.execute("ALTER ROLE member PASSWORD 'another'")
+        self.assertIn("password", self.check(store)["error"])
+
+    def test_a_role_that_may_not_create_the_tables_is_an_error(self):
+        store = self.role(self.server, "member")
+        self.execute("REVOKE ringside FROM member; GRANT USAGE ON SCHEMA public TO member")
+        self.assertRegex(self.check(store)["error"], "(?i)create")
+
+    def test_tables_in_a_later_schema_of_the_search_path_are_an_error(self):
+        self.check("--write", self.store)
+        self.execute("CREATE SCHEMA b")
+        self.assertIn("search_path", self.check(f"{self.store}&options=-csearch_path%3Db,public")["error"])
+
+    def test_a_standby_is_an_error_and_an_asynchronous_one_is_a_warning_for_its_primary(self):
+        standby = self.enterContext(Postgres(fsync=False, standby_of=self.server))
+        self.wait(lambda: self.select("SELECT sync_state FROM pg_stat_replication") == "async", "the standby follows")
+        self.assertRegex(self.check(standby.store())["error"], "standby|read-only")
+        self.assertIn("synchronous", self.check(self.store)["warning"])
+
+    @needs_pgbouncer
+    def test_a_server_behind_pgbouncer_is_fit(self):
+        pool = self.enterContext(PgBouncer(self.server))
+        self.assertEqual(self.check("--write", self.server.store(pool.port))["error"], "")
+        self.assertIn("ringside_state", self.tables())
+
+
+if __name__ == "__main__":
+    unittest.main()

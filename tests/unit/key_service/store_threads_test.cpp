@@ -1,0 +1,219 @@
+// The store's threads with a store of several servers: a coordinator (server 0) and two workers.
+#include "daemon/key_service/store_threads.hpp"
+
+#include <catch2/catch.hpp>
+#include <future>
+
+#include "daemon/net/clock.hpp"
+#include "tests/unit/key_service/fake_database.hpp"
+
+namespace ringside::store_threads_test {
+namespace {
+
+using namespace std::chrono_literals;
+using namespace keys;
+using State = test::FakeDatabase::State;
+using Mode = test::FakeDatabase::Server::Mode;
+
+[[nodiscard]] bool wait_until(const std::function<bool()>& holds) {
+  for (const Instant end = Clock::now() + 2min; !holds(); std::this_thread::sleep_for(1ms))
+    if (Clock::now() > end) return false;
+  return true;
+}
+
+std::string key_in_half(bool is_upper) {
+  for (int i = 0;; ++i)
+    if (std::cmp_greater_equal(slice_of(std::to_string(i)), slice_count / 2) == is_upper)
+      return std::to_string(i);
+}
+
+struct Member {
+  // With the default timeout a busy machine cannot look like a failed server.
+  explicit Member(Duration timeout = 1h) {
+    service.store.timeout = timeout;
+    service.connect(0, [this](std::vector<Event> events) {
+      const std::lock_guard lock(mutex_);
+      for (Event& event : events) events_.emplace(id_of(event).value, std::move(event));
+    });
+    place(1, 2);
+    REQUIRE(threads.start().has_value());
+  }
+  ~Member() {
+    for (ServerId server = 0; server < 3; ++server) set(server, Mode::works);
+  }
+
+  // Gives each half of the slices to a worker.
+  void place(ServerId of_lower, ServerId of_upper) {
+    store::Layout layout;
+    for (std::size_t slice = 0; slice < slice_count; ++slice)
+      layout.map[slice] = slice < slice_count / 2 ? of_lower : of_upper;
+    for (const ServerId id : {of_lower, of_upper}) layout.addresses[id] = "w" + std::to_string(id);
+    database.change([&](State& state) { state.layout = std::make_shared<const store::Layout>(layout); });
+  }
+  void set(ServerId server, Mode mode) {
+    database.change([&](State& state) { state.servers[server].mode = mode; });
+  }
+  [[nodiscard]] test::FakeDatabase::Server server(ServerId id) const { return database.state().servers[id]; }
+
+  // Begins a request. It has no tenure, so it always reads the row.
+  Begun begin(const std::string& key, AccessId id) {
+    Seen seen;
+    return service.with_key(key,
+                            [&](Table& table) { return table.begin(key, {.id = id}, service.now(), seen); });
+  }
+  Event next_event(AccessId id) {
+    REQUIRE(wait_until([&] {
+      const std::lock_guard lock(mutex_);
+      return events_.contains(id.value);
+    }));
+    const std::lock_guard lock(mutex_);
+    return std::move(events_.extract(events_.lower_bound(id.value)).mapped());
+  }
+  // Returns the id of a request that has the key's turn; nullopt: it was refused.
+  std::optional<AccessId> run(const std::string& key) {
+    const AccessId id{++last_};
+    if (begin(key, id) != Begun::waits || !std::holds_alternative<Runs>(next_event(id))) return std::nullopt;
+    return id;
+  }
+  void commit(const std::string& key, AccessId id) {
+    const Change change{.value = Value::make("new")};
+    REQUIRE(service.with_key(key, [&](Table& table) {
+      return table.commit(key, id, &change, service.now());
+    }) == Committed::waits);
+  }
+  bool is_stored(AccessId id) { return std::get<Settled>(next_event(id)).result == CommitResult::stored; }
+  bool changes(const std::string& key) {
+    const auto id = run(key);
+    if (id) commit(key, *id);
+    return id && is_stored(*id);
+  }
+
+ private:
+  std::mutex mutex_;
+  std::multimap<std::uint64_t, Event> events_;
+  std::uint64_t last_ = 100;
+
+ public:
+  const std::string lower = key_in_half(false), upper = key_in_half(true);
+  test::FakeDatabase database;
+  obs::StateMetrics metrics;
+  KeyService service{{.settings = {}, .gives_turns = true}, metrics, 1, 1};
+  StoreThreads threads{service, database.connector(), metrics, [](const StoreHealth::Report&) {}};
+};
+
+}  // namespace
+
+TEST_CASE_METHOD(Member, "each worker gets the writes, scans and maintenance of its own slices") {
+  CHECK(metrics.servers.value() == 3);
+  for (const auto& [key, at] : {std::pair<std::string, ServerId>{lower, 1}, {upper, 2}}) {
+    const ServerId id = at;
+    CHECK(changes(key));
+    CHECK(database.state().written_at.at(key) == id);
+    CHECK(wait_until([&] { return server(id).maintained == service.store.slices_of(id); }));
+    CHECK(server(id).maintained.count() == slice_count / 2);
+    CHECK(server(id).connections == store::connections_per_server);
+
+    const auto page = std::make_shared<std::promise<store::Answer<AlarmPage>>>();
+    threads.scan_alarms(id, {},
+                        [page](store::Answer<AlarmPage> found) { page->set_value(std::move(found)); });
+    const auto found = page->get_future().get();
+    REQUIRE(found.has_value());
+    CHECK(found->alarms.at(0).key == std::to_string(id));
+  }
+  CHECK(metrics.store_failures.value() == 0);
+}
+
+TEST_CASE_METHOD(Member, "a failed worker stops only its own keys, until it works again") {
+  set(1, Mode::fails);
+  CHECK_FALSE(changes(lower));
+  CHECK(changes(upper));
+  CHECK(wait_until([&] { return threads.trouble(lower) == "the worker w1: it is down"; }));
+  CHECK(metrics.servers_failing.value() == 1);
+
+  set(1, Mode::works);
+  REQUIRE(wait_until([&] { return metrics.servers_failing.value() == 0; }));
+  CHECK(changes(lower));
+  CHECK(metrics.lost.value() == 0);
+}
+
+TEST_CASE_METHOD(Member, "the keys at the workers continue while the coordinator fails") {
+  set(0, Mode::fails);
+  REQUIRE(wait_until([&] { return metrics.servers_failing.value() == 1; }));
+  CHECK(changes(lower));
+  CHECK(changes(upper));
+}
+
+TEST_CASE_METHOD(Member, "a write that hangs at one worker does not delay the other worker") {
+  const AccessId id = run(lower).value();
+  set(1, Mode::hangs);
+  commit(lower, id);
+  REQUIRE(wait_until([&] { return server(1).hanging_rows == 1; }));
+  CHECK(changes(upper));
+  set(1, Mode::works);
+  CHECK(is_stored(id));
+}
+
+TEST_CASE("a request is refused while the read that it waits for still hangs") {
+  Member member(10ms);
+  member.set(1, Mode::hangs);
+  REQUIRE(member.begin(member.lower, {1}) == Begun::waits);
+  CHECK(std::holds_alternative<Refused>(member.next_event({1})));
+  CHECK(member.server(1).hanging_rows == 1);
+  CHECK(member.begin(member.lower, {2}) == Begun::store_unavailable);
+}
+
+TEST_CASE_METHOD(Member,
+                 "a change for a failed worker is stored when its slice moves, and the worker is retired") {
+  const AccessId id = run(upper).value();
+  set(2, Mode::fails);
+  commit(upper, id);
+  REQUIRE(wait_until([&] { return service.store.cannot_write(Clock::now(), 2); }));
+  place(1, 1);
+  CHECK(is_stored(id));
+  CHECK(database.state().written_at.at(upper) == 1);
+  CHECK(wait_until([&] { return server(2).connections == 0 && metrics.store_up.value() == 1; }));
+  CHECK(metrics.servers.value() == 2);
+
+  set(2, Mode::works);
+  place(2, 1);
+  REQUIRE(wait_until([&] { return service.store.slices_of(2).count() == slice_count / 2; }));
+  CHECK(changes(lower));
+  CHECK(database.state().written_at.at(lower) == 2);
+}
+
+TEST_CASE_METHOD(Member, "after a failover of a worker its cached keys are compared without a request") {
+  REQUIRE((changes(lower) && changes(upper)));
+  REQUIRE(wait_until([&] { return server(1).maintained.any(); }));  // its first incarnation is known
+  database.change([](State& state) {
+    state.rows.clear();
+    state.servers[1].incarnation = "promoted";
+  });
+  REQUIRE(wait_until([&] { return metrics.lost.value() > 0; }));
+  const auto has_value = [&](const std::string& key) {
+    return service.with_key(key, [&](const Table& table) { return table.find(key)->row.value != nullptr; });
+  };
+  CHECK_FALSE(has_value(lower));
+  CHECK(has_value(upper));
+  CHECK(metrics.lost.value() == 1);
+}
+
+TEST_CASE_METHOD(Member, "the times of keys follow a step of the store's clock") {
+  database.change([](State& state) { state.clock_offset = 10h; });
+  REQUIRE(wait_until([&] { return metrics.clock_offset.value() == 36'000; }));
+  CHECK(std::chrono::round<std::chrono::hours>(service.now().wall - net::wall_now()) == 10h);
+}
+
+TEST_CASE("only a lasting failure of the store prevents the start") {
+  const bool is_lasting = GENERATE(false, true);
+  obs::StateMetrics metrics;
+  KeyService service({}, metrics, 1, 1);
+  const auto refuse = [&](ServerId) -> store::Answer<std::unique_ptr<store::Store>> {
+    return store::Failure{"no", is_lasting};
+  };
+  StoreThreads threads(service, refuse, metrics, [](const StoreHealth::Report&) {});
+  const auto started = threads.start();
+  CHECK((started ? threads.trouble("k") : started.error()) == "no");
+  CHECK(started.has_value() == !is_lasting);
+}
+
+}  // namespace ringside::store_threads_test

@@ -1,0 +1,81 @@
+// Store::scan_alarms() of both engines, against a model.
+#include "tests/unit/keys/stored_alarms.hpp"
+#include "tests/unit/store/place.hpp"
+
+namespace ringside::scan_alarms_test {
+namespace {
+
+using namespace std::chrono_literals;
+using Alarms = std::vector<keys::Alarm>;
+
+constexpr WallTime now = test::store_now;
+
+void write(store::Store& store, const Alarms& alarms, std::int64_t count = 1) {
+  std::vector<keys::Write> writes;
+  for (const auto& [key, due] : alarms)
+    writes.push_back({key,
+                      {test::store_row(count, "").version, nullptr, now, due},
+                      test::store_row(count - 1, "").version});
+  REQUIRE(test::outcomes(store.write(writes, now)) == std::string(alarms.size(), 's'));
+}
+
+}  // namespace
+
+TEST_CASE(
+    "the pages of a scan have each alarm of its slices and times once, and those of the unknown slice") {
+  const test::StorePlace place(GENERATE(from_range(test::engines())));
+  const auto store = test::open_store(place.where());
+  Rng rng(1);
+  Alarms alarms;
+  test::StoredAlarms model;
+  // Few slices and times, so that pages end among alarms that have both in common.
+  const std::vector<keys::Slice> used{0, 1, 2000, 4095};
+  for (int i = 100'000; alarms.size() < 60; ++i) {
+    const std::string key = "a b" + std::to_string(i);
+    if (std::ranges::count(used, keys::slice_of(key)) == 0) continue;
+    alarms.push_back({key, rng.chance(1, 10) ? WallTime{} : now + Millis(rng.below(4))});
+    if (alarms.back().due != WallTime{})
+      model.add(i % 10 < 2 ? keys::unknown_slice : keys::slice_of(key), alarms.back());
+  }
+  write(*store, alarms);
+  place.run("UPDATE ringside_state SET slice = -1 WHERE key LIKE '%0' OR key LIKE '%1'");
+
+  std::size_t later_pages = 0;
+  for (int round = 0; round < 40; ++round) {
+    keys::AlarmScan scan{.from = rng.chance(1, 2) ? WallTime{} : now + Millis(rng.below(3)),
+                         .until = now + Millis(1 + rng.below(4))};
+    for (const keys::Slice slice : used) scan.slices[static_cast<std::size_t>(slice)] = rng.chance(2, 3);
+    const int most = 1 + static_cast<int>(rng.below(12));
+    CAPTURE(round, most);
+    do {
+      const auto page = store->scan_alarms(scan, most);
+      const keys::AlarmPage expected = model.page(scan, most);
+      REQUIRE(page.has_value());
+      REQUIRE(page->alarms == expected.alarms);
+      REQUIRE(page->last.has_value() == expected.last.has_value());
+      if (page->last)
+        REQUIRE((page->last->slice == expected.last->slice && page->last->alarm == expected.last->alarm));
+      scan.after = page->last;
+      later_pages += scan.after.has_value();
+    } while (scan.after);
+  }
+  CHECK(later_pages > 40);
+}
+
+TEST_CASE("a write gives a row of the unknown slice its own slice") {
+  const test::StorePlace place(GENERATE(from_range(test::engines())));
+  const auto store = test::open_store(place.where());
+  const Alarms alarms{{"k", now}};
+  const keys::Slices own = keys::Slices().set(static_cast<std::size_t>(keys::slice_of("k")));
+  const auto scan = [&](const keys::Slices& slices) {
+    return store->scan_alarms({slices, now, now + 1s}, 10)->alarms;
+  };
+  write(*store, alarms);
+  place.run("UPDATE ringside_state SET slice = -1");
+  CHECK(scan(~own) == alarms);
+  write(*store, alarms, 2);
+  CHECK(scan(~own).empty());
+  CHECK(scan(own) == alarms);
+}
+
+}  // namespace ringside::scan_alarms_test
