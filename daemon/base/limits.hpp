@@ -329,6 +329,10 @@ inline constexpr auto state_doubt = 1s;      // time to distrust cached state af
 // PostgreSQL's commit_siblings and commit_delay do the same.
 inline constexpr std::size_t commit_siblings = 8;
 inline constexpr auto commit_period = 1ms;
+// While changes wait for the transactions of a server that is at least store_far away, several are in flight.
+inline constexpr std::size_t store_writers = 3;
+inline constexpr auto store_far = 1ms;                // a round trip
+inline constexpr auto store_crowded = 10s;            // how long the further writers keep their connections
 inline constexpr std::size_t response_ids = 200'000;  // most ids of stored responses in memory, per key
 inline constexpr std::size_t response_ids_read = 32;  // most such ids that are read together with a key's row
 inline constexpr std::size_t state_lists = 64;        // most listings of keys or alarms waiting for the store
@@ -341,10 +345,9 @@ inline constexpr std::size_t alarms_at_once = 64;  // most alarm calls in flight
 inline constexpr auto alarm_slow_time = 5s;
 // Most alarm calls older than alarm_slow_time. Adding alarms_at_once gives half of forward.in_flight.
 inline constexpr std::size_t alarms_slow = 448;
-inline constexpr auto alarm_poll = 1s;    // interval at which the store is polled for alarms
-inline constexpr auto alarm_ahead = 2s;   // a poll fetches alarms due within this time
-inline constexpr auto alarm_sweep = 30s;  // longest time between two reads of the overdue alarms
-inline constexpr int alarm_page = 1000;   // most alarms per poll, and per page of GET /v1/alarms
+inline constexpr auto alarm_poll = 1s;   // interval at which the store is polled for alarms
+inline constexpr auto alarm_ahead = 2s;  // a poll fetches alarms due within this time
+inline constexpr int alarm_page = 1000;  // most alarms per poll, and per page of GET /v1/alarms
 // A sweep (a scan of stored alarms, oldest first) pauses while this many alarms await their first attempt.
 inline constexpr std::size_t alarms_untried = 20'000;
 

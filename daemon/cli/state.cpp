@@ -188,7 +188,7 @@ void check_store_name(const std::string& where) {
 
 std::unique_ptr<store::Store> open_store(const std::string& where) {
   check_store_name(where);
-  return must(store::open({.where = where}));
+  return must(store::open({.where = where, .distributes = false}));
 }
 
 void alarms(const Context& cli) {

@@ -125,7 +125,7 @@ class KeyService {
   void on_sooner(std::function<void()> sooner);
   [[nodiscard]] Instant next_due(Lane);
   [[nodiscard]] std::optional<Due> take_due(Lane, Now);  // earliest due timer of all shards, if any
-  [[nodiscard]] bool has_due(Lane lane, Instant now) const { return earliest(lane).first <= now; }
+  [[nodiscard]] Instant peek_due(Lane lane) const { return earliest(lane).first; }  // arms nothing
   [[nodiscard]] std::size_t untried_alarms() const { return untried_alarms_; }
 
   // --- the store's threads

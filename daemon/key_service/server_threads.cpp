@@ -8,6 +8,14 @@
 #include "daemon/obs/log.hpp"
 
 namespace ringside::keys {
+namespace {
+
+// Each refused login costs a full server a process.
+Duration pause_after(const store::Failure& failure) {
+  return failure.lacks_connections ? Duration(limits::store_check) : limits::store_pause;
+}
+
+}  // namespace
 
 // Records which part of a batch each shard has added, so that each shard gets the results of its own part.
 class ServerThreads::Shares {
@@ -27,14 +35,13 @@ class ServerThreads::Shares {
 
   [[nodiscard]] bool empty() const { return size_ == 0; }
 
+  // Calls `report` with each table, its results, and the time.
   template <class Result>
-  void give(const std::vector<Result>& results,
-            void (Table::*report)(std::span<const Result>, Now, ServerId)) const {
+  void give(const std::vector<Result>& results, const auto& report) const {
     const Now now = server_.service_.now();
     std::vector<Loss> losses;
     server_.service_.in_shards(shards_, [&](Table& table, std::size_t shard) {
-      (table.*report)(std::span(results).subspan(parts_[shard].first, parts_[shard].second), now,
-                      server_.id_);
+      report(table, std::span(results).subspan(parts_[shard].first, parts_[shard].second), now);
       std::ranges::move(table.take_losses(), std::back_inserter(losses));
     });
     server_.shared_.health.report(losses);
@@ -100,12 +107,14 @@ void ServerThreads::stop() {
   }
   has_queries_.notify_all();
   has_stopped_.notify_all();
+  has_crowd_.notify_all();
   service_.to_read[id_].add(all_shards);  // wakes the thread, which then sees `stopping_`
   service_.to_write[id_].add(all_shards);
 }
 
 void ServerThreads::join() {
-  for (auto& thread : std::exchange(threads_, {})) thread.join();
+  for (auto* threads : {&threads_, &assistants_})
+    for (auto& thread : std::exchange(*threads, {})) thread.join();
 }
 
 bool ServerThreads::stops_within(Duration pause) {
@@ -119,7 +128,11 @@ bool ServerThreads::stops_within(Duration pause) {
 // that the server has none left for it until a request fails.
 void ServerThreads::serve_reads() {
   const auto connect = [this] {
-    return ask(Role::reader, [](store::Store& store) { return store.connect(); });
+    std::atomic<Instant>& since = service_.store.servers[id_].reading_since;
+    since = Clock::now();  // reads wait for this as for a batch
+    auto connected = ask(Role::reader, [](store::Store& store) { return store.connect(); });
+    since = never;
+    return connected;
   };
   for (Instant idle_until{};; idle_until = Clock::now() + limits::store_check) {
     const ShardSet shards = service_.to_read[id_].take(idle_until);
@@ -130,7 +143,7 @@ void ServerThreads::serve_reads() {
       shared_.health.failed(id_, Role::reader, outcome.error());
       service_.in_shards(all_shards,
                          [this](Table& table, std::size_t) { table.reads_failed(service_.now(), id_); });
-      if (stops_within(limits::store_pause)) return;
+      if (stops_within(pause_after(outcome.error()))) return;
     }
     service_.store.servers[id_].read_failed = false;
     works(Role::reader);
@@ -145,7 +158,7 @@ store::Answer<void> ServerThreads::read_rows(ShardSet shards) {
   const auto rows = ask(Role::reader, [&](store::Store& store) { return store.load(keys); });
   if (!rows) return rows.error();
   shared_.health.count_reads(rows->size());
-  shares.give(*rows, &Table::read);
+  shares.give(*rows, [this](Table& table, auto part, Now now) { table.read(part, now, id_); });
   return {};
 }
 
@@ -162,7 +175,7 @@ store::Answer<void> ServerThreads::read_responses(ShardSet shards) {
   const auto responses =
       ask(Role::reader, [&](store::Store& store) { return store.answers(wanted, service_.now().wall); });
   if (!responses) return responses.error();
-  shares.give(*responses, &Table::looked_up);
+  shares.give(*responses, [this](Table& table, auto part, Now now) { table.looked_up(part, now, id_); });
   return {};
 }
 
@@ -184,46 +197,122 @@ store::Answer<void> ServerThreads::probe_reads() {
 
 // --- writes
 
-// Each batch begins with a different shard, so that no shard starves when batches are full.
+// Waits for changes until `idle_until`, and fills the batch. Each batch begins with a different shard, so that no
+// shard starves when batches are full. Only writer 0 retries after a failure, so that few statements can hang.
+ServerThreads::Shares ServerThreads::take_batch(Batch& batch, bool is_last, Instant idle_until) {
+  const std::lock_guard lock(next_writer_);
+  const ServerStatus& status = service_.store.servers[id_];
+  const auto is_failing = [&status] { return status.writes_fail_since.load() != never; };
+  if (is_crowded()) std::this_thread::sleep_until(last_begun_ + interval_.load());
+  // A stopping thread checks every shard, because a worker may have stopped before it added its own to `to_write`.
+  ShardSet shards = stopping_ || is_failing()
+                        ? all_shards
+                        : service_.to_write[id_].take(std::min(status.retry_at.load(), idle_until));
+  if (batch.writer != 0 && is_failing())
+    service_.to_write[id_].add(std::exchange(shards, 0));
+  else if (!is_last)
+    batch.retries_locked = service_.store.next_batch(Clock::now(), id_).retries_locked;
+  Shares shares(*this, batch.retries_locked ? all_shards : shards, first_shard_++,
+                [&](Table& table) { return table.take_writes(batch, Clock::now()); });
+  if (!shares.empty()) last_begun_ = Clock::now();
+  return shares;
+}
+
+// When stopping, the thread stores all pending changes except those of locked rows.
 void ServerThreads::serve_writes() {
   const auto connect = [this] {
     return ask(Role::writer, [](store::Store& store) { return store.connect(); });
   };
   ServerStatus& status = service_.store.servers[id_];
-  Instant idle_until{};
-  for (std::size_t first = 0;; ++first) {
-    // When stopping, the thread stores all pending changes except those of locked rows. It checks every
-    // shard, because a worker may have stopped before it added its shards to `to_write`.
+  for (Instant idle_until{};;) {
     const bool is_last = stopping_, is_failing = status.writes_fail_since.load() != never;
-    const ShardSet shards = is_last || is_failing
-                                ? all_shards
-                                : service_.to_write[id_].take(std::min(status.retry_at.load(), idle_until));
-    Batch batch = is_last ? Batch{.server = id_} : service_.store.next_batch(Clock::now(), id_);
-    const Shares shares(*this, batch.retries_locked ? all_shards : shards, first,
-                        [&](Table& table) { return table.take_writes(batch, Clock::now()); });
+    Batch batch{.server = id_};
+    const Shares shares = take_batch(batch, is_last, idle_until);
     if (shares.empty() && is_last) return;
     if (shares.empty() && (batch.retries_locked || (!is_failing && Clock::now() < idle_until))) continue;
 
-    const auto outcome = shares.empty() ? while_used(Role::writer, connect) : write_batch(batch, shares);
+    const auto outcome =
+        shares.empty()
+            ? while_used(Role::writer, connect)
+            : ask(Role::writer, [&](store::Store& store) { return write_batch(store, batch, shares); });
     idle_until = Clock::now() + limits::store_check;
     if (outcome && shares.empty()) {
-      status.writes_fail_since = never;
+      if (is_failing) status.writes_fail_since = never;
       works(Role::writer);
     }
     if (outcome) continue;
-    shared_.health.failed(id_, Role::writer, outcome.error());
-    service_.in_shards(all_shards,
-                       [this](Table& table, std::size_t) { table.write_failed(service_.now(), id_); });
-    if (stops_within(limits::store_pause)) return;
+    write_failed(0, outcome.error());
+    if (stops_within(pause_after(outcome.error()))) return;
   }
 }
 
-store::Answer<void> ServerThreads::write_batch(const Batch& batch, const Shares& shares) {
+bool ServerThreads::is_crowded() const {
+  return Clock::now() < crowded_until_.load() &&
+         service_.store.servers[id_].writes_fail_since.load() == never;
+}
+
+// Call when changes have waited for a transaction that took this long. Starts the further writers on first use.
+void ServerThreads::note_crowd(Duration took) {
+  const Duration round_trip = round_trip_;
+  if (round_trip < limits::store_far) return;
+  interval_ =
+      std::min(took, 4 * round_trip) / limits::store_writers;  // one slow transaction must not delay the next
+  const std::lock_guard lock(mutex_);
+  crowded_until_ = Clock::now() + limits::store_crowded;
+  while (!stopping_ && assistants_.size() + 1 < limits::store_writers)
+    assistants_.emplace_back(&ServerThreads::assist, this, assistants_.size() + 1);
+  has_crowd_.notify_all();
+}
+
+// A further writer. The member works without it, so a connection that it cannot get is no failure.
+void ServerThreads::assist(std::size_t writer) {
+  std::unique_ptr<store::Store> store;  // is kept after a failure, because it knows of an abandoned statement
+  for (;;) {
+    {
+      std::unique_lock lock(mutex_);
+      has_crowd_.wait(lock, [this] { return stopping_ || is_crowded(); });
+      if (stopping_) return;
+    }
+    if (!store)
+      if (auto opened = shared_.connector(id_)) store = std::move(*opened);
+    if (store && write_while_crowded(*store, writer))
+      store.reset();
+    else if (stops_within(limits::store_crowded))
+      return;
+  }
+}
+
+// Returns false after a failure. When stopping, it goes on until the keys of its last batch have no more changes.
+bool ServerThreads::write_while_crowded(store::Store& store, std::size_t writer) {
+  while (store.connect()) {
+    const bool is_last = stopping_;
+    if (!is_last && !is_crowded()) return true;
+    Batch batch{.server = id_, .writer = writer};
+    const Shares shares = take_batch(batch, is_last, Clock::now() + limits::store_check);
+    if (shares.empty() && is_last) return true;
+    if (const auto outcome = shares.empty() ? store::Answer<void>() : write_batch(store, batch, shares);
+        !outcome) {
+      write_failed(writer, outcome.error());
+      break;
+    }
+  }
+  return false;
+}
+
+void ServerThreads::write_failed(std::size_t writer, const store::Failure& failure) {
+  shared_.health.failed(id_, Role::writer, failure);
+  service_.in_shards(all_shards,
+                     [&](Table& table, std::size_t) { table.write_failed(service_.now(), id_, writer); });
+}
+
+store::Answer<void> ServerThreads::write_batch(store::Store& store, const Batch& batch,
+                                               const Shares& shares) {
   const Instant begun = Clock::now();
-  const auto results = write(batch.writes);
+  const auto results = write(store, batch.writes);
   if (!results) return results.error();
-  shared_.health.count_writes(batch.writes, *results, Clock::now() - begun);
-  works(Role::writer);
+  const Duration took = Clock::now() - begun;
+  shared_.health.count_writes(batch.writes, *results, took);
+  shared_.health.works(id_, Role::writer, store.id());
 
   std::vector<Alarm> alarms;
   const WallTime soon = service_.now().wall + limits::alarm_ahead;
@@ -233,11 +322,15 @@ store::Answer<void> ServerThreads::write_batch(const Batch& batch, const Shares&
       alarms.push_back({std::string(batch.writes[i].key), alarm});
 
   const bool had_more = service_.to_write[id_].any();  // before any client can react to this batch
-  shares.give(*results, &Table::written);
+  shares.give(*results,
+              [&](Table& table, auto part, Now now) { table.written(part, now, id_, batch.writer); });
   service_.store.end_batch(batch, Clock::now());
+  // Another writer may be waiting, and has to learn when locked rows are due.
+  if (is_crowded() && service_.store.servers[id_].retry_at.load() != never) service_.to_write[id_].add(1);
+  if (had_more) note_crowd(took);
   if (!alarms.empty()) shared_.on_alarms(std::move(alarms));
-  if (Clock::now() < begun + limits::commit_period && expects_changes(batch, had_more))
-    std::this_thread::sleep_until(begun + limits::commit_period);
+  const Instant next = begun + limits::commit_period;
+  if (Clock::now() < next && expects_changes(batch, had_more)) std::this_thread::sleep_until(next);
   return {};
 }
 
@@ -255,7 +348,7 @@ bool ServerThreads::expects_changes(const Batch& last, bool had_more) {
 
 // Sorts the writes by key, as all members do; otherwise two transactions could deadlock. The results are in
 // the order of `writes`.
-store::Answer<std::vector<Written>> ServerThreads::write(std::span<const Write> writes) {
+store::Answer<std::vector<Written>> ServerThreads::write(store::Store& store, std::span<const Write> writes) {
   std::vector<std::size_t> order(writes.size());
   std::iota(order.begin(), order.end(), 0);
   std::ranges::sort(order, {}, [writes](std::size_t i) { return writes[i].key; });
@@ -263,8 +356,7 @@ store::Answer<std::vector<Written>> ServerThreads::write(std::span<const Write> 
   sorted.reserve(order.size());
   for (const std::size_t i : order) sorted.push_back(writes[i]);
 
-  auto results =
-      ask(Role::writer, [&](store::Store& store) { return store.write(sorted, service_.now().wall); });
+  auto results = store.write(sorted, service_.now().wall);
   if (!results) return results;
   std::vector<Written> in_order(writes.size());
   for (std::size_t i = 0; i < order.size(); ++i) in_order[order[i]] = std::move((*results)[i]);
@@ -322,7 +414,7 @@ void ServerThreads::maintain() {
       const auto checked = check_server();
       return checked ? clean() : checked;
     });
-    due = Clock::now() + (outcome ? Duration(limits::store_check) : limits::store_pause);
+    due = Clock::now() + (outcome ? Duration(limits::store_check) : pause_after(outcome.error()));
     if (outcome) {
       if (clean_at_ > Clock::now()) due = std::min(due, clean_at_);
       works(Role::maintainer);
@@ -342,6 +434,9 @@ store::Answer<void> ServerThreads::check_server() {
   if (!status) return status.error();
   if (id_ == 0) shared_.on_status(*status);
   shared_.health.warn(id_, status->warning);
+  std::shift_right(round_trips_.begin(), round_trips_.end(), 1);
+  round_trips_.front() = status->answered - status->asked;
+  round_trip_ = std::ranges::min(round_trips_);
   if (const auto former = std::exchange(incarnation_, status->incarnation); former && former != incarnation_)
     service_.in_shards(all_shards, [this](Table& table, std::size_t) { table.verify(id_); });
   return {};

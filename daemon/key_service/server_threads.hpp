@@ -1,6 +1,9 @@
 // The threads that wait for one server of the store, so that no worker does. One reads rows, one writes them,
 // and one checks the server, does maintenance and runs queries. Each has its own connection. A batch has the work
 // of all shards, so a busy node needs few transactions.
+//
+// With one transaction in flight, a change waits up to two round trips. So further writers join while a distant
+// server is busy. They take turns to begin a transaction, at even intervals (decisions/0089).
 #pragma once
 
 #include <deque>
@@ -62,9 +65,15 @@ class ServerThreads {
   [[nodiscard]] store::Answer<void> read_responses(ShardSet);
   [[nodiscard]] store::Answer<void> probe_reads();
   void serve_writes();
-  [[nodiscard]] store::Answer<void> write_batch(const Batch&, const Shares&);
+  void assist(std::size_t writer);
+  [[nodiscard]] bool write_while_crowded(store::Store&, std::size_t writer);
+  void note_crowd(Duration took);
+  [[nodiscard]] bool is_crowded() const;
+  [[nodiscard]] Shares take_batch(Batch&, bool is_last, Instant idle_until);
+  void write_failed(std::size_t writer, const store::Failure&);
+  [[nodiscard]] store::Answer<void> write_batch(store::Store&, const Batch&, const Shares&);
   [[nodiscard]] bool expects_changes(const Batch& last, bool had_more);
-  [[nodiscard]] store::Answer<std::vector<Written>> write(std::span<const Write>);
+  [[nodiscard]] store::Answer<std::vector<Written>> write(store::Store&, std::span<const Write>);
   void add_query(Query, bool is_urgent);
   void list_responses(Listing);
   [[nodiscard]] std::vector<Query> take_queries(std::size_t most, Instant until);
@@ -80,16 +89,27 @@ class ServerThreads {
   std::atomic<bool> stopping_ = false;
   std::atomic<bool> is_listing_ = false;  // a query of list_responses() is queued or running
 
+  // --- of the writers
+  std::mutex next_writer_;  // is held by the writer that begins the next transaction, and guards the next two
+  Instant last_begun_{};
+  std::size_t first_shard_ = 0;
+  std::atomic<Duration> round_trip_ =
+      Duration();  // the shortest of round_trips_, as a busy host lengthens some
+  std::atomic<Duration> interval_ = Duration();  // between transactions, while is_crowded()
+  std::atomic<Instant> crowded_until_ = Instant();
+
   // --- of the maintenance thread
   std::optional<std::string> incarnation_;
+  std::array<Duration, 4> round_trips_{};  // of the latest checks
   Instant clean_at_{};
   obs::LogPace sweep_failures_;
 
   std::mutex mutex_;
-  std::condition_variable has_queries_, has_stopped_;
+  std::condition_variable has_queries_, has_stopped_, has_crowd_;
   std::deque<Query> queries_;
 
   std::vector<std::thread> threads_;
+  std::vector<std::thread> assistants_;  // the further writers; guarded by mutex_ until stop()
 };
 
 }  // namespace ringside::keys

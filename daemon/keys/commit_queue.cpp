@@ -13,6 +13,12 @@ Slices StoreStatus::slices_of(ServerId server) const {
   return slices;
 }
 
+bool StoreStatus::cannot_write(Instant now, ServerId server) const {
+  return servers[server].writes_fail_since.load() != never ||
+         std::ranges::any_of(servers[server].writing_since,
+                             [&](const auto& since) { return is_late(since, now); });
+}
+
 Batch StoreStatus::next_batch(Instant now, ServerId server) {
   std::atomic<Instant>& retry_at = servers[server].retry_at;
   if (retry_at.load() > now) return {.server = server};
@@ -35,7 +41,8 @@ void CommitQueue::add_locked(Key& key, Instant now) {
 }
 
 std::size_t CommitQueue::take(Batch& batch, Instant now) {
-  assert(writing_.empty());
+  std::vector<Key*>& writing = writing_[batch.writer];
+  assert(writing.empty());
   std::vector<Key*>& from = batch.retries_locked ? locked_ : waiting_;
   for (Key* key : from) {
     const std::size_t bytes = batch.bytes + key->write_bytes();
@@ -43,23 +50,29 @@ std::size_t CommitQueue::take(Batch& batch, Instant now) {
     batch.bytes = bytes;
     batch.queued += key->traffic->waiting.size();
     batch.writes.push_back(key->start_write());
-    writing_.push_back(key);
+    writing.push_back(key);
   }
-  from.erase(from.begin(), from.begin() + std::ssize(writing_));
+  from.erase(from.begin(), from.begin() + std::ssize(writing));
   if (!locked_.empty()) retry_soon(now);
-  if (!writing_.empty()) server_.writing_since = now;
-  return writing_.size();
+  if (!writing.empty()) server_.writing_since[batch.writer] = now;
+  return writing.size();
 }
 
-std::vector<Key*> CommitQueue::written() {
-  server_.writing_since = server_.writes_fail_since = never;
-  return std::exchange(writing_, {});
+std::vector<Key*> CommitQueue::written(std::size_t writer) {
+  server_.writing_since[writer] = server_.writes_fail_since = never;
+  return std::exchange(writing_[writer], {});
 }
 
-std::vector<Key*> CommitQueue::failed(Instant now) {
-  server_.writes_fail_since = std::min({server_.writes_fail_since.load(), server_.writing_since.load(), now});
-  server_.writing_since = never;
-  return std::exchange(writing_, {});
+std::vector<Key*> CommitQueue::failed(std::size_t writer, Instant now) {
+  const Instant since = server_.writing_since[writer].exchange(never);
+  server_.writes_fail_since = std::min({server_.writes_fail_since.load(), since, now});
+  return std::exchange(writing_[writer], {});
+}
+
+std::size_t CommitQueue::size() const {
+  std::size_t sum = waiting_.size() + locked_.size();
+  for (const auto& batch : writing_) sum += batch.size();
+  return sum;
 }
 
 }  // namespace ringside::keys

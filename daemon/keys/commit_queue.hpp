@@ -19,6 +19,7 @@ struct Key;
 // The rows of one transaction, from all shards. Each Write::key is valid until the result is reported.
 struct Batch {
   ServerId server = 0;
+  std::size_t writer = 0;  // below limits::store_writers; each of a server's writers has one batch in flight
   // True: the batch retries only rows that were found locked, so that their locks cannot fail other rows.
   bool retries_locked = false;
   std::vector<Write> writes{};  // not sorted
@@ -28,10 +29,13 @@ struct Batch {
 
 // How one server of the store has responded lately.
 struct ServerStatus {
-  std::atomic<Instant> reading_since = never, writing_since = never;  // start of the batch in flight, if any
-  std::atomic<bool> read_failed = false;                              // true until a read succeeds again
-  std::atomic<Instant> writes_fail_since = never;                     // `never` again once a write succeeds
-  std::atomic<Instant> retry_at = never;  // next retry of locked rows; never: none
+  // When the batch in flight began; never: there is none.
+  std::atomic<Instant> reading_since = never;
+  std::array<std::atomic<Instant>, limits::store_writers> writing_since{never, never, never};
+  static_assert(limits::store_writers == 3);
+  std::atomic<bool> read_failed = false;           // true until a read succeeds again
+  std::atomic<Instant> writes_fail_since = never;  // `never` again once a write succeeds
+  std::atomic<Instant> retry_at = never;           // next retry of locked rows; never: none
 };
 
 // The store's servers and their slices. All shards share one StoreStatus, so the fields that change are atomic.
@@ -54,9 +58,7 @@ struct StoreStatus {
   [[nodiscard]] bool cannot_read(Instant now, ServerId server = 0) const {
     return servers[server].read_failed || is_late(servers[server].reading_since, now);
   }
-  [[nodiscard]] bool cannot_write(Instant now, ServerId server = 0) const {
-    return servers[server].writes_fail_since.load() != never || is_late(servers[server].writing_since, now);
-  }
+  [[nodiscard]] bool cannot_write(Instant now, ServerId = 0) const;
   // Returns an empty batch. If it has `retries_locked`, fill it from all shards: any may have locked rows.
   [[nodiscard]] Batch next_batch(Instant now, ServerId = 0);
   // Call after a batch's result. Restarts lock_pause, so that retrying locked rows cannot starve other rows.
@@ -71,21 +73,22 @@ class CommitQueue {
   void add(Key& key) { waiting_.push_back(&key); }
   void add_locked(Key&, Instant now);
 
-  // Adds the oldest changes that fit to the batch, and returns their number. Only one batch may be in flight.
+  // Adds the oldest changes that fit to the batch, and returns their number.
   std::size_t take(Batch&, Instant now);
   // written() and failed() end the batch and return its keys in order. A failed batch may still be stored.
-  [[nodiscard]] std::vector<Key*> written();
-  [[nodiscard]] std::vector<Key*> failed(Instant now);
+  [[nodiscard]] std::vector<Key*> written(std::size_t writer);
+  [[nodiscard]] std::vector<Key*> failed(std::size_t writer, Instant now);
 
   [[nodiscard]] std::span<Key* const> waiting() const { return waiting_; }
-  [[nodiscard]] std::size_t size() const { return waiting_.size() + writing_.size() + locked_.size(); }
+  [[nodiscard]] std::size_t size() const;
 
  private:
   void retry_soon(Instant now);
 
   const StoreStatus& store_;
   ServerStatus& server_;
-  std::vector<Key*> waiting_, writing_, locked_;
+  std::vector<Key*> waiting_, locked_;
+  std::array<std::vector<Key*>, limits::store_writers> writing_;
 };
 
 }  // namespace ringside::keys

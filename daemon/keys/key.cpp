@@ -512,8 +512,8 @@ void Key::written(const Written& result, Now now, KeyContext& context) {
   }
 
   traffic->forget_lock();
-  if (result.was_missing) check_for_loss({}, now.wall, context);
   const Version has = result.stored ? traffic->tried.back() : result.now.version;
+  if (result.was_missing && traffic->has_tried(has)) check_for_loss({}, now.wall, context);
   if (traffic->has_tried(has))
     confirm(has, now.wall, context);
   else if (result.obstacle == Obstacle::none)  // another member has changed the key

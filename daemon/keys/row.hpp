@@ -139,8 +139,9 @@ struct Written {
   bool stored = false;
   Row now{};  // the store's current row; set if `stored` is false
   Obstacle obstacle = Obstacle::none;
-  std::string cause{};       // describes the obstacle in a sentence that names the remedy
-  bool was_missing = false;  // the row is stored, but the store had no row at all in place of Write::was
+  std::string cause{};  // describes the obstacle in a sentence that names the remedy
+  // The row that was stored, or else `now`, was written in place of a version of which the store had no row.
+  bool was_missing = false;
 };
 
 // The store has lost a change that it had confirmed, as when a lagging replica was promoted.

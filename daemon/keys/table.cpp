@@ -288,8 +288,8 @@ void Table::reads_are_late(Now now, ServerId server) {
   for (Key* key : keys) key->reads_are_late(now, context_);
 }
 
-void Table::written(std::span<const Written> results, Now now, ServerId server) {
-  const std::vector<Key*> keys = context_.queue(server).commits.written();
+void Table::written(std::span<const Written> results, Now now, ServerId server, std::size_t writer) {
+  const std::vector<Key*> keys = context_.queue(server).commits.written(writer);
   assert(results.size() == keys.size());
   auto result = results.begin();
   for (Key* key : keys) {
@@ -298,9 +298,9 @@ void Table::written(std::span<const Written> results, Now now, ServerId server) 
   }
 }
 
-void Table::write_failed(Now now, ServerId server) {
+void Table::write_failed(Now now, ServerId server, std::size_t writer) {
   CommitQueue& commits = context_.queue(server).commits;
-  for (Key* key : commits.failed(now.steady)) key->write_failed(context_);
+  for (Key* key : commits.failed(writer, now.steady)) key->write_failed(context_);
   // After the store timeout all waiting changes are reported as late, even those that were not in the batch.
   if (context_.store.is_late(context_.store.servers[server].writes_fail_since, now.steady))
     for (Key* key : commits.waiting()) key->settle_all(CommitResult::late, {}, context_);

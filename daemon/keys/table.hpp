@@ -49,8 +49,9 @@ class Table {
   // Written::cause while the key's row is locked; otherwise empty.
   [[nodiscard]] std::string lock_cause(std::string_view key) const;
 
-  // --- the store. Each server may have one batch of writes in flight, and one of either reads or lookups. Each
-  // take_ function appends to a batch and returns the number of items added. Results must come in the same order.
+  // --- the store. Each server may have one batch of either reads or lookups in flight, and one of writes for each
+  // Batch::writer. Each take_ function appends to a batch and returns the number of items added. Results must
+  // come in the same order.
 
   [[nodiscard]] ServerSet servers_with_reads() const;  // of rows, or lookups of stored responses
   [[nodiscard]] ServerSet servers_with_writes() const;
@@ -62,7 +63,7 @@ class Table {
   }
   void read(std::span<const Loaded>, Now, ServerId = 0);
   void looked_up(std::span<const StoredResponsePtr>, Now, ServerId = 0);  // a null element: none is stored
-  void written(std::span<const Written>, Now, ServerId = 0);
+  void written(std::span<const Written>, Now, ServerId = 0, std::size_t writer = 0);
   // Call after take_lookups(). Returns a key of that batch whose later lookups a listing would save, if any.
   [[nodiscard]] std::optional<Listing> take_listing(ServerId = 0);
   void listed(const Listing&, const ResponseIds::Generation&);  // no call is needed if the listing fails
@@ -71,7 +72,8 @@ class Table {
   // cached rows are read again later, as after verify().
   void reads_failed(Now, ServerId = 0);
   void reads_are_late(Now, ServerId = 0);  // refuses the same requests, while the batch stays in flight
-  void write_failed(Now, ServerId = 0);    // the batch's rows may or may not be stored; all are written again
+  // The batch's rows may or may not be stored; all are written again.
+  void write_failed(Now, ServerId = 0, std::size_t writer = 0);
   // Call when the server may have lost changes. Its cached rows become stale, and are read again, a few with
   // each batch of reads.
   void verify(ServerId = 0);

@@ -55,16 +55,18 @@ void SendWindow::end(Slot slot) {
   recent_.erase(slot);
 }
 
-void AlarmPolls::tick(WallTime now, const Slices& slices, bool has_backlog) {
+void AlarmPolls::tick(Now now, const Slices& slices, Instant next_due) {
   const bool has_gained = (slices & ~std::exchange(slices_, slices)).any();
   if (slices.none()) return;
-  // The scans start again for new slices, after a failure or a pause, and if the clock has been set back.
-  const WallTime until = now + limits::alarm_ahead;
-  if (has_gained || covered_ < now || covered_ > until + limits::alarm_poll) covered_ = sweep_by_ = now;
+  // The current scan starts again for new slices, after a failure or a pause, and if the clock was set back.
+  const WallTime until = now.wall + limits::alarm_ahead;
+  if (has_gained || covered_ < now.wall || covered_ > until + limits::alarm_poll) covered_ = now.wall;
   if (!current_ && covered_ < until) current_ = {slices, std::exchange(covered_, until), until};
-  if (sweep_ || (has_backlog && now < sweep_by_)) return;
-  sweep_ = {slices, {}, now};
-  sweep_by_ = now + limits::alarm_sweep;
+
+  if (sweep_) return;
+  if (!next_sweep_ || next_due > now.steady)
+    next_sweep_ = {now.steady, current_ ? std::min(current_->from, now.wall) : now.wall};
+  if (next_due > next_sweep_->steady) sweep_ = {slices, {}, std::exchange(next_sweep_, std::nullopt)->wall};
 }
 
 std::optional<AlarmScan> AlarmPolls::next(std::size_t untried) {

@@ -113,15 +113,15 @@ class SendWindow {
 // Decides which page of alarms is read from one server of the store next; one query is in flight at a time.
 //
 // The current scan reads each alarm once, limits::alarm_ahead before it is due. A sweep reads the overdue
-// alarms: those that have failed, or that another member has stored too late for the current scan. Overdue
-// alarms that wait to be sent would be read again, so no sweep begins while there are any, within limits. Both
-// pause while many alarms wait for their first attempt, the sweep first. So neither failing alarms nor a
-// backlog can hide later ones.
+// alarms: those that have failed, or that another member has stored too late for the current scan. A sweep
+// waits until the alarms that it covers have been sent, or it would read a backlog again and again. Both pause
+// while many alarms wait for their first attempt, the sweep first. So neither failing alarms nor a backlog can
+// hide later ones.
 class AlarmPolls {
  public:
-  // Call once per limits::alarm_poll, with the server's slices in which this node may have keys.
-  // `has_backlog`: alarms are due that have not been sent yet.
-  void tick(WallTime now, const Slices&, bool has_backlog);
+  // Call once per limits::alarm_poll, with the server's slices in which this node may have keys. `next_due`:
+  // the time of the earliest timer of Lane::stored.
+  void tick(Now, const Slices&, Instant next_due);
   // Returns the page to read; nullopt: none now. `untried`: Table::Counts::untried_alarms of all shards.
   [[nodiscard]] std::optional<AlarmScan> next(std::size_t untried);
   // One of these two reports the result of next()'s page.
@@ -134,8 +134,9 @@ class AlarmPolls {
   std::optional<AlarmScan> sweep_, current_;  // the next page of each scan; nullopt: that scan is complete
   Reading reading_ = Reading::nothing;
   Slices slices_;
-  WallTime covered_{};   // the current scans have covered slices_ until this time
-  WallTime sweep_by_{};  // the next sweep begins by this time, even if there is a backlog
+  WallTime covered_{};  // the current scans have covered slices_ until this time
+  // The next sweep ends at `wall`. The alarms before that which have been read are timers up to `steady`.
+  std::optional<Now> next_sweep_;
 };
 
 }  // namespace ringside::keys

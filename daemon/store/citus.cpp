@@ -9,7 +9,7 @@ namespace ringside::store {
 namespace {
 
 // More shards let Citus rebalance more evenly, but each shard of a batch costs a statement in the worker.
-constexpr std::int64_t shards_per_worker = 4;
+constexpr std::int64_t shards_per_worker = 3;
 constexpr std::int64_t filled_at_once = 5000;
 constexpr auto distribution_time = std::chrono::hours(1);  // copying all rows is one statement
 
@@ -79,7 +79,9 @@ bool add_slice_to_key(PgConnection& connection, const std::string& table, const 
 }
 
 bool distribute_tables(PgConnection& connection, const std::string& store_id, std::int64_t workers) {
-  if (!connection.ask("LOCK TABLE ringside_state, ringside_answers") ||
+  connection.send("SET LOCAL lock_timeout = '" + std::string(conversion_lock_wait) + "'");
+  connection.send("LOCK TABLE ringside_state, ringside_answers");
+  if (!connection.ask("SET LOCAL lock_timeout = '2500ms'") ||
       !add_slice_to_key(connection, "ringside_state", "key") ||
       !add_slice_to_key(connection, "ringside_answers", "id") ||
       !connection.ask("ALTER TABLE ringside_state ADD CONSTRAINT " + mark_of(store_id) +

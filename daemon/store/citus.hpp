@@ -8,6 +8,9 @@
 
 namespace ringside::store {
 
+// How long a change of the tables waits for their lock. All statements of running members wait behind it.
+inline constexpr const char* conversion_lock_wait = "100ms";
+
 struct CitusWorker {
   CitusWorker(const PgSettings& coordinator, const std::string& host, const std::string& port);
 

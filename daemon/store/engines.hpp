@@ -69,6 +69,8 @@ class SqlStore : public Store {
   Answer<std::vector<KeyedResponse>> list_answers(keys::RepeatId after, int most, WallTime now) final;
 
  private:
+  // Returns Written::now and Written::was_missing for each key. The latter matters only after a lost reply.
+  virtual Answer<std::vector<keys::Written>> read_unwritten(std::span<const std::string_view> keys);
   Answer<std::vector<keys::Written>> write_apart(std::span<const keys::Write>, WallTime now);
 
   virtual Answer<void> before_write() = 0;  // called once by write(), even if it splits a batch

@@ -7,6 +7,8 @@
 // With Citus each statement names its slices, so that it involves no other worker, and none has a CTE or a
 // join with an array, whose result Citus would send to other nodes (decisions/0089).
 #include <algorithm>
+#include <deque>
+#include <iterator>
 #include <map>
 #include <numeric>
 #include <optional>
@@ -27,24 +29,11 @@ using keys::Written;
 using Numbers = std::vector<std::int64_t>;
 
 constexpr std::size_t rows_at_once = 1000;  // most rows per INSERT; PostgreSQL allows 65,535 parameters
-constexpr std::size_t rows_prepared = 32;   // larger INSERTs are not prepared: they would seldom be reused
+constexpr std::size_t rows_prepared = 32;   // more VALUES are not prepared: they would seldom be reused
 constexpr int swept_at_once = 1000;         // rows per DELETE; more would delay reads and writes
 constexpr int most_tries = 10;              // attempts of a transaction that conflicts with another one
 constexpr const char* insert_answers = "INSERT INTO ringside_answers (id, key, answer, expires, slice) ";
 constexpr std::size_t answer_columns = 5;
-
-// Returns "VALUES ($1, $2), ($3, $4)" and the like.
-std::string values_text(std::size_t rows, std::size_t width) {
-  std::string sql = "VALUES (";
-  for (std::size_t place = 1; place <= rows * width; ++place)
-    sql.append(place == 1 ? "$" : place % width == 1 ? "), ($" : ", $").append(std::to_string(place));
-  return sql + ")";
-}
-
-void send_rows(PgConnection& to, std::size_t rows, const std::string& sql, const PgParameters& parameters) {
-  if (rows <= rows_prepared) return to.send_prepared(sql, parameters);
-  to.send(sql, parameters);
-}
 
 // Keys as the parameters of a statement.
 struct KeyArrays {
@@ -58,18 +47,30 @@ struct KeyArrays {
   Numbers slices;
 };
 
-// Stored responses, column by column.
-struct AnswerArrays {
+// Stored responses as the rows of insert_answers. The responses are not copied.
+class AnswerRows {
+ public:
   void add(std::string_view key, const keys::StoredResponse& answer) {
-    ids.push_back(to_string(answer.id));
-    texts.push_back(key_text(key));
-    responses.push_back(answer.response);
-    times.push_back(millis(answer.expires));
+    const std::string& id = texts_.emplace_back(to_string(answer.id));
+    const std::string& encoded = texts_.emplace_back(key_text(key));
     slices.push_back(keys::slice_of(key));
+    cells.insert(cells.end(), {id, encoded, Bytes{answer.response}, millis(answer.expires), slices.back()});
   }
-  std::vector<std::string> ids, texts, responses;
-  Numbers times, slices;
+  std::vector<Parameter> cells;
+  Numbers slices;
+
+ private:
+  std::deque<std::string> texts_;
 };
+
+// Returns the cells of the rows with these indexes.
+std::vector<Parameter> pick(std::span<const Parameter> cells, std::size_t width,
+                            std::span<const std::size_t> rows) {
+  std::vector<Parameter> picked;
+  for (const std::size_t row : rows)
+    std::ranges::copy(cells.subspan(row * width, width), std::back_inserter(picked));
+  return picked;
+}
 
 class PgRow final : public ResultRow {
  public:
@@ -164,9 +165,9 @@ class Postgres final : public SqlStore {
 
   Answer<void> add_answers(std::span<const KeyedResponse> all) override {
     if (auto there = connect(); !there) return there;
-    AnswerArrays arrays;
-    for (const auto& each : all) arrays.add(each.key, *each.answer);
-    if (!session_.run([&](PgConnection&) { send_answers(arrays); })) return failure();
+    AnswerRows rows;
+    for (const auto& each : all) rows.add(each.key, *each.answer);
+    if (!session_.run([&](PgConnection&) { send_answers(rows); })) return failure();
     return {};
   }
 
@@ -264,9 +265,10 @@ class Postgres final : public SqlStore {
   }
 
   void send_read(const KeyArrays& wanted) {
-    connection().send_prepared("SELECT key, version, value, type, expires, alarm FROM ringside_state WHERE " +
-                                   in_slices() + "key = ANY($2)",
-                               PgParameters::of(wanted.slices, wanted.texts));
+    connection().send_prepared(
+        "SELECT key, version, value, type, expires, alarm, was FROM ringside_state WHERE " + in_slices() +
+            "key = ANY($2)",
+        PgParameters::of(wanted.slices, wanted.texts));
   }
   static std::vector<Row> rows_in(const PgRows& rows, const KeyArrays& wanted) {
     std::unordered_map<std::string_view, int> places;
@@ -301,6 +303,20 @@ class Postgres final : public SqlStore {
   // --- writes
 
   Answer<void> before_write() override { return connect(); }
+
+  Answer<std::vector<Written>> read_unwritten(std::span<const std::string_view> keys) override {
+    const KeyArrays wanted(keys);
+    const auto results = session_.run([&](PgConnection&) { send_read(wanted); });
+    if (!results) return failure();
+    const PgRows& rows = results->front();
+    std::set<std::string_view> inserted;  // see insert_text()
+    for (int i = 0; i < rows.size(); ++i)
+      if (rows.number(i, 6) != 0) inserted.insert(rows.text(i, 0));
+    std::vector<Written> found;
+    for (Row& row : rows_in(rows, wanted))
+      found.push_back({.now = std::move(row), .was_missing = inserted.contains(wanted.texts[found.size()])});
+    return found;
+  }
 
   // Returns the last failure, with an obstacle if a row caused it. The SQLSTATE does not tell a rejected or
   // locked row from a missing table or privilege, a locked table, or a shard that is being moved. So this tries
@@ -396,19 +412,24 @@ class Postgres final : public SqlStore {
     const auto statements = statements_for(keys.slices);
     const bool erases = std::ranges::any_of(writes, &keys::Write::erases);
     const bool is_block = statements.size() > 1 || erases || session_.shards() != nullptr;
-    AnswerArrays all;
+    AnswerRows all;
     for (const keys::Write& write : writes)
       for (const auto& answer : write.answers) all.add(write.key, *answer);
-    const bool continues = is_block && (erases || !all.ids.empty());
+    const bool continues = is_block && (erases || !all.cells.empty());
 
-    session_.begin_write(is_block);
+    std::vector<Parameter> cells;
+    for (std::size_t i = 0; i < writes.size(); ++i)
+      std::ranges::copy(columns_of(writes[i], keys.texts[i], now), std::back_inserter(cells));
+    session_.begin_write(is_block, continues);
     for (const auto& rows : statements) {
       PgParameters parameters(rows.size() * columns + answer_columns);
-      for (const std::size_t i : rows)
-        for (const Parameter& value : columns_of(writes[i], keys.texts[i], now)) parameters.add(value);
-      std::string sql = insert_text(rows.size());
-      if (!is_block && !all.ids.empty()) sql = with_answers(sql, all, rows.size() * columns, parameters);
-      send_rows(connection(), rows.size(), sql, parameters);
+      std::string sql = insert_text(add_rows(pick(cells, columns, rows), columns, parameters));
+      if (!is_block && !all.cells.empty())
+        sql = "WITH stored AS (" + sql + "), kept AS (" + insert_answers +
+              add_rows(all.cells, answer_columns, parameters) +
+              " AS new (id, key) WHERE new.key IN (SELECT key FROM stored)" + replace_answer() +
+              ") SELECT * FROM stored";
+      send_insert(sql, parameters, rows.size());
     }
     const bool commits = is_block && !continues;
     if (commits) connection().send_prepared("COMMIT");
@@ -426,9 +447,9 @@ class Postgres final : public SqlStore {
   }
 
   // An update clears `was`, so it is returned only for a row that was expected to exist but had to be inserted.
-  [[nodiscard]] std::string insert_text(std::size_t rows) const {
+  [[nodiscard]] std::string insert_text(const std::string& rows) const {
     return "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice) " +
-           values_text(rows, columns) + on_conflict("key") +
+           rows + on_conflict("key") +
            R"(version = excluded.version, was = 0, value = excluded.value, type = excluded.type,
               expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm
               WHERE ringside_state.version = excluded.was RETURNING key, was)";
@@ -437,38 +458,38 @@ class Postgres final : public SqlStore {
     return on_conflict("id") + "key = excluded.key, answer = excluded.answer, expires = excluded.expires";
   }
 
-  // Extends a statement that has `used` parameters, so that it also stores the responses of its stored rows.
-  std::string with_answers(const std::string& insert, const AnswerArrays& all, std::size_t used,
-                           PgParameters& parameters) const {
-    parameters.add(all.ids);
-    parameters.add(all.texts);
-    parameters.add(all.responses, pg_bytes);
-    parameters.add(all.times);
-    parameters.add(all.slices);
-    std::string arrays;
-    for (std::size_t i = 1; i <= answer_columns; ++i)
-      arrays += (i == 1 ? "$" : ", $") + std::to_string(used + i);
-    return "WITH stored AS (" + insert + "), kept AS (" + insert_answers + "SELECT * FROM unnest(" + arrays +
-           ") AS new (id, key) WHERE new.key IN (SELECT key FROM stored)" + replace_answer() +
-           ") SELECT * FROM stored";
+  // Adds rows to the parameters, and returns the SQL that yields them. Arrays make the statement the same for any
+  // number of rows, and it is cheaper to parse. Citus routes VALUES several times faster.
+  std::string add_rows(std::span<const Parameter> cells, std::size_t width, PgParameters& parameters) const {
+    const bool as_arrays = session_.shards() == nullptr;
+    std::string sql = as_arrays ? "SELECT * FROM unnest(" : "VALUES (";
+    for (std::size_t i = 0; i < (as_arrays ? width : cells.size()); ++i) {
+      if (as_arrays)
+        parameters.add_column(cells.subspan(i), width);
+      else
+        parameters.add(cells[i]);
+      sql.append(i == 0 ? "$" : i % width == 0 ? "), ($" : ", $").append(std::to_string(parameters.size()));
+    }
+    return sql + ")";
+  }
+  void send_insert(const std::string& sql, const PgParameters& parameters, std::size_t rows) {
+    if (session_.shards() == nullptr || rows <= rows_prepared)
+      return connection().send_prepared(sql, parameters);
+    connection().send(sql, parameters);
   }
 
-  void send_answers(const AnswerArrays& all) {
+  void send_answers(const AnswerRows& all) {
     for (const auto& rows : statements_for(all.slices)) {
       PgParameters parameters(rows.size() * answer_columns);
-      for (const std::size_t i : rows)
-        for (const Parameter& value : std::initializer_list<Parameter>{
-                 all.ids[i], all.texts[i], Bytes{all.responses[i]}, all.times[i], all.slices[i]})
-          parameters.add(value);
-      send_rows(connection(), rows.size(),
-                insert_answers + values_text(rows.size(), answer_columns) + replace_answer(), parameters);
+      const std::string source = add_rows(pick(all.cells, answer_columns, rows), answer_columns, parameters);
+      send_insert(insert_answers + source + replace_answer(), parameters, rows.size());
     }
   }
 
   // Erases and adds the responses of the stored rows, and commits.
   bool finish_write(std::span<const keys::Write> writes, const KeyArrays& keys,
                     std::span<const Written> results) {
-    AnswerArrays added;
+    AnswerRows added;
     for (std::size_t i = 0; i < writes.size(); ++i) {
       if (!results[i].stored) continue;
       if (writes[i].erases && !erase_answers(keys.texts[i], keys.slices[i])) return false;

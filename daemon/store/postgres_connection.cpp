@@ -115,22 +115,40 @@ void PgParameters::add(const Parameter& value) {
 
 // The format of array_recv() in PostgreSQL: the number of dimensions, whether there are nulls, the type; for
 // each dimension its size and its first index; then the elements.
-void PgParameters::add(std::span<const std::string> array, PgType element) {
+void PgParameters::add_array(PgType element, PgType array, std::span<const Parameter> cells,
+                             std::size_t step) {
   std::string& out = encoded_.emplace_back();
-  for (const auto each : std::initializer_list<std::uint64_t>{1, 0, element, array.size(), 1})
+  for (const auto each :
+       std::initializer_list<std::uint64_t>{1, 1, element, (cells.size() + step - 1) / step, 1})
     append_number(out, each);
-  for (const auto& text : array) {
-    append_number(out, text.size());
+  for (std::size_t i = 0; i < cells.size(); i += step) {
+    if (const auto* number = std::get_if<std::int64_t>(&cells[i])) {
+      append_number(out, 8);
+      append_number(out, static_cast<std::uint64_t>(*number), 8);
+      continue;
+    }
+    const auto* const bytes = std::get_if<Bytes>(&cells[i]);
+    const std::string_view text = bytes != nullptr ? bytes->view : std::get<std::string_view>(cells[i]);
+    append_number(out,
+                  bytes != nullptr && text.data() == nullptr ? ~std::uint64_t{0} : text.size());  // -1: null
     out += text;
   }
-  append(element == pg_text ? pg_text_array : element == pg_bytes ? pg_bytes_array : pg_number_array, out);
+  append(array, out);
+}
+
+void PgParameters::add_column(std::span<const Parameter> cells, std::size_t step) {
+  if (std::holds_alternative<Bytes>(cells.front())) return add_array(pg_bytes, pg_bytes_array, cells, step);
+  if (std::holds_alternative<std::int64_t>(cells.front()))
+    return add_array(pg_number, pg_number_array, cells, step);
+  add_array(pg_text, pg_text_array, cells, step);
+}
+
+void PgParameters::add(std::span<const std::string> array) {
+  add_array(pg_text, pg_text_array, std::vector<Parameter>(array.begin(), array.end()), 1);
 }
 
 void PgParameters::add(std::span<const std::int64_t> array) {
-  std::vector<std::string> elements;
-  for (const std::int64_t each : array)
-    append_number(elements.emplace_back(), static_cast<std::uint64_t>(each), 8);
-  add(elements, pg_number);
+  add_array(pg_number, pg_number_array, std::vector<Parameter>(array.begin(), array.end()), 1);
 }
 
 std::int64_t PgRows::number(int row, int column) const {

@@ -39,12 +39,16 @@ class PgParameters {
   }
 
   void add(const Parameter&);
-  void add(std::span<const std::string> array, PgType element = pg_text);  // copies the texts or bytes
+  // These three add an array, and copy its elements. add_column() takes every `step`th cell; they have one type.
+  void add_column(std::span<const Parameter> cells, std::size_t step);
+  void add(std::span<const std::string> array);
   void add(std::span<const std::int64_t> array);
   void add_text(std::string_view text) { append(pg_text, text); }
+  [[nodiscard]] std::size_t size() const { return types_.size(); }
 
  private:
   friend class PgConnection;
+  void add_array(PgType element, PgType array, std::span<const Parameter> cells, std::size_t step);
   void append(PgType, std::string_view value);
 
   std::vector<Oid> types_;

@@ -95,7 +95,7 @@ void PgEndpoint::logged_in(const std::string& host, const std::string& port) {
 }
 
 void PgEndpoint::refused(const Failure& failure) {
-  if (!failure.is_lasting && !failure.lacks_connections) return;
+  if (!failure.is_lasting) return;
   const std::lock_guard lock(mutex_);
   refusal_ = failure;
   pause_ = std::clamp(2 * pause_, shortest_pause, longest_pause);

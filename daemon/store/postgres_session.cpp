@@ -1,11 +1,15 @@
 #include "daemon/store/postgres_session.hpp"
 
 #include <algorithm>
+#include <thread>
 
 namespace ringside::store {
 namespace {
 
 constexpr int most_races = 20;  // of creating the tables while other members do the same
+// A conversion that has met a lock pauses, because it delays the running members while it waits.
+constexpr auto conversion_pause = std::chrono::seconds(1);
+constexpr int most_pauses = 3;
 // An attempt blocks for 2 s if a firewall drops the packets.
 constexpr auto direct_retry_pause = std::chrono::minutes(1);
 
@@ -20,8 +24,10 @@ bool is_race(const PgConnection& connection) {
 // The server must time out waits for table locks itself. If the store cannot be opened, its connection is
 // destroyed, so await_abandoned() could not keep blocked statements from piling up on the server.
 PgRows ask_briefly(PgConnection& connection, const std::string& sql,
-                   const PgParameters& parameters = PgParameters(0)) {
-  if (!connection.is_cockroach()) connection.send("SELECT set_config('lock_timeout', '2500ms', true)");
+                   const PgParameters& parameters = PgParameters(0),
+                   const std::string& lock_wait = "2500ms") {
+  if (!connection.is_cockroach())
+    connection.send("SELECT set_config('lock_timeout', '" + lock_wait + "', true)");
   return connection.ask(sql, parameters);
 }
 
@@ -29,11 +35,16 @@ PgRows ask_briefly(PgConnection& connection, const std::string& sql,
 // while an index is built. The row of ringside_store comes last, so its presence implies the tables.
 bool complete_tables(PgConnection& connection, const PgContents& has, const std::string& app) {
   for (const std::string& sql : has.missing)
-    if (!ask_briefly(connection, sql)) return false;
-  return has.identity || ask_briefly(connection,
-                                     R"(INSERT INTO ringside_store (id, format, app) SELECT $1, $2, $3
+    if (!ask_briefly(connection, sql, PgParameters(0), has.identity ? conversion_lock_wait : "2500ms"))
+      return false;
+  if (has.identity)
+    return !is_unclaimed(has, app) ||
+           ask_briefly(connection, "UPDATE ringside_store SET app = $1 WHERE app = ''",
+                       PgParameters::of(app));
+  return bool(ask_briefly(connection,
+                          R"(INSERT INTO ringside_store (id, format, app) SELECT $1, $2, $3
                         WHERE NOT EXISTS (SELECT 1 FROM ringside_store) ON CONFLICT (format) DO NOTHING)",
-                                     PgParameters::of(new_id(), plain_format, app));
+                          PgParameters::of(new_id(), plain_format, app)));
 }
 
 Identity identity_in(const PgRows& rows, int first) {
@@ -111,22 +122,29 @@ Answer<void> PgSession::open(Link& link, Check check) {
 // A detour that works is kept until a direct login has worked. Only status() tries one, as it delays no request.
 Answer<void> PgSession::connect_to_worker(bool retries_direct) {
   if (detour_ && detour_->connection.has_server_failed()) detour_->is_checked = false;
-  if (detour_ && detour_->is_checked && !worker_->is_reachable && !retries_direct)
-    return open(*detour_, &PgSession::check_detour);
-
   const bool was_open = direct_.is_checked && direct_.connection.is_open();
+  if (!was_open && !worker_->is_reachable && !retries_direct && (!detour_ || detour_->is_checked))
+    return open_detour();
+
   auto opened = was_open ? Answer<void>() : open(direct_, &PgSession::check_worker);
   // A worker that is still busy with an abandoned statement would be no faster through the coordinator.
   const bool is_reachable = opened || (direct_.connection.is_open() && direct_.connection.has_abandoned());
-  if (!was_open) worker_->is_reachable = is_reachable;
+  if (retries_direct) retry_direct_at_ = Clock::now() + direct_retry_pause;
+  const bool was_reachable = (!was_open || retries_direct) && worker_->is_reachable.exchange(is_reachable);
+  // Unless the worker has refused the login, the other sessions' connections to it are probably dead too.
+  if (was_reachable && !is_reachable && !opened.error().is_lasting && !opened.error().lacks_connections)
+    worker_->direct->next_generation();
   if (is_reachable) {
     detour_.reset();
     return opened;
   }
   detour_cause_ = opened.error().text;
-  retry_direct_at_ = Clock::now() + direct_retry_pause;
+  return open_detour() ? Answer<void>() : opened;
+}
+
+Answer<void> PgSession::open_detour() {
   if (!detour_) detour_.emplace(Link{PgConnection(worker_->detour)});
-  return open(*detour_, &PgSession::check_detour) ? Answer<void>() : opened;
+  return open(*detour_, &PgSession::check_detour);
 }
 
 // Reads from the worker, so that a dead one does not seem to work because its coordinator does.
@@ -142,20 +160,28 @@ Answer<void> PgSession::check_detour(PgConnection& connection) {
 
 Answer<void> PgSession::prepare_tables(PgConnection& connection) {
   const std::string& app = database_->options.app;
+  std::unique_lock converting(database_->converting, std::defer_lock);
+  int pauses = 0;
+  const auto retries = [&] {
+    if (!connection.met_lock()) return is_race(connection);
+    if (!converting) converting.lock();
+    std::this_thread::sleep_for(conversion_pause);
+    return ++pauses < most_pauses;
+  };
   for (int tries = 0; tries < most_races; ++tries) {
     auto has = read_contents(connection, app, identity().id);
     if (!has) return std::move(has).error();
-    if (!has->identity || !has->missing.empty()) {
-      if (!complete_tables(connection, *has, app) && !is_race(connection)) return connection.failure();
+    if (!has->identity || !has->missing.empty() || is_unclaimed(*has, app)) {
+      if (!complete_tables(connection, *has, app) && !retries()) return connection.failure();
       continue;
     }
     // Only a starting member distributes the tables, because that blocks all others until it is done.
-    const bool may_distribute =
-        has->has_citus && has->identity->format == plain_format && identity().id.empty();
+    const bool may_distribute = database_->options.distributes && has->has_citus &&
+                                has->identity->format == plain_format && identity().id.empty();
     const auto workers = may_distribute ? count_workers(connection) : Answer<std::int64_t>(0);
     if (!workers) return workers.error();
     if (*workers > 0) {
-      if (auto done = distribute(connection, has->identity->id, *workers); !done) return done;
+      if (auto done = distribute(connection, has->identity->id, *workers); !done && !retries()) return done;
       continue;
     }
     has_key_index_ = std::ranges::count(has->invalid_indexes, "ringside_answers_key") == 0;
@@ -175,7 +201,10 @@ Answer<void> PgSession::learn(Identity identity, bool has_citus) {
 // A pool can switch to another server without closing the connection, so the store is identified each time. A
 // failover changes the start time, recovery from a crash resets the statistics, and a restore gives a table a new file.
 Answer<Status> PgSession::status() {
-  if (auto there = connect(Clock::now() >= retry_direct_at_); !there) return std::move(there).error();
+  if (auto there =
+          connect(Clock::now() >= retry_direct_at_ || (worker_ && !worker_->is_reachable && !detour_));
+      !there)
+    return std::move(there).error();
   std::string sql = "SELECT CAST(extract(epoch FROM clock_timestamp()) * 1000000 AS bigint), ";
   sql += connection().is_cockroach()
              ? "''"
@@ -235,7 +264,7 @@ std::optional<std::vector<PgRows>> PgSession::run(const std::function<void(PgCon
   return results;
 }
 
-void PgSession::begin_write(bool is_block) {
+void PgSession::begin_write(bool is_block, bool continues) {
   PgConnection& to = connection();
   const std::string lock_wait = "'" + std::to_string(database_->options.lock_wait.count()) + "'";
   if (!is_block) {
@@ -247,7 +276,7 @@ void PgSession::begin_write(bool is_block) {
   if (is_indirect()) to.send_prepared("SET LOCAL citus.propagate_set_commands = 'local'");
   to.send_prepared("SET LOCAL lock_timeout = " + lock_wait);
   // Without this timeout, a host that vanishes before COMMIT leaves its rows locked until TCP times out.
-  to.send_prepared("SET LOCAL idle_in_transaction_session_timeout = '10s'");
+  if (continues) to.send_prepared("SET LOCAL idle_in_transaction_session_timeout = '10s'");
 }
 
 }  // namespace ringside::store

@@ -37,6 +37,7 @@ class PgDatabase {
 
   const Options options;
   const std::shared_ptr<PgEndpoint> endpoint;  // of server 0
+  std::mutex converting;  // lets only one session at a time retry a conversion that has met a lock
 
  private:
   mutable std::mutex mutex_;
@@ -73,7 +74,8 @@ class PgSession {
   // index scans. Returns their results; nullopt: see connection().failure().
   [[nodiscard]] std::optional<std::vector<PgRows>> run(const std::function<void(PgConnection&)>& send);
   // Sends what precedes a write, and limits its waits for locks. `is_block`: the write ends with a COMMIT.
-  void begin_write(bool is_block);
+  // `continues`: that COMMIT comes in a later round trip.
+  void begin_write(bool is_block, bool continues);
 
  private:
   struct Link {
@@ -85,6 +87,7 @@ class PgSession {
   [[nodiscard]] Answer<void> connect(bool retries_direct);
   [[nodiscard]] Answer<void> open(Link&, Check);
   [[nodiscard]] Answer<void> connect_to_worker(bool retries_direct);
+  [[nodiscard]] Answer<void> open_detour();
   [[nodiscard]] Answer<void> prepare_tables(PgConnection&);
   [[nodiscard]] Answer<void> check_worker(PgConnection& to) { return has_shards_of(to, identity().id); }
   [[nodiscard]] Answer<void> check_detour(PgConnection&);

@@ -3,7 +3,7 @@
 //   ringside_state     one keys::Row for each key
 //     key      text    percent-encoded where it is not plain ASCII (%XX), as in all tables
 //     version  bigint  change count and random bits (keys::Version)
-//     was      bigint  the version that a write expects; it has no meaning in a stored row
+//     was      bigint  the version that a write has expected; see insert_text() in postgres.cpp
 //     value    bytes   null: deleted
 //     type     text    media type of the value; empty: not specified
 //     expires  bigint  milliseconds since 1970 by the store's clock, as all times; 0: never
@@ -50,6 +50,11 @@ struct ColumnTypes {
 [[nodiscard]] Answer<std::vector<std::string>> missing_parts(const Contents&, const ColumnTypes&,
                                                              const std::string& where, const std::string& app,
                                                              const std::string& known_id);
+
+// Whether the store is to be given to `app`: it was created without one, as by `ringside state check --write`.
+[[nodiscard]] inline bool is_unclaimed(const Contents& has, const std::string& app) {
+  return has.identity && has.identity->app.empty() && !app.empty();
+}
 
 // Describes the tables for `ringside state check`. `missing` is a result of missing_parts().
 [[nodiscard]] Finding describe_tables(const Contents&, const std::vector<std::string>& missing);

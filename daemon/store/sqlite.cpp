@@ -522,6 +522,9 @@ class File final : public SqlStore {
     if (!has.identity &&
         !execute(compile("INSERT INTO ringside_store VALUES (?1, ?2, ?3)"), {id, plain_format, options_.app}))
       return roll_back(failure());
+    if (is_unclaimed(has, options_.app) &&
+        !execute(compile("UPDATE ringside_store SET app = ?1"), {options_.app}))
+      return roll_back(failure());
     const auto version = schema_version();
     if (!version || !commit()) return roll_back(failure());
     id_ = id;

@@ -105,6 +105,14 @@ Answer<std::vector<Written>> SqlStore::write_apart(std::span<const keys::Write> 
   return first;
 }
 
+Answer<std::vector<Written>> SqlStore::read_unwritten(std::span<const std::string_view> keys) {
+  auto rows = read(keys);
+  if (!rows) return std::move(rows).error();
+  std::vector<Written> results;
+  for (keys::Row& row : *rows) results.push_back({.now = std::move(row)});
+  return results;
+}
+
 Answer<std::vector<Written>> SqlStore::write(std::span<const keys::Write> writes, WallTime now) {
   if (auto ready = before_write(); !ready) return std::move(ready).error();
   auto results = write_apart(writes, now);
@@ -113,13 +121,14 @@ Answer<std::vector<Written>> SqlStore::write(std::span<const keys::Write> writes
   for (std::size_t i = 0; i < writes.size(); ++i)
     if (!(*results)[i].stored) unwritten.push_back(writes[i].key);
   if (unwritten.empty()) return results;
-  auto rows = read(unwritten);
+  auto rows = read_unwritten(unwritten);
   if (!rows) return std::move(rows).error();
   auto row = rows->begin();
   for (std::size_t i = 0; i < writes.size(); ++i) {
     Written& result = (*results)[i];
     if (result.stored) continue;
-    result.now = std::move(*row++);
+    result.now = std::move(row->now);
+    result.was_missing = row++->was_missing;
     // An unwritten row with the expected version was skipped by a trigger. Reject it, or retries never end.
     if (result.obstacle == Obstacle::none && result.now.version == writes[i].was) {
       result.obstacle = Obstacle::rejected;

@@ -55,7 +55,7 @@ class Distribution(OnCitus):
                                       FROM pg_dist_partition WHERE partmethod = 'h'""")
         self.assertCountEqual(tables.splitlines(), [f"{table}|slice|{len(TABLES)}" for table in TABLES])
         shards = self.database.sql("SELECT nodeport, count(*) FROM citus_shards WHERE table_name = 'ringside_state'::regclass GROUP BY 1")
-        self.assertCountEqual(shards.splitlines(), [f"{worker.port}|4" for worker in self.database.workers])
+        self.assertCountEqual(shards.splitlines(), [f"{worker.port}|3" for worker in self.database.workers])
         for table in ("ringside_state", "ringside_answers"):
             self.assertCountEqual(self.database.sql(f"SELECT key, slice FROM {table}").splitlines(),
                                   [f"{key}|{slice_of(key)}" for key in OTHERS])

@@ -50,8 +50,8 @@ FAULTS = {
     "the events of all requests go to the first worker": [
         ("key_service/key_service.cpp", "workers_[worker](", "workers_[PLANTED ? 0 : worker](")],
     "the reading thread gives the rows of a batch to the wrong keys": [
-        ("key_service/server_threads.cpp", "shares.give(*rows, &Table::read);",
-         "shares.give(PLANTED ? std::vector(rows->rbegin(), rows->rend()) : *rows, &Table::read);")],
+        ("key_service/server_threads.cpp", "shares.give(*rows, ",
+         "shares.give(PLANTED ? std::vector(rows->rbegin(), rows->rend()) : *rows, ")],
     "a request that ends changes the table without the lock": [
         ("key_service/lease.cpp", "  all_.service_.in_shard(shard_, [&](Table& table) { table.end(",
          "  if (PLANTED) all_.service_.in_shard(shard_, [](Table& table) { return &table; })->end(key_, id, all_.service_.now());\n"

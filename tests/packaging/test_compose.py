@@ -75,6 +75,9 @@ class ComposeFiles(unittest.TestCase):
                 mode = service.get("network_mode", "")
                 if mode:
                     self.assertIn(mode.removeprefix("service:"), whole["services"])
+                if not service["image"].startswith("ringside"):  # an image of a registry
+                    self.assertRegex(service["image"], r":\d", "the image needs a version")
+                    continue
                 context = FOLDER / service["build"]["context"]
                 dockerfile = context / service["build"].get("dockerfile", "Dockerfile")
                 text = dockerfile.read_text(encoding="utf-8")

@@ -144,8 +144,7 @@ void Scheduler::poll() {
       if (own[slice]) slices[service_.store.map[slice]].set(slice);
     for (const auto& [server, its] : slices) polls_.try_emplace(server);
     const Now now = service_.now();
-    for (auto& [server, polls] : polls_)
-      polls.tick(now.wall, slices[server], service_.has_due(Lane::stored, now.steady));
+    for (auto& [server, polls] : polls_) polls.tick(now, slices[server], service_.peek_due(Lane::stored));
   }
   read_pages();
 }

@@ -25,6 +25,7 @@ class FakeDatabase {
     std::map<std::string, keys::Row, std::less<>> rows;
     std::map<std::string, keys::ServerId, std::less<>> written_at;  // the server of each key's last write
     Millis clock_offset{};
+    Millis round_trip{};  // as status() reports it; no call takes that long
   };
 
   void change(const std::function<void(State&)>& edit) {
@@ -63,8 +64,8 @@ class FakeDatabase {
       return ask<store::Status>(0, [this] {
         const Instant asked = Clock::now();
         const auto time = std::chrono::floor<std::chrono::microseconds>(std::chrono::system_clock::now());
-        return store::Status{time + state_.clock_offset, asked, Clock::now(), server_.incarnation,
-                             state_.layout};
+        return store::Status{time + state_.clock_offset, asked - state_.round_trip, Clock::now(),
+                             server_.incarnation, state_.layout};
       });
     }
     Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> names) override {

@@ -143,6 +143,36 @@ TEST_CASE_METHOD(Member, "the keys at the workers continue while the coordinator
   CHECK(changes(upper));
 }
 
+TEST_CASE_METHOD(Member, "a distant and busy server gets several transactions at a time") {
+  database.change([](State& state) { state.round_trip = 2ms; });
+  std::vector<std::string> names;
+  for (int i = 0; names.size() < limits::store_writers + 1; ++i)
+    if (std::cmp_less(slice_of(std::to_string(i)), slice_count / 2)) names.push_back(std::to_string(i));
+  // Commits the first `count` keys while the server hangs; each but the last gets a transaction at once.
+  const auto commit_all = [&](std::size_t count, Mode then) {
+    std::vector<AccessId> ids;
+    for (std::size_t i = 0; i < count; ++i) ids.push_back(run(names[i]).value());
+    set(1, Mode::hangs);
+    for (std::size_t i = 0; i < count; ++i) {
+      commit(names[i], ids[i]);
+      if (i + 1 < count) REQUIRE(wait_until([&] { return std::cmp_greater(server(1).hanging_rows, i); }));
+    }
+    set(1, then);
+    if (then == Mode::fails) REQUIRE(wait_until([&] { return metrics.servers_failing.value() == 1; }));
+    set(1, Mode::works);
+    for (const AccessId id : ids) CHECK(is_stored(id));
+  };
+  constexpr int most = store::connections_per_server + limits::store_writers - 1;
+  REQUIRE(wait_until([&] {
+    commit_all(2, Mode::works);
+    return server(1).connections == most;
+  }));
+  commit_all(names.size(), GENERATE(Mode::works, Mode::fails));
+  REQUIRE(wait_until([&] { return metrics.servers_failing.value() == 0 && metrics.unstored.value() == 0; }));
+  CHECK(server(2).connections == store::connections_per_server);
+  CHECK(metrics.lost.value() == 0);
+}
+
 TEST_CASE_METHOD(Member, "a write that hangs at one worker does not delay the other worker") {
   const AccessId id = run(lower).value();
   set(1, Mode::hangs);

@@ -17,9 +17,9 @@ constexpr WallTime start{1'000'000'000ms};
 // A member that has slice 1, and sends no alarm. A key is one letter.
 struct Member {
   void add(const std::string& key, Millis due, Slice slice = 1) { store.add(slice, {key, start + due}); }
-  // Returns the keys of all pages of one poll.
-  std::string poll(Millis now, bool has_backlog = false) {
-    polls.tick(start + now, slices, has_backlog);
+  // Returns the keys of all pages of one poll. `waits_since`: the time of the earliest alarm that has not been sent.
+  std::string poll(Millis now, std::optional<Millis> waits_since = {}) {
+    polls.tick({Instant(now), start + now}, slices, waits_since ? Instant(*waits_since) : never);
     std::string keys;
     while (const auto scan = polls.next(0)) {
       const AlarmPage page = store.page(*scan, 2);
@@ -58,7 +58,7 @@ TEST_CASE("each alarm of the member's slices is read once, before it is due") {
 
 TEST_CASE_METHOD(Member, "one page is read at a time: first of the current scan, then of the sweep") {
   CHECK_FALSE(polls.next(0));
-  polls.tick(start, slices, false);
+  polls.tick({{}, start}, slices, never);
   for (const auto& [from, until] : {std::pair{start, start + limits::alarm_ahead}, {WallTime{}, start}}) {
     const auto scan = polls.next(0);
     REQUIRE(scan);
@@ -70,7 +70,7 @@ TEST_CASE_METHOD(Member, "one page is read at a time: first of the current scan,
 }
 
 TEST_CASE_METHOD(Member, "a member without slices reads nothing") {
-  polls.tick(start, {}, false);
+  polls.tick({{}, start}, {}, never);
   CHECK_FALSE(polls.next(0));
 }
 
@@ -82,12 +82,12 @@ TEST_CASE_METHOD(Member,
   CHECK(poll(2s) == "a");
 }
 
-TEST_CASE_METHOD(Member, "the alarms of a gained slice are read at once, even with a backlog") {
+TEST_CASE_METHOD(Member, "the alarms of a gained slice are read at once") {
   add("o", -1h, 2);
   add("a", 1500ms, 2);
   CHECK(poll(0s).empty());
   slices.set(2);
-  CHECK(poll(1s, true) == "ao");
+  CHECK(poll(1s) == "ao");
 }
 
 TEST_CASE_METHOD(Member, "a lost slice is not read any more, and the others are not read again") {
@@ -102,23 +102,23 @@ TEST_CASE_METHOD(Member, "a lost slice is not read any more, and the others are 
 TEST_CASE_METHOD(Member, "the alarms of a failed page are read at the next poll") {
   add("o", -1h);
   add("a", 1500ms);
-  polls.tick(start, slices, false);
+  polls.tick({{}, start}, slices, never);
   for (int page = 0; page < 2; ++page) {
     REQUIRE(polls.next(0));
     polls.failed();
   }
   CHECK_FALSE(polls.next(0));
-  CHECK(poll(1s, true) == "ao");
+  CHECK(poll(1s) == "ao");
 }
 
-TEST_CASE_METHOD(Member, "a backlog delays the next sweep, but only for a limited time") {
+TEST_CASE_METHOD(Member,
+                 "a sweep reads no alarm that waits to be sent, and a lasting backlog does not prevent it") {
   add("o", -1h);
   CHECK(poll(0s) == "o");
-  for (Millis now = 1s; now <= 2 * limits::alarm_sweep; now += limits::alarm_poll) {
-    CAPTURE(now.count());
-    CHECK(poll(now, true) == (now % limits::alarm_sweep == 0s ? "o" : ""));
-  }
-  CHECK(poll(2 * limits::alarm_sweep + 1s) == "o");
+  add("a", 2500ms);
+  CHECK(poll(1s, 0s) == "a");
+  for (Millis now = 2s; now <= 1min; now += limits::alarm_poll) CHECK(poll(now, 1s).empty());
+  CHECK(poll(61s, 2500ms) == "o");
 }
 
 TEST_CASE_METHOD(Member, "after a step of the clock the alarms around the new time are read") {
@@ -126,7 +126,7 @@ TEST_CASE_METHOD(Member, "after a step of the clock the alarms around the new ti
   CHECK(poll(0s).empty());
   add("o", step - 1s);
   add("a", step + 1s);
-  CHECK(poll(step, true) == "ao");
+  CHECK(poll(step) == "ao");
 }
 
 }  // namespace ringside::alarm_polls_test

@@ -51,7 +51,7 @@ struct Backlog : Alarms {
     alarms.push_back({"later", wall + 4s});
     for (const Alarm& alarm : alarms) store.add(0, alarm);
   }
-  void tick(Millis now) { polls.tick(wall + now, all_slices, next_due() <= start + now); }
+  void tick(Millis now) { polls.tick(after(now), all_slices, next_due()); }
   // Reads pages for as long as `polls` asks for them, and returns their alarms.
   std::vector<Alarm> read(Millis now) {
     std::vector<Alarm> all;
