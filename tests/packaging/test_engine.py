@@ -151,6 +151,23 @@ class Files(EngineTest):
         self.project.compose("stop", "app-a")
         self.assertIn(engine.inspect(app, ".State.ExitCode"), ("0", "143"), "the app ends with SIGTERM, and is not killed (137)")
 
+    @unittest.skipUnless(programs(), "PostgreSQL is not installed")
+    def test_postgres_the_members_log_in_with_the_password_that_was_made(self):
+        """The engine reaches no registry, so this machine's server stands in for the image, with the same variables."""
+        engine.must("docker", "tag", "debian:12-slim", "postgres:15")
+        start = ("initdb -N -D /tmp/data -A scram-sha-256 -U $$POSTGRES_USER --pwfile $$POSTGRES_PASSWORD_FILE\n"
+                 "echo CREATE DATABASE $$POSTGRES_DB | postgres --single -D /tmp/data postgres\n"
+                 "echo host all all all scram-sha-256 >> /tmp/data/pg_hba.conf\n"
+                 "exec postgres -D /tmp/data -h '*' -k /tmp")
+        self.up("postgres", {"services": {"app": OFTEN, "gateway": OFTEN, "db": {
+            "user": "nobody", "entrypoint": ["sh", "-ec", start], "volumes": ["/usr:/usr:ro", "/etc/alternatives:/etc/alternatives:ro"],
+            "environment": {"PATH": f"{programs()}:/usr/bin"}}}})
+        self.project.scale(app=2)
+        self.check_two_apps("gateway")
+        self.check_state("app")
+        self.assertIn(" answers, with version ", engine.must(
+            "docker", "exec", self.project.containers("app")[0], "ringside", "state", "check", "postgres://shop@db/shop?passfile=/run/keys/passfile"))
+
     def test_socket_the_api_is_on_no_port(self):
         self.up("socket", TWO)
         self.check_two_apps("ring-b")

@@ -61,7 +61,13 @@ TEST_CASE("a silent host is tried last, and the host of the last login first") {
 TEST_CASE("the pause after a refused login doubles") {
   PgEndpoint endpoint({});
   CHECK(pause_after(endpoint, wrong_password) >= 100ms);
-  CHECK(pause_after(endpoint, {.text = "full", .lacks_connections = true}) >= 200ms);
+  CHECK(pause_after(endpoint, wrong_password) >= 200ms);
+}
+
+TEST_CASE("a full server pauses no logins, because another session may just have given up its connection") {
+  PgEndpoint endpoint({});
+  for (int i = 0; i < 100; ++i) endpoint.refused({.text = "full", .lacks_connections = true});
+  CHECK(endpoint.next_login().has_value());
 }
 
 TEST_CASE("a login during a pause gets the last refusal") {

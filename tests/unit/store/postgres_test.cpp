@@ -78,6 +78,20 @@ TEST_CASE("each failure names its remedy and no password") {
   schema.ask("DROP ROLE " + user);
 }
 
+TEST_CASE("the retry of a write whose reply was lost still tells that its row was missing") {
+  if (test::is_without_postgres()) return;
+  PostgresSchema schema;
+  const auto store = open(schema.url(), "");
+  const auto first = row(1, "a");
+  REQUIRE(test::outcomes(store->write(std::vector<Write>{{"kept", first, {}}}, now)) == "s");
+  const std::vector<Write> writes{{"kept", row(2, "b"), first.version}, {"lost", row(2, "b"), first.version}};
+  REQUIRE(test::outcomes(store->write(writes, now)) == "ss");
+  const auto again = store->write(writes, now);
+  REQUIRE(test::outcomes(again) == "vv");
+  CHECK_FALSE(again->front().was_missing);
+  CHECK(again->back().was_missing);
+}
+
 TEST_CASE("a table of a later format is refused") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;

@@ -305,6 +305,14 @@ TEST_CASE("a store of another app is refused with a remedy") {
   CHECK(other.error().text.find("'shop'") != std::string::npos);
 }
 
+TEST_CASE("a store that was created without an app belongs to the first app that opens it") {
+  const StorePlace place(GENERATE(from_range(engines())));
+  for (const char* const app : {"", "shop", ""}) (void)open(place.where(), app);
+  const auto other = store::open({.where = place.where(), .app = "chat"});
+  REQUIRE_FALSE(other.has_value());
+  CHECK_THAT(other.error().text, Catch::Contains("the app 'shop'"));
+}
+
 TEST_CASE("a store folder that cannot be created is a permanent failure") {
   const auto nowhere = store::open({.where = "file:/proc/none/state.db"});
   REQUIRE_FALSE(nowhere.has_value());
