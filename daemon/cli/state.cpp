@@ -135,7 +135,7 @@ void copy_store(const Context& cli) {
   if (from == to || is_same_file) throw Stop(usage, "source and target are the same store");
   if (from.starts_with(file) && !std::filesystem::exists(from.substr(file.size())))
     throw Stop(not_found, "the source " + from.substr(file.size()) + " does not exist");
-  const auto source = open_store(from), target = open_store(to);
+  const auto source = open_store(from, store::Options::Prepares::nothing), target = open_store(to);
   const std::uint64_t copied = Copy{*source, *target, cli.has("--replace")}.run();
   must(target->maintain(time_of(*target), keys::all_slices));
   cli.err << "copied " << plural(copied, "key") << "\n";
@@ -186,9 +186,9 @@ void check_store_name(const std::string& where) {
     throw Stop(usage, fault.empty() ? "name the file: file:/path/state.db" : fault);
 }
 
-std::unique_ptr<store::Store> open_store(const std::string& where) {
+std::unique_ptr<store::Store> open_store(const std::string& where, store::Options::Prepares prepares) {
   check_store_name(where);
-  return must(store::open({.where = where, .distributes = false}));
+  return must(store::open({.where = where, .prepares = prepares}));
 }
 
 void alarms(const Context& cli) {

@@ -78,14 +78,15 @@ bool add_slice_to_key(PgConnection& connection, const std::string& table, const 
                         "_pkey, ADD PRIMARY KEY (" + column + ", slice)");
 }
 
-bool distribute_tables(PgConnection& connection, const std::string& store_id, std::int64_t workers) {
+bool distribute_tables(PgConnection& connection, const std::string& store_id, std::int64_t format,
+                       std::int64_t workers) {
   connection.send("SET LOCAL lock_timeout = '" + std::string(conversion_lock_wait) + "'");
   connection.send("LOCK TABLE ringside_state, ringside_answers");
-  if (!connection.ask("SET LOCAL lock_timeout = '2500ms'") ||
-      !add_slice_to_key(connection, "ringside_state", "key") ||
-      !add_slice_to_key(connection, "ringside_answers", "id") ||
-      !connection.ask("ALTER TABLE ringside_state ADD CONSTRAINT " + mark_of(store_id) +
-                      " CHECK (slice >= 0)"))
+  if (!connection.ask("SET LOCAL lock_timeout = '2500ms'")) return false;
+  if (format == plain_format && !(add_slice_to_key(connection, "ringside_state", "key") &&
+                                  add_slice_to_key(connection, "ringside_answers", "id") &&
+                                  connection.ask("ALTER TABLE ringside_state ADD CONSTRAINT " +
+                                                 mark_of(store_id) + " CHECK (slice >= 0)")))
     return false;
   std::string how = "colocate_with => 'none', shard_count => " + std::to_string(shards_per_worker * workers);
   for (const std::string table :
@@ -152,18 +153,28 @@ Answer<std::int64_t> count_workers(PgConnection& connection) {
   return rows.number(0, 0);
 }
 
-Answer<void> distribute(PgConnection& connection, const std::string& store_id, std::int64_t workers) {
+Answer<bool> distribute(PgConnection& connection, const std::string& store_id) {
+  const std::string is_distributed =
+      "SELECT 1 FROM pg_dist_partition WHERE logicalrelid = to_regclass('ringside_state')";
+  const PgRows before = connection.ask(is_distributed);
+  if (!before) return connection.failure();
+  const auto workers = count_workers(connection);
+  if (!workers) return workers.error();
+  if (before.size() > 0 || *workers == 0) return false;
+
   connection.send("BEGIN");
   connection.send("SET LOCAL lock_timeout = '2500ms'");
   connection.send("SET LOCAL idle_in_transaction_session_timeout = '10s'");
-  const PgRows format = connection.ask("SELECT format FROM ringside_store FOR UPDATE");
+  const PgRows format =
+      connection.ask("SELECT format FROM ringside_store FOR UPDATE");  // one member at a time
+  const PgRows meanwhile = format ? connection.ask(is_distributed) : PgRows();
   const auto usual = connection.set_timeout(distribution_time);
-  const bool is_done = format &&
-                       (format.size() == 0 || format.number(0, 0) != plain_format ||
-                        distribute_tables(connection, store_id, workers)) &&
+  const bool is_done = meanwhile &&
+                       (format.size() == 0 || meanwhile.size() > 0 ||
+                        distribute_tables(connection, store_id, format.number(0, 0), *workers)) &&
                        connection.ask("COMMIT");
   connection.set_timeout(usual);
-  if (is_done) return {};
+  if (is_done) return true;
   Failure failure = connection.failure();
   failure.text = "the tables cannot be distributed among the workers of Citus: " + failure.text;
   return failure;

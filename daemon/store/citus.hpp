@@ -34,8 +34,9 @@ using CitusShardsPtr = std::shared_ptr<const CitusShards>;
 [[nodiscard]] Answer<CitusShardsPtr> read_shards(PgConnection&, const CitusShardsPtr& known);
 // Returns the number of workers that accept shards.
 [[nodiscard]] Answer<std::int64_t> count_workers(PgConnection&);
-// Distributes the tables with their rows, in one transaction, unless another member has done so.
-[[nodiscard]] Answer<void> distribute(PgConnection&, const std::string& store_id, std::int64_t workers);
+// Distributes the tables with their rows, in one transaction. Returns false if there are no workers, or if the
+// tables were distributed before this call. A dump that is restored has the format, but is not distributed.
+[[nodiscard]] Answer<bool> distribute(PgConnection&, const std::string& store_id);
 // Fails unless the server is a worker of the store with this id. A worker's address may mean another server on
 // this host than it does on the coordinator.
 [[nodiscard]] Answer<void> has_shards_of(PgConnection&, const std::string& store_id);

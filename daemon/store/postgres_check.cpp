@@ -139,7 +139,9 @@ Answer<void> check_all(PgConnection& connection, Findings& found) {
       {Level::ok, "workers of Citus: " + std::to_string(*workers) + "; " +
                       (*shards ? "the tables are distributed"
                                : "a member distributes the tables at its start if there are any")});
-  for (std::size_t id = 0; *shards && has->identity && id < keys::most_servers; ++id) {
+  for (std::size_t id = 0;
+       *shards && has->identity && has->identity->format == distributed_format && id < keys::most_servers;
+       ++id) {
     const auto& map = (*shards)->map;
     if (const auto& worker = (*shards)->workers[id])
       std::ranges::move(

@@ -65,7 +65,7 @@ Answer<PgContents> read_contents(PgConnection& connection, const std::string& ap
          FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
            LEFT JOIN pg_index ON indexrelid = pg_class.oid
            LEFT JOIN pg_attribute ON attrelid = pg_class.oid AND attnum > 0 AND indexrelid IS NULL
-         WHERE (relname LIKE 'ringside\_%' OR relname = 'pg_dist_partition') AND pg_table_is_visible(pg_class.oid))");
+         WHERE (relname LIKE 'ringside\_%' OR relname = 'pg_dist_local_group') AND pg_table_is_visible(pg_class.oid))");
   if (!parts) return connection.failure();
   for (int i = 0; i < parts.size(); ++i) {
     const std::string name(parts.text(i, 0)), schema(parts.text(i, 2)), first(parts.text(i, 3));
@@ -78,7 +78,14 @@ Answer<PgContents> read_contents(PgConnection& connection, const std::string& ap
     has.parts.insert({name, name + "." + std::string(parts.text(i, 1))});
     if (!parts.is_null(i, 4)) has.invalid_indexes.push_back(name);
   }
-  has.has_citus = has.parts.contains("pg_dist_partition");
+  has.has_citus = has.parts.contains("pg_dist_local_group");
+  if (has.has_citus && !has.identity) {
+    const PgRows worker = connection.ask("SELECT 1 FROM pg_dist_local_group WHERE groupid <> 0");
+    if (!worker) return connection.failure();
+    if (worker.size() > 0)
+      return Failure{connection.database() + " is a worker of Citus; name the coordinator in state.store",
+                     true};
+  }
 
   // CockroachDB sorts bytewise by default, and rejects COLLATE "C".
   const ColumnTypes types{connection.is_cockroach() ? "text" : "text COLLATE \"C\"", "bytea"};
@@ -160,6 +167,7 @@ Answer<void> PgSession::check_detour(PgConnection& connection) {
 
 Answer<void> PgSession::prepare_tables(PgConnection& connection) {
   const std::string& app = database_->options.app;
+  const Options::Prepares prepares = database_->options.prepares;
   std::unique_lock converting(database_->converting, std::defer_lock);
   int pauses = 0;
   const auto retries = [&] {
@@ -171,19 +179,20 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
   for (int tries = 0; tries < most_races; ++tries) {
     auto has = read_contents(connection, app, identity().id);
     if (!has) return std::move(has).error();
-    if (!has->identity || !has->missing.empty() || is_unclaimed(*has, app)) {
+    if (prepares == Options::Prepares::nothing && !has->identity)
+      return Failure{connection.database() + " has no tables of ringside; check the URL and the search_path",
+                     true};
+    if (prepares != Options::Prepares::nothing &&
+        (!has->identity || !has->missing.empty() || is_unclaimed(*has, app))) {
       if (!complete_tables(connection, *has, app) && !retries()) return connection.failure();
       continue;
     }
     // Only a starting member distributes the tables, because that blocks all others until it is done.
-    const bool may_distribute = database_->options.distributes && has->has_citus &&
-                                has->identity->format == plain_format && identity().id.empty();
-    const auto workers = may_distribute ? count_workers(connection) : Answer<std::int64_t>(0);
-    if (!workers) return workers.error();
-    if (*workers > 0) {
-      if (auto done = distribute(connection, has->identity->id, *workers); !done && !retries()) return done;
-      continue;
-    }
+    if (prepares == Options::Prepares::distribution && has->has_citus && identity().id.empty())
+      if (auto done = distribute(connection, has->identity->id); !done || *done) {
+        if (!done && !retries()) return std::move(done).error();
+        continue;
+      }
     has_key_index_ = std::ranges::count(has->invalid_indexes, "ringside_answers_key") == 0;
     return learn(std::move(*has->identity), has->has_citus);
   }
@@ -191,7 +200,10 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
 }
 
 Answer<void> PgSession::learn(Identity identity, bool has_citus) {
-  auto shards = has_citus ? read_shards(direct_.connection, database_->known().shards) : CitusShardsPtr();
+  // Tables that Citus manages in another way, as in a distributed schema, are used like those of a plain server.
+  auto shards = has_citus && identity.format == distributed_format
+                    ? read_shards(direct_.connection, database_->known().shards)
+                    : CitusShardsPtr();
   if (!shards) return std::move(shards).error();
   known_ = {std::move(identity), std::move(*shards)};
   database_->learn(known_);
@@ -210,7 +222,7 @@ Answer<Status> PgSession::status() {
              ? "''"
              : "concat(pg_postmaster_start_time(), pg_stat_get_bgwriter_stat_reset_time(), "
                "pg_relation_filenode('ringside_state'))";
-  if (!worker_) sql += ", to_regclass('pg_dist_partition'), id, format, app FROM ringside_store";
+  if (!worker_) sql += ", to_regclass('pg_dist_local_group'), id, format, app FROM ringside_store";
 
   Status status{.asked = Clock::now()};
   const auto results = run([&](PgConnection& to) { to.send_prepared(sql); });

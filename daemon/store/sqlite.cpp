@@ -516,6 +516,9 @@ class File final : public SqlStore {
     const auto contents = read_contents();
     if (!contents) return roll_back(contents.error());
     const auto& [has, missing] = *contents;
+    if (!has.identity && options_.prepares == Options::Prepares::nothing)
+      return roll_back(
+          lasting("the file " + path_ + " has no tables of ringside; check its name and its size"));
     for (const std::string& sql : missing)
       if (!run(sql.c_str())) return roll_back(failure());
     const std::string id = has.identity ? has.identity->id : new_id();

@@ -107,8 +107,9 @@ struct Options {
   std::string app{};     // id of the app that owns the state; another app's store is refused. Empty: no check
   Millis fsync{1000};    // SQLite: time between syncs; a power cut may lose unsynced writes. 0: each commit
   Millis lock_wait{10};  // PostgreSQL: how long a write waits for a locked row, delaying all other writes
-  bool distributes =
-      true;  // Citus: opening distributes the tables, after which earlier versions cannot use them
+  // What opening may do to the tables in PostgreSQL; each includes the former. Earlier versions of ringside cannot
+  // use distributed tables. A file that has tables is always converted.
+  enum class Prepares : std::uint8_t { nothing, tables, distribution } prepares = Prepares::distribution;
 };
 
 // Opens a Store for a server, on any thread. Server 0 must be opened first: that creates or converts the tables.

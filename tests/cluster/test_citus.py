@@ -99,6 +99,11 @@ class Distribution(OnCitus):
         self.check_existing_store("DROP TABLE ringside_messages, ringside_streams, ringside_chunks; "
                                   "ALTER TABLE ringside_state DROP slice; ALTER TABLE ringside_answers DROP slice")
 
+    def test_a_url_of_a_worker_is_refused(self):
+        code, out, _ = run("state", "check", self.database.workers[0].store(), "--write", timeout=WAIT_SECONDS)
+        self.assertEqual(code, 1)
+        self.assertIn("name the coordinator", out)
+
     def test_a_store_is_copied_into_citus_and_out_of_it(self):
         def copy(*arguments):
             code, _, text = run("state", "copy", *arguments, timeout=WAIT_SECONDS)
@@ -271,6 +276,27 @@ class Faults(OnCitus):
 
 
 class Growth(OnCitus):
+    def test_the_number_of_shards_changes_under_load_if_the_tables_are_locked_first(self):
+        """As the guide says. Without the lock Citus 13.2 loses the writes that reach the workers directly."""
+        self.start(self.database.store())
+        self.begin_load()
+        self.go_on(1)
+        self.database.sql("BEGIN; LOCK TABLE ringside_state, ringside_answers; "
+                          "SELECT alter_distributed_table('ringside_state', shard_count => 8, cascade_to_colocated => true); COMMIT")
+        self.go_on(2)
+        self.end_load()
+        self.assert_counts()
+
+    def test_tables_that_are_no_longer_distributed_are_distributed_again(self):
+        """As after the restore of a dump."""
+        self.start(self.database.store())
+        self.fill()
+        self.stop()
+        self.database.sql("SELECT undistribute_table(logicalrelid) FROM pg_dist_partition")
+        self.start(self.database.store())
+        self.wait_servers(1 + len(self.database.workers))
+        self.assertEqual({self.post(key, "first")["Ringside-Repeat"] for key in OTHERS}, {"replayed"})
+
     def test_shards_move_to_a_third_worker_under_load_without_a_wrong_count(self):
         self.start(self.database.store())
         self.fill()

@@ -92,6 +92,21 @@ TEST_CASE("the retry of a write whose reply was lost still tells that its row wa
   CHECK(again->back().was_missing);
 }
 
+TEST_CASE("the source of a copy is read without creating or converting its tables") {
+  if (test::is_without_postgres()) return;
+  PostgresSchema schema;
+  const store::Options source{.where = schema.url(), .prepares = store::Options::Prepares::nothing};
+  REQUIRE(test::outcomes(open(schema.url(), "")->write(std::vector<Write>{{"k", row(1, "a"), {}}}, now)) ==
+          "s");
+  schema.ask("ALTER TABLE ringside_state DROP slice");
+  const auto opened = store::open(source);
+  REQUIRE(opened.has_value());
+  CHECK((*opened)->list("", "", 10, now)->size() == 1);
+  CHECK(
+      schema.ask("SELECT FROM pg_attribute WHERE attrelid = 'ringside_state'::regclass AND attname = 'slice'")
+          .size() == 0);
+}
+
 TEST_CASE("a table of a later format is refused") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;

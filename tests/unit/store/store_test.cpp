@@ -313,6 +313,13 @@ TEST_CASE("a store that was created without an app belongs to the first app that
   CHECK_THAT(other.error().text, Catch::Contains("the app 'shop'"));
 }
 
+TEST_CASE("a place without tables is no source for a copy, which would empty its target") {
+  const StorePlace place(GENERATE(from_range(engines())));
+  const auto source = store::open({.where = place.where(), .prepares = store::Options::Prepares::nothing});
+  REQUIRE_FALSE(source.has_value());
+  CHECK_THAT(source.error().text, Catch::Contains("has no tables of ringside"));
+}
+
 TEST_CASE("a store folder that cannot be created is a permanent failure") {
   const auto nowhere = store::open({.where = "file:/proc/none/state.db"});
   REQUIRE_FALSE(nowhere.has_value());
