@@ -82,6 +82,8 @@ class Load(ServerTest):
         hosts = [self.add(f"m{number}", app_address=app.address) for number in range(members)]
         try:
             self.start()
+            # After a vacuum the scans need only the index, and the statistics of the table would miss their rows.
+            self.execute("ALTER TABLE ringside_state SET (autovacuum_enabled = false)")
             self.write_alarms(seconds)
             wait_until(lambda: len(app.alarms) == ALARMS, WAIT_SECONDS + seconds + ALARMS / 100, "all alarms come", [host.daemon for host in hosts])
             self.wait(lambda: sum(metric(host, 'ringside_state_writes_total{result="stored"}') for host in hosts) >= ALARMS, "all are stored")
