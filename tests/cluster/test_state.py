@@ -459,7 +459,7 @@ class StoreAway(ClusterTest):
     def play(self, away, back):
         """One change is in flight when the store goes away. Its response does not wait for long, and it is stored all the same."""
         self.assertEqual([count(self.host, key) for key in ("known", "in flight", "probe")], [1, 1, 1])
-        away()
+        self.host.app.kill(signal.SIGSTOP)  # a member soon notices a stopped server, and then lets no change reach the app
         at_app = 'ringside_requests_total{path="local"}'
         before = metric(self.host, at_app)
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
@@ -467,6 +467,8 @@ class StoreAway(ClusterTest):
             wait_until(lambda: in_flight.done() or metric(self.host, at_app) > before, WAIT_SECONDS, "the change is in flight", [self.host.daemon])
             if metric(self.host, at_app) == before:
                 self.fail(f"the change of a key in memory has not reached the app: {in_flight.result().body}")
+            away()
+            self.host.app.kill(signal.SIGCONT)
             wait_until(lambda: self.refused("probe"), WAIT_SECONDS, "changes are refused", [self.host.daemon])
             self.assertTrue(self.refused("known"))
             known = self.host.get(route("known"))
