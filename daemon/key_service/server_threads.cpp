@@ -113,7 +113,7 @@ void ServerThreads::stop() {
 }
 
 void ServerThreads::join() {
-  for (auto* threads : {&threads_, &assistants_})
+  for (auto* threads : {&threads_, &further_writers_})
     for (auto& thread : std::exchange(*threads, {})) thread.join();
 }
 
@@ -124,30 +124,40 @@ bool ServerThreads::stops_within(Duration pause) {
 
 // --- reads
 
-// Like the writer, the thread keeps its connection open while it is idle. Otherwise a member would not notice
-// that the server has none left for it until a request fails.
+// After a restart of the server the cached rows are read again. They are doubted only once this thread has tried
+// the new server. Until then an outdated failure would refuse their requests, although changes work again.
 void ServerThreads::serve_reads() {
-  const auto connect = [this] {
-    std::atomic<Instant>& since = service_.store.servers[id_].reading_since;
-    since = Clock::now();  // reads wait for this as for a batch
-    auto connected = ask(Role::reader, [](store::Store& store) { return store.connect(); });
-    since = never;
-    return connected;
-  };
+  std::atomic<bool>& read_failed = service_.store.servers[id_].read_failed;
   for (Instant idle_until{};; idle_until = Clock::now() + limits::store_check) {
-    const ShardSet shards = service_.to_read[id_].take(idle_until);
+    const ShardSet shards = read_failed ? 0 : service_.to_read[id_].take(idle_until);
     if (stopping_) return;
-    auto outcome = shards == 0 ? while_used(Role::reader, connect) : read_rows(shards);
+    const bool has_restarted = has_restarted_.exchange(false);
+    auto outcome = shards != 0 ? read_rows(shards) : while_used(Role::reader, [&] {
+      return read_failed ? probe_reads() : connect_reader();
+    });
     if (outcome) outcome = read_responses(shards);
-    for (; !outcome; outcome = while_used(Role::reader, [this] { return probe_reads(); })) {
+    if (outcome) {
+      read_failed = false;
+      works(Role::reader);
+    } else {
       shared_.health.failed(id_, Role::reader, outcome.error());
       service_.in_shards(all_shards,
                          [this](Table& table, std::size_t) { table.reads_failed(service_.now(), id_); });
-      if (stops_within(pause_after(outcome.error()))) return;
     }
-    service_.store.servers[id_].read_failed = false;
-    works(Role::reader);
+    if (has_restarted)
+      service_.in_shards(all_shards, [this](Table& table, std::size_t) { table.verify(id_); });
+    if (!outcome && stops_within(pause_after(outcome.error()))) return;
   }
+}
+
+// Like the writer, the reader keeps its connection open while it is idle. Otherwise a member would not notice
+// that the server has none left for it until a request fails.
+store::Answer<void> ServerThreads::connect_reader() {
+  std::atomic<Instant>& since = service_.store.servers[id_].reading_since;
+  since = Clock::now();  // reads wait for this as for a batch
+  auto connected = ask(Role::reader, [](store::Store& store) { return store.connect(); });
+  since = never;
+  return connected;
 }
 
 store::Answer<void> ServerThreads::read_rows(ShardSet shards) {
@@ -259,13 +269,13 @@ void ServerThreads::note_crowd(Duration took) {
       std::min(took, 4 * round_trip) / limits::store_writers;  // one slow transaction must not delay the next
   const std::lock_guard lock(mutex_);
   crowded_until_ = Clock::now() + limits::store_crowded;
-  while (!stopping_ && assistants_.size() + 1 < limits::store_writers)
-    assistants_.emplace_back(&ServerThreads::assist, this, assistants_.size() + 1);
+  while (!stopping_ && further_writers_.size() + 1 < limits::store_writers)
+    further_writers_.emplace_back(&ServerThreads::serve_as_further_writer, this, further_writers_.size() + 1);
   has_crowd_.notify_all();
 }
 
-// A further writer. The member works without it, so a connection that it cannot get is no failure.
-void ServerThreads::assist(std::size_t writer) {
+// The member works without a further writer, so a connection that it cannot get is no failure.
+void ServerThreads::serve_as_further_writer(std::size_t writer) {
   std::unique_ptr<store::Store> store;  // is kept after a failure, because it knows of an abandoned statement
   for (;;) {
     {
@@ -437,8 +447,11 @@ store::Answer<void> ServerThreads::check_server() {
   std::shift_right(round_trips_.begin(), round_trips_.end(), 1);
   round_trips_.front() = status->answered - status->asked;
   round_trip_ = std::ranges::min(round_trips_);
-  if (const auto former = std::exchange(incarnation_, status->incarnation); former && former != incarnation_)
-    service_.in_shards(all_shards, [this](Table& table, std::size_t) { table.verify(id_); });
+  if (const auto former = std::exchange(incarnation_, status->incarnation);
+      former && former != incarnation_) {
+    has_restarted_ = true;
+    service_.to_read[id_].add(all_shards);  // wakes the reader
+  }
   return {};
 }
 

@@ -61,11 +61,12 @@ class ServerThreads {
   void works(Role);
 
   void serve_reads();
+  [[nodiscard]] store::Answer<void> connect_reader();
   [[nodiscard]] store::Answer<void> read_rows(ShardSet);
   [[nodiscard]] store::Answer<void> read_responses(ShardSet);
   [[nodiscard]] store::Answer<void> probe_reads();
   void serve_writes();
-  void assist(std::size_t writer);
+  void serve_as_further_writer(std::size_t writer);
   [[nodiscard]] bool write_while_crowded(store::Store&, std::size_t writer);
   void note_crowd(Duration took);
   [[nodiscard]] bool is_crowded() const;
@@ -88,6 +89,8 @@ class ServerThreads {
   std::array<std::unique_ptr<store::Store>, roles.size()> stores_;  // each is used only by its role's thread
   std::atomic<bool> stopping_ = false;
   std::atomic<bool> is_listing_ = false;  // a query of list_responses() is queued or running
+  std::atomic<bool> has_restarted_ =
+      false;  // the server has a new incarnation, which the reader has not tried yet
 
   // --- of the writers
   std::mutex next_writer_;  // is held by the writer that begins the next transaction, and guards the next two
@@ -109,7 +112,7 @@ class ServerThreads {
   std::deque<Query> queries_;
 
   std::vector<std::thread> threads_;
-  std::vector<std::thread> assistants_;  // the further writers; guarded by mutex_ until stop()
+  std::vector<std::thread> further_writers_;  // guarded by mutex_ until stop()
 };
 
 }  // namespace ringside::keys

@@ -25,6 +25,10 @@ std::string mark_of(const std::string& store_id) {
   return "ringside_" + store_id;
 }
 
+std::string set_lock_wait(const std::string& time) {
+  return "SET LOCAL lock_timeout = '" + time + "'";
+}
+
 bool read_slices(PgConnection& connection, CitusShards& shards) {
   const PgRows rows = connection.ask(
       R"(SELECT get_shard_id_for_distribution_column('ringside_state', slice)
@@ -80,9 +84,9 @@ bool add_slice_to_key(PgConnection& connection, const std::string& table, const 
 
 bool distribute_tables(PgConnection& connection, const std::string& store_id, std::int64_t format,
                        std::int64_t workers) {
-  connection.send("SET LOCAL lock_timeout = '" + std::string(conversion_lock_wait) + "'");
+  connection.send(set_lock_wait(conversion_lock_wait));
   connection.send("LOCK TABLE ringside_state, ringside_answers");
-  if (!connection.ask("SET LOCAL lock_timeout = '2500ms'")) return false;
+  if (!connection.ask(set_lock_wait(longest_lock_wait))) return false;
   if (format == plain_format && !(add_slice_to_key(connection, "ringside_state", "key") &&
                                   add_slice_to_key(connection, "ringside_answers", "id") &&
                                   connection.ask("ALTER TABLE ringside_state ADD CONSTRAINT " +
@@ -163,7 +167,7 @@ Answer<bool> distribute(PgConnection& connection, const std::string& store_id) {
   if (before.size() > 0 || *workers == 0) return false;
 
   connection.send("BEGIN");
-  connection.send("SET LOCAL lock_timeout = '2500ms'");
+  connection.send(set_lock_wait(longest_lock_wait));
   connection.send("SET LOCAL idle_in_transaction_session_timeout = '10s'");
   const PgRows format =
       connection.ask("SELECT format FROM ringside_store FOR UPDATE");  // one member at a time
@@ -178,6 +182,14 @@ Answer<bool> distribute(PgConnection& connection, const std::string& store_id) {
   Failure failure = connection.failure();
   failure.text = "the tables cannot be distributed among the workers of Citus: " + failure.text;
   return failure;
+}
+
+Answer<void> reach_through_coordinator(PgConnection& connection, const CitusShards& shards,
+                                       keys::ServerId worker) {
+  const std::int64_t slice = std::ranges::find(shards.map, worker) - shards.map.begin();
+  if (!connection.ask("SELECT 1 FROM ringside_state WHERE slice = $1 AND key = ''", PgParameters::of(slice)))
+    return connection.failure();
+  return {};
 }
 
 Answer<void> has_shards_of(PgConnection& connection, const std::string& store_id) {

@@ -8,9 +8,6 @@
 
 namespace ringside::store {
 
-// How long a change of the tables waits for their lock. All statements of running members wait behind it.
-inline constexpr const char* conversion_lock_wait = "100ms";
-
 struct CitusWorker {
   CitusWorker(const PgSettings& coordinator, const std::string& host, const std::string& port);
 
@@ -37,6 +34,8 @@ using CitusShardsPtr = std::shared_ptr<const CitusShards>;
 // Distributes the tables with their rows, in one transaction. Returns false if there are no workers, or if the
 // tables were distributed before this call. A dump that is restored has the format, but is not distributed.
 [[nodiscard]] Answer<bool> distribute(PgConnection&, const std::string& store_id);
+// Fails unless the coordinator can read from this worker, which must have a slice.
+[[nodiscard]] Answer<void> reach_through_coordinator(PgConnection&, const CitusShards&, keys::ServerId);
 // Fails unless the server is a worker of the store with this id. A worker's address may mean another server on
 // this host than it does on the coordinator.
 [[nodiscard]] Answer<void> has_shards_of(PgConnection&, const std::string& store_id);

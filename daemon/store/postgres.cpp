@@ -332,8 +332,10 @@ class Postgres final : public SqlStore {
                                   : "UPDATE ringside_state SET was = 0 WHERE slice = ANY($1) AND key = ''";
     if (!session_.run([&](PgConnection& to) { to.send(probe, PgParameters::of(slices)); })) return failure();
     if (is_locked)
-      return {"PostgreSQL: another transaction has locked the row; end that transaction (see pg_locks)",
-              false, Obstacle::locked};
+      return {
+          "PostgreSQL: another transaction has locked the row or its table; end that transaction (see "
+          "pg_locks)",
+          false, Obstacle::locked};
     return {"PostgreSQL: " + message + "; " + std::string(rejection_remedy), false, Obstacle::rejected};
   }
 

@@ -99,15 +99,15 @@ Finding privileges(PgConnection& connection, const PgContents& has, bool distrib
 }
 
 // Only a member that goes through the coordinator depends on the coordinator's connection to the worker.
-Findings check_worker(PgConnection& coordinator, const CitusWorker& worker, std::int64_t slice,
+Findings check_worker(PgConnection& coordinator, const CitusShards& shards, keys::ServerId server,
                       const std::string& id) {
+  const CitusWorker& worker = *shards.workers[server];
   PgConnection connection(worker.direct);
   const auto reached = connection.connect() ? has_shards_of(connection, id) : connection.failure();
   Findings found;
   if (reached)
     found = check_server(connection);
-  else if (coordinator.ask("SELECT 1 FROM ringside_state WHERE slice = $1 AND key = ''",
-                           PgParameters::of(slice)))
+  else if (reach_through_coordinator(coordinator, shards, server))
     found = {{Level::warning,
               "it can only be reached through the coordinator, which is slower: " + reached.error().text}};
   else
@@ -139,15 +139,10 @@ Answer<void> check_all(PgConnection& connection, Findings& found) {
       {Level::ok, "workers of Citus: " + std::to_string(*workers) + "; " +
                       (*shards ? "the tables are distributed"
                                : "a member distributes the tables at its start if there are any")});
-  for (std::size_t id = 0;
-       *shards && has->identity && has->identity->format == distributed_format && id < keys::most_servers;
-       ++id) {
-    const auto& map = (*shards)->map;
-    if (const auto& worker = (*shards)->workers[id])
-      std::ranges::move(
-          check_worker(connection, *worker, std::ranges::find(map, id) - map.begin(), has->identity->id),
-          std::back_inserter(found));
-  }
+  if (!*shards || !has->identity || has->identity->format != distributed_format) return {};
+  for (keys::ServerId id = 0; id < keys::most_servers; ++id)
+    if ((*shards)->workers[id])
+      std::ranges::move(check_worker(connection, **shards, id, has->identity->id), std::back_inserter(found));
   return {};
 }
 

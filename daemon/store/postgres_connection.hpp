@@ -17,6 +17,11 @@
 
 namespace ringside::store {
 
+// Values of lock_timeout. The longer one ends a wait before PgConnection would abandon the statement. The shorter
+// one is for a change of the tables, because all statements of running members wait behind it.
+inline constexpr const char* longest_lock_wait = "2500ms";
+inline constexpr const char* conversion_lock_wait = "100ms";
+
 // Type OIDs. They are the same in every PostgreSQL (pg_type.dat) and in compatible servers.
 enum PgType : Oid {
   pg_bytes = 17,

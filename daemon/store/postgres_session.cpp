@@ -25,7 +25,7 @@ bool is_race(const PgConnection& connection) {
 // destroyed, so await_abandoned() could not keep blocked statements from piling up on the server.
 PgRows ask_briefly(PgConnection& connection, const std::string& sql,
                    const PgParameters& parameters = PgParameters(0),
-                   const std::string& lock_wait = "2500ms") {
+                   const std::string& lock_wait = longest_lock_wait) {
   if (!connection.is_cockroach())
     connection.send("SELECT set_config('lock_timeout', '" + lock_wait + "', true)");
   return connection.ask(sql, parameters);
@@ -35,7 +35,8 @@ PgRows ask_briefly(PgConnection& connection, const std::string& sql,
 // while an index is built. The row of ringside_store comes last, so its presence implies the tables.
 bool complete_tables(PgConnection& connection, const PgContents& has, const std::string& app) {
   for (const std::string& sql : has.missing)
-    if (!ask_briefly(connection, sql, PgParameters(0), has.identity ? conversion_lock_wait : "2500ms"))
+    if (!ask_briefly(connection, sql, PgParameters(0),
+                     has.identity ? conversion_lock_wait : longest_lock_wait))
       return false;
   if (has.identity)
     return !is_unclaimed(has, app) ||
@@ -120,7 +121,6 @@ Answer<void> PgSession::open(Link& link, Check check) {
   }
   if (link.is_checked) return {};
   if (!connection.await_abandoned()) return connection.failure();
-  ++checks_;
   auto checked = (this->*check)(connection);
   link.is_checked = checked.has_value();
   return checked;
@@ -156,13 +156,10 @@ Answer<void> PgSession::open_detour() {
 
 // Reads from the worker, so that a dead one does not seem to work because its coordinator does.
 Answer<void> PgSession::check_detour(PgConnection& connection) {
+  ++detour_checks_;
   if (auto has = read_contents(connection, database_->options.app, identity().id); !has)
     return std::move(has).error();
-  const auto& map = shards()->map;
-  const std::int64_t slice = std::ranges::find(map, server_) - map.begin();
-  if (!connection.ask("SELECT 1 FROM ringside_state WHERE slice = $1 AND key = ''", PgParameters::of(slice)))
-    return connection.failure();
-  return {};
+  return reach_through_coordinator(connection, *shards(), server_);
 }
 
 Answer<void> PgSession::prepare_tables(PgConnection& connection) {
@@ -193,19 +190,19 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
         if (!done && !retries()) return std::move(done).error();
         continue;
       }
-    has_key_index_ = std::ranges::count(has->invalid_indexes, "ringside_answers_key") == 0;
-    return learn(std::move(*has->identity), has->has_citus);
+    const bool has_key_index = std::ranges::count(has->invalid_indexes, "ringside_answers_key") == 0;
+    return learn(std::move(*has->identity), has->has_citus, has_key_index);
   }
   return Failure{"the tables in " + connection.database() + " keep changing while ringside creates them"};
 }
 
-Answer<void> PgSession::learn(Identity identity, bool has_citus) {
+Answer<void> PgSession::learn(Identity identity, bool has_citus, bool has_key_index) {
   // Tables that Citus manages in another way, as in a distributed schema, are used like those of a plain server.
   auto shards = has_citus && identity.format == distributed_format
                     ? read_shards(direct_.connection, database_->known().shards)
                     : CitusShardsPtr();
   if (!shards) return std::move(shards).error();
-  known_ = {std::move(identity), std::move(*shards)};
+  known_ = {std::move(identity), std::move(*shards), has_key_index};
   database_->learn(known_);
   return {};
 }
@@ -222,7 +219,9 @@ Answer<Status> PgSession::status() {
              ? "''"
              : "concat(pg_postmaster_start_time(), pg_stat_get_bgwriter_stat_reset_time(), "
                "pg_relation_filenode('ringside_state'))";
-  if (!worker_) sql += ", to_regclass('pg_dist_local_group'), id, format, app FROM ringside_store";
+  if (!worker_)
+    sql += R"(, to_regclass('pg_dist_local_group'), id, format, app,
+      (SELECT 1 FROM pg_index WHERE indexrelid = to_regclass('ringside_answers_key') AND indisvalid) FROM ringside_store)";
 
   Status status{.asked = Clock::now()};
   const auto results = run([&](PgConnection& to) { to.send_prepared(sql); });
@@ -236,12 +235,12 @@ Answer<Status> PgSession::status() {
     return there ? Failure{"the tables of the store were missing for a moment"} : std::move(there).error();
   }
   if (!worker_)
-    if (auto learned = learn(identity_in(*row, 3), !row->is_null(0, 2)); !learned)
+    if (auto learned = learn(identity_in(*row, 3), !row->is_null(0, 2), !row->is_null(0, 6)); !learned)
       return std::move(learned).error();
 
   status.clock += std::chrono::microseconds(row->number(0, 0));
   // The coordinator cannot tell what has become of a worker, so each of its failures counts.
-  status.incarnation = detour_ ? std::to_string(checks_) : std::string(row->text(0, 1));
+  status.incarnation = detour_ ? std::to_string(detour_checks_) : std::string(row->text(0, 1));
   status.layout = known_.shards;
   if (detour_)
     status.warning = "the worker " + worker_->address +

@@ -19,8 +19,9 @@ namespace ringside::store {
 class PgDatabase {
  public:
   struct Known {
-    Identity identity{};      // an empty id: no session has reached the store yet
-    CitusShardsPtr shards{};  // null: the tables are not distributed
+    Identity identity{};         // an empty id: no session has reached the store yet
+    CitusShardsPtr shards{};     // null: the tables are not distributed
+    bool has_key_index = false;  // ringside_answers has a valid index by key
   };
 
   PgDatabase(Options given, PgSettings settings)
@@ -68,7 +69,7 @@ class PgSession {
   [[nodiscard]] const CitusShards* shards() const { return known_.shards.get(); }  // null: not distributed
   // Whether Citus passes statements on to other nodes. One that spans shards then needs a two-phase commit.
   [[nodiscard]] bool is_indirect() const { return shards() != nullptr && (!worker_ || detour_); }
-  [[nodiscard]] bool has_key_index() const { return has_key_index_; }  // of ringside_answers
+  [[nodiscard]] bool has_key_index() const { return known_.has_key_index; }
 
   // Runs the statements that `send` sends, in one transaction and one round trip, on the primary and with
   // index scans. Returns their results; nullopt: see connection().failure().
@@ -91,7 +92,7 @@ class PgSession {
   [[nodiscard]] Answer<void> prepare_tables(PgConnection&);
   [[nodiscard]] Answer<void> check_worker(PgConnection& to) { return has_shards_of(to, identity().id); }
   [[nodiscard]] Answer<void> check_detour(PgConnection&);
-  [[nodiscard]] Answer<void> learn(Identity, bool has_citus);
+  [[nodiscard]] Answer<void> learn(Identity, bool has_citus, bool has_key_index);
 
   const std::shared_ptr<PgDatabase> database_;
   const keys::ServerId server_;
@@ -101,8 +102,7 @@ class PgSession {
   std::optional<Link> detour_;  // to the coordinator, while the worker cannot be reached directly
   std::string detour_cause_;
   Instant retry_direct_at_{};
-  std::uint64_t checks_ = 0;  // counts how often a link had to be opened or checked
-  bool has_key_index_ = true;
+  std::uint64_t detour_checks_ = 0;  // a detour is checked when it is opened, and after each failure
 };
 
 }  // namespace ringside::store

@@ -14,9 +14,11 @@ class FakeDatabase {
  public:
   struct Server {
     enum class Mode : std::uint8_t { works, fails, hangs } mode = Mode::works;
+    Mode loads = Mode::works, logins = Mode::works;  // of only load() and only connect(), besides `mode`
     std::string incarnation;
-    int connections = 0;
-    int hanging_rows = 0;  // rows of reads and writes that wait for the server
+    int connections = 0, closed = 0;  // are open now; have been closed
+    int checks = 0;                   // successful calls of status()
+    int hanging_rows = 0;             // rows of reads and writes that wait for the server
     keys::Slices maintained;
   };
   struct State {
@@ -53,15 +55,21 @@ class FakeDatabase {
       database_.change([this](State&) { ++server_.connections; });
     }
     ~Connection() override {
-      database_.change([this](State&) { --server_.connections; });
+      database_.change([this](State&) {
+        --server_.connections;
+        ++server_.closed;
+      });
     }
 
-    Answer<void> connect() override {  // needs no round trip, so it never hangs
-      const std::lock_guard lock(database_.mutex_);
-      return server_.mode == Server::Mode::fails ? Answer<void>(down_) : Answer<void>();
+    Answer<void> connect()
+        override {  // an open connection needs no round trip, so `mode` does not make it hang
+      std::unique_lock lock(database_.mutex_);
+      const bool works = await(lock, server_.logins, 0) && server_.mode != Server::Mode::fails;
+      return works ? Answer<void>() : down_;
     }
     Answer<store::Status> status() override {
       return ask<store::Status>(0, [this] {
+        ++server_.checks;
         const Instant asked = Clock::now();
         const auto time = std::chrono::floor<std::chrono::microseconds>(std::chrono::system_clock::now());
         return store::Status{time + state_.clock_offset, asked - state_.round_trip, Clock::now(),
@@ -69,6 +77,7 @@ class FakeDatabase {
       });
     }
     Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> names) override {
+      if (std::unique_lock lock(database_.mutex_); !await(lock, server_.loads, names.size())) return down_;
       return ask<std::vector<keys::Loaded>>(names.size(), [&] {
         std::vector<keys::Loaded> rows;
         for (const auto name : names) rows.push_back({state_.rows[std::string(name)]});
@@ -118,13 +127,17 @@ class FakeDatabase {
     Answer<void> add_answers(std::span<const store::KeyedResponse>) override { return unsupported_; }
 
    private:
+    // Waits while `mode` is `hangs`, and returns whether it is `works` then.
+    bool await(std::unique_lock<std::mutex>& lock, const Server::Mode& mode, std::size_t rows) {
+      server_.hanging_rows += static_cast<int>(rows);
+      database_.changed_.wait(lock, [&mode] { return mode != Server::Mode::hangs; });
+      server_.hanging_rows -= static_cast<int>(rows);
+      return mode == Server::Mode::works;
+    }
     template <class T>
     Answer<T> ask(std::size_t rows, const std::function<Answer<T>()>& answer) {
       std::unique_lock lock(database_.mutex_);
-      server_.hanging_rows += static_cast<int>(rows);
-      database_.changed_.wait(lock, [this] { return server_.mode != Server::Mode::hangs; });
-      server_.hanging_rows -= static_cast<int>(rows);
-      if (server_.mode == Server::Mode::fails) return down_;
+      if (!await(lock, server_.mode, rows)) return down_;
       return answer();
     }
 

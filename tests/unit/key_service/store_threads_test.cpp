@@ -39,7 +39,9 @@ struct Member {
     REQUIRE(threads.start().has_value());
   }
   ~Member() {
-    for (ServerId server = 0; server < 3; ++server) set(server, Mode::works);
+    database.change([](State& state) {
+      for (auto& server : state.servers) server.mode = server.loads = server.logins = Mode::works;
+    });
   }
 
   // Gives each half of the slices to a worker.
@@ -55,11 +57,19 @@ struct Member {
   }
   [[nodiscard]] test::FakeDatabase::Server server(ServerId id) const { return database.state().servers[id]; }
 
-  // Begins a request. It has no tenure, so it always reads the row.
-  Begun begin(const std::string& key, AccessId id) {
+  // Begins a request. Without a tenure it always reads the row.
+  Begun begin(const std::string& key, AccessId id, std::int64_t tenure = 0) {
     Seen seen;
-    return service.with_key(key,
-                            [&](Table& table) { return table.begin(key, {.id = id}, service.now(), seen); });
+    return service.with_key(key, [&](Table& table) {
+      return table.begin(key, {.id = id, .tenure = tenure}, service.now(), seen);
+    });
+  }
+  // Begins a request that may use the cached row, and ends it at once.
+  Begun peek(const std::string& key) {
+    const AccessId id{++last_};
+    const Begun begun = begin(key, id, 1);
+    service.with_key(key, [&](Table& table) { table.end(key, id, service.now()); });
+    return begun;
   }
   Event next_event(AccessId id) {
     REQUIRE(wait_until([&] {
@@ -167,7 +177,9 @@ TEST_CASE_METHOD(Member, "a distant and busy server gets several transactions at
     commit_all(2, Mode::works);
     return server(1).connections == most;
   }));
+  const int closed = server(1).closed;
   commit_all(names.size(), GENERATE(Mode::works, Mode::fails));
+  CHECK(server(1).closed == closed);  // a Store that has failed may know of an abandoned statement
   REQUIRE(wait_until([&] { return metrics.servers_failing.value() == 0 && metrics.unstored.value() == 0; }));
   CHECK(server(2).connections == store::connections_per_server);
   CHECK(metrics.lost.value() == 0);
@@ -190,6 +202,12 @@ TEST_CASE("a request is refused while the read that it waits for still hangs") {
   CHECK(std::holds_alternative<Refused>(member.next_event({1})));
   CHECK(member.server(1).hanging_rows == 1);
   CHECK(member.begin(member.lower, {2}) == Begun::store_unavailable);
+}
+
+TEST_CASE("requests are refused while the login of an idle reader hangs") {
+  Member member(10ms);
+  member.database.change([](State& state) { state.servers[1].logins = Mode::hangs; });
+  CHECK(wait_until([&] { return member.service.store.cannot_read(Clock::now(), 1); }));
 }
 
 TEST_CASE_METHOD(Member,
@@ -225,6 +243,38 @@ TEST_CASE_METHOD(Member, "after a failover of a worker its cached keys are compa
   CHECK_FALSE(has_value(lower));
   CHECK(has_value(upper));
   CHECK(metrics.lost.value() == 1);
+}
+
+TEST_CASE_METHOD(Member, "after a restart, only a read that fails at the new server refuses a cached key") {
+  const auto set_loads = [&](Mode mode) {
+    database.change([mode](State& state) { state.servers[1].loads = mode; });
+  };
+  REQUIRE(begin(lower, {1}, 1) == Begun::waits);
+  REQUIRE(std::holds_alternative<Runs>(next_event({1})));
+  commit(lower, {1});
+  REQUIRE(is_stored({1}));
+  REQUIRE(wait_until([&] { return server(1).checks > 0; }));  // its first incarnation is known
+  set_loads(Mode::fails);
+  REQUIRE_FALSE(run(lower).has_value());
+  set_loads(Mode::hangs);
+  REQUIRE(wait_until([&] { return server(1).hanging_rows == 1; }));  // the reader's next attempt
+
+  database.change([](State& state) {
+    state.rows.clear();
+    state.servers[1].incarnation = "restarted";
+    state.servers[1].checks = 0;
+  });
+  REQUIRE(wait_until([&] { return server(1).checks >= 2; }));  // the first check has had its effect
+  CHECK(peek(lower) == Begun::runs);
+
+  SECTION("the reader works again") {
+    set_loads(Mode::works);
+    CHECK(wait_until([&] { return metrics.lost.value() == 1; }));
+  }
+  SECTION("the reader still fails") {
+    set_loads(Mode::fails);
+    CHECK(wait_until([&] { return peek(lower) == Begun::store_unavailable; }));
+  }
 }
 
 TEST_CASE_METHOD(Member, "the times of keys follow a step of the store's clock") {

@@ -136,7 +136,8 @@ TEST_CASE("PostgreSQL lists no ids while the index of answers by key is invalid"
   CHECK((listed.has_value() && !listed->has_value()));
 
   set_valid("true");
-  loaded = test::open_store(schema.url())->load(Keys{"k"});
+  REQUIRE(store->status().has_value());
+  loaded = store->load(Keys{"k"});
   REQUIRE(loaded.has_value());
   CHECK(ids_of(loaded->at(0).responses) == ids);
 }

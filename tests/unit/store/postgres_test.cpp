@@ -189,6 +189,22 @@ TEST_CASE("a server that does not answer makes a write fail, and the next one co
   CHECK(store->read(k)->front().version == writes.front().row.version);
 }
 
+TEST_CASE("a conversion does not queue behind a long transaction, and works once that has ended") {
+  if (test::is_without_postgres()) return;
+  PostgresSchema schema;
+  open(schema.url(), "");
+  schema.ask("ALTER TABLE ringside_answers DROP slice");
+  schema.ask("BEGIN");
+  schema.ask("SELECT FROM ringside_answers");
+  const auto failure = refused(schema.url());
+  CHECK_FALSE(failure.is_lasting);
+  CHECK(has(failure, "end the transaction that holds the lock"));
+  CHECK(schema.ask("SELECT FROM pg_locks WHERE NOT granted AND relation = 'ringside_answers'::regclass")
+            .size() == 0);
+  schema.ask("COMMIT");
+  CHECK(store::open({.where = schema.url()}).has_value());
+}
+
 TEST_CASE("locked rows are named, and the others of their batch are stored") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
