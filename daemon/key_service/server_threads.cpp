@@ -322,7 +322,6 @@ store::Answer<void> ServerThreads::write_batch(store::Store& store, const Batch&
   if (!results) return results.error();
   const Duration took = Clock::now() - begun;
   shared_.health.count_writes(batch.writes, *results, took);
-  shared_.health.works(id_, Role::writer, store.id());
 
   std::vector<Alarm> alarms;
   const WallTime soon = service_.now().wall + limits::alarm_ahead;
@@ -335,6 +334,7 @@ store::Answer<void> ServerThreads::write_batch(store::Store& store, const Batch&
   shares.give(*results,
               [&](Table& table, auto part, Now now) { table.written(part, now, id_, batch.writer); });
   service_.store.end_batch(batch, Clock::now());
+  shared_.health.works(id_, Role::writer, store.id());  // only now do the tables accept changes again
   // Another writer may be waiting, and has to learn when locked rows are due.
   if (is_crowded() && service_.store.servers[id_].retry_at.load() != never) service_.to_write[id_].add(1);
   if (had_more) note_crowd(took);

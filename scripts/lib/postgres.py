@@ -4,6 +4,7 @@
   scripts/lib/postgres.py COMMAND...   runs COMMAND with the server's URL in RINGSIDE_TEST_POSTGRES; without it if no server
                                        is installed (`scripts/bootstrap test` does that)
 """
+import contextlib
 import os
 import pathlib
 import secrets
@@ -95,6 +96,16 @@ class Postgres:
             raise RuntimeError(f"{text}: {done.stderr}")
         return done.stdout.strip()
 
+    @contextlib.contextmanager
+    def transaction(self, statements):
+        """An operator's session that has run statements without output, and keeps their transaction open."""
+        with subprocess.Popen([self.programs / "psql", "-XqAt", "-v", "ON_ERROR_STOP=1", self.url],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as psql:
+            print(f"BEGIN; {statements}; SELECT 'done';", file=psql.stdin, flush=True)
+            if (line := psql.stdout.readline()) != "done\n":
+                raise RuntimeError(f"{statements}: psql has printed {line!r}")
+            yield
+
     def promote(self):
         self.sql("SELECT pg_promote()")
 
@@ -132,10 +143,8 @@ class Postgres:
 
     def signal_children(self, sig):
         for pid in children(self.process.pid):
-            try:
+            with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, sig)
-            except ProcessLookupError:
-                pass
 
 
 class PgBouncer:

@@ -119,13 +119,10 @@ def main():
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     measure.add_options(parser, ",".join(PARTS))
     parser.add_argument("--alarms", type=int, default=100_000, help="in each round (default 100,000)")
-    options = parser.parse_args()
-    options.build = pathlib.Path(options.build).resolve()
-    if unknown := set(options.only.split(",")) - set(PARTS):
-        parser.error(f"unknown part '{unknown.pop()}' ({', '.join(PARTS)})")
+    options, parts = measure.parse_parts(parser, PARTS)
     if not options.json:
         print(f"{options.rounds} interleaved rounds; medians, spread of the rounds in brackets")
-    for name in options.only.split(","):
+    for name in parts:
         with contextlib.ExitStack() as ends:
             PARTS[name](ends, options)
 

@@ -3,6 +3,7 @@ time on a shared machine drifts: compare within one run, never between runs. CPU
 own processes while it is being measured.
 """
 import json
+import pathlib
 import statistics
 import subprocess
 import sys
@@ -17,6 +18,20 @@ def add_options(parser, only):
     parser.add_argument("--warmup", type=float, default=0.5, help="seconds before each measurement (default %(default)s)")
     parser.add_argument("--only", default=only, help=f"comma-separated candidates (default {only})")
     parser.add_argument("--json", action="store_true", help="print all rounds as JSON instead of the table")
+
+
+def parse_parts(parser, parts, *positive):
+    """Parses the options of a benchmark in which --only chooses among `parts`. Returns them and the chosen names. `positive` names
+    further options that must be greater than 0."""
+    options = parser.parse_args()
+    options.build = pathlib.Path(options.build).resolve()
+    chosen = options.only.split(",")
+    if unknown := set(chosen) - set(parts):
+        parser.error(f"unknown part '{unknown.pop()}' ({', '.join(parts)})")
+    for name in ("rounds", "seconds", *positive):
+        if getattr(options, name) <= 0:
+            parser.error(f"--{name} must be greater than 0")
+    return options, chosen
 
 
 def measure(scenario, command):

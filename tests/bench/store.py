@@ -116,13 +116,7 @@ def main():
     measure.add_options(parser, ",".join(PARTS))
     parser.add_argument("--against", type=pathlib.Path, metavar="PROGRAM", help="another ringside; the target is for that of commit 4544ebd")
     parser.add_argument("--delay", type=float, default=20, help="latency: ms that are added to a round trip (default %(default)s)")
-    options = parser.parse_args()
-    options.build = pathlib.Path(options.build).resolve()
-    parts = options.only.split(",")
-    if unknown := set(parts) - set(PARTS):
-        parser.error(f"unknown part '{unknown.pop()}' ({', '.join(PARTS)})")
-    if min(options.rounds, options.seconds, options.delay) <= 0:
-        parser.error("--rounds, --seconds and --delay must be greater than 0")
+    options, parts = measure.parse_parts(parser, PARTS, "delay")
     if not (shutil.which("go") and shutil.which("wrk") and postgres.programs()):
         sys.exit("bench: go, wrk or PostgreSQL is not installed; run `scripts/bootstrap bench`")
     skipped = {"citus": not citus.installation() and citus.MISSING, "against": not options.against and "--against names no program"}

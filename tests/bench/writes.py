@@ -309,13 +309,7 @@ def main():
     parser.add_argument("--delay", type=float, default=20, help="latency: ms that are added to a round trip (default %(default)s)")
     parser.add_argument("--keys", type=int, default=1_000_000, help="memory: the number of keys (default 1,000,000)")
     parser.add_argument("--value", type=int, default=100, help="memory: bytes of each value (default %(default)s)")
-    options = parser.parse_args()
-    options.build = pathlib.Path(options.build).resolve()
-    parts = options.only.split(",")
-    if unknown := set(parts) - set(PARTS):
-        parser.error(f"unknown part '{unknown.pop()}' ({', '.join(PARTS)})")
-    if min(options.rounds, options.seconds, options.delay, options.keys) <= 0:
-        parser.error("--rounds, --seconds, --delay and --keys must be greater than 0")
+    options, parts = measure.parse_parts(parser, PARTS, "delay", "keys")
     check_programs(parts)
     if not options.json:
         print(f"{options.rounds} interleaved rounds of {options.seconds:g} s; medians, spread of the rounds in brackets; CPU is that of "

@@ -2,7 +2,6 @@
 import contextlib
 import itertools
 import sqlite3
-import subprocess
 import unittest
 
 from keyed import WAIT_SECONDS
@@ -70,15 +69,6 @@ class StoreTest(ClusterTest):
         passfile.write_text(f"*:*:*:{name}:{server.password}\n", encoding="ascii")
         passfile.chmod(0o600)
         return f"postgres://{name}@127.0.0.1:{server.port}/postgres?passfile={passfile}"
-
-    @contextlib.contextmanager
-    def transaction(self, server, statements):
-        """An operator's session that has run statements without output, and keeps their transaction open."""
-        with subprocess.Popen([server.programs / "psql", "-XqAt", "-v", "ON_ERROR_STOP=1", server.url],
-                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as psql:
-            print(f"BEGIN; {statements}; SELECT 'done';", file=psql.stdin, flush=True)
-            self.assertEqual(psql.stdout.readline(), "done\n")
-            yield
 
 
 class FileTest(StoreTest):

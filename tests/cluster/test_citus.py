@@ -10,13 +10,13 @@ import pytest
 from keyed import WAIT_SECONDS, state
 from several_servers import SeveralServers
 from stores import TABLES, drop_tables, slice_of
-from support import run
+from support import metric, run
 from citus import MISSING, Citus, installation
 from postgres import Postgres
 
 pytestmark = [pytest.mark.keyed, pytest.mark.skipif(not installation(), reason=MISSING)]
 OTHERS = [f"other:{number}" for number in range(20)]  # keys that the load does not change
-FAULT_SECONDS = 8  # a member abandons a statement after 3 s, and then a login
+FAULT_SECONDS = 8  # enough for a member to give up a statement (3 s) and then a login (2 s)
 
 
 class OnCitus(SeveralServers):
@@ -104,6 +104,17 @@ class Distribution(OnCitus):
         self.assertEqual(code, 1)
         self.assertIn("name the coordinator", out)
 
+    def test_a_schema_that_citus_distributes_as_a_whole_is_used_like_a_plain_server(self):
+        self.database.sql("SET citus.enable_schema_based_sharding = on; CREATE SCHEMA shop")
+        self.addCleanup(self.database.sql, "DROP SCHEMA shop CASCADE")
+        store = self.database.store() + "&options=-csearch_path%3Dshop"
+        self.start(store)
+        self.fill()
+        self.stop()
+        self.start(store)
+        self.assert_filled()
+        self.assertEqual(self.database.sql("SELECT citus_table_type FROM citus_tables WHERE table_name = 'shop.ringside_state'::regclass"), "schema")
+
     def test_a_store_is_copied_into_citus_and_out_of_it(self):
         def copy(*arguments):
             code, _, text = run("state", "copy", *arguments, timeout=WAIT_SECONDS)
@@ -171,6 +182,28 @@ class Commits(OnCitus):
         self.assertEqual(self.prepared(), before)
 
 
+class Detour(OnCitus):
+    settings = Commits.settings
+
+    def test_a_failed_check_of_a_worker_does_not_make_a_member_read_its_keys_again(self):
+        """A member tries a direct login once a minute. The worker accepts it here, but seems to be another store's."""
+        def wait_logged(node, words, times, seconds=WAIT_SECONDS):
+            until = node.process.log().count(words) + times
+            self.wait(lambda: node.process.log().count(words) >= until, f"the server gets {words}", seconds)
+
+        self.start(self.database.store(), "a")
+        self.stop()
+        worker, mark = self.database.workers[0], "ringside_" + self.database.sql("SELECT id FROM ringside_store")
+        worker.sql(f"UPDATE pg_constraint SET conname = 'other' WHERE conname = '{mark}'")
+        self.start(self.database.store(), "a")
+        self.wait(lambda: "through the coordinator" in self.entry.daemon.log(), "a warning names the worker")
+        self.fill()
+        reads = metric(self.entry, "ringside_state_reads_total")
+        wait_logged(worker, "conname = $1", 1, 60 + WAIT_SECONDS)
+        wait_logged(self.database.coordinator, "pg_postmaster_start_time", 6)  # two checks a second
+        self.assertEqual(metric(self.entry, "ringside_state_reads_total"), reads)
+
+
 @contextlib.contextmanager
 def killed(node):
     node.kill()
@@ -198,7 +231,7 @@ class Faults(OnCitus):
         for key in OTHERS:
             self.set_alarm(key, "1h")
         self.begin_load()
-        self.go_on(0.3)  # the other keys have to be read during the fault
+        self.go_on(0.3)  # too short for all keys, so the rest is first read during the fault
         with fault(lost):
             self.wait_servers(3, failing=1)
             for key in others[left.port]:  # the members can find these alarms only in the store
@@ -257,11 +290,7 @@ class Faults(OnCitus):
     def test_a_locked_row_stops_only_its_key(self):
         self.start(self.database.store())
         self.assertEqual(self.post("locked").body, b"1")
-        with subprocess.Popen([installation() / "psql", "-XqAt", self.database.url], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                              text=True) as psql:
-            print(f"BEGIN; SELECT key FROM ringside_state WHERE slice = {slice_of('locked')} AND key = 'locked' FOR UPDATE;",
-                  file=psql.stdin, flush=True)
-            self.assertEqual(psql.stdout.readline(), "locked\n")
+        with self.database.coordinator.transaction(f"UPDATE ringside_state SET changed = 0 WHERE slice = {slice_of('locked')} AND key = 'locked'"):
             self.begin_load()
             for _ in range(5):
                 answer = self.post("locked")

@@ -6,7 +6,6 @@ import pathlib
 import re
 import signal
 import shutil
-import subprocess
 import sys
 import tempfile
 import threading
@@ -459,11 +458,11 @@ class StoreAway(ClusterTest):
     def play(self, away, back):
         """One change is in flight when the store goes away. Its response does not wait for long, and it is stored all the same."""
         self.assertEqual([count(self.host, key) for key in ("known", "in flight", "probe")], [1, 1, 1])
-        self.host.app.kill(signal.SIGSTOP)  # a member soon notices a stopped server, and then lets no change reach the app
+        self.host.app.kill(signal.SIGSTOP)  # the app holds the change until the store is away
         at_app = 'ringside_requests_total{path="local"}'
         before = metric(self.host, at_app)
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            in_flight = pool.submit(self.host.get, route("in flight"), method="POST")
+            in_flight = pool.submit(self.host.get, route("in flight"), method="POST", timeout=WAIT_SECONDS)
             wait_until(lambda: in_flight.done() or metric(self.host, at_app) > before, WAIT_SECONDS, "the change is in flight", [self.host.daemon])
             if metric(self.host, at_app) == before:
                 self.fail(f"the change of a key in memory has not reached the app: {in_flight.result().body}")

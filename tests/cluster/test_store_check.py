@@ -21,8 +21,11 @@ class Checks:
         self.assertEqual(code, 1 if found["error"] else 0, output + errors)
         return found
 
-    def test_write_creates_tables_that_a_member_uses(self):
+    def create_tables(self):
         self.assertEqual(self.check("--write", self.store)["error"], "")
+
+    def test_write_creates_tables_that_a_member_uses(self):
+        self.create_tables()
         made = self.select("SELECT id FROM ringside_store")
         host = self.start_alone()
         self.assertEqual(count(host, "k"), 1)
@@ -30,14 +33,14 @@ class Checks:
         self.assertEqual(self.check(self.store)["error"], "")
 
     def test_a_missing_table_is_an_error_and_is_not_created(self):
-        self.check("--write", self.store)
+        self.create_tables()
         self.execute("DROP TABLE ringside_answers")
         for flags in [], ["--write"]:
             self.assertIn("ringside_answers", self.check(*flags, self.store)["error"])
         self.assertNotIn("ringside_answers", self.tables())
 
     def test_a_newer_format_is_an_error(self):
-        self.check("--write", self.store)
+        self.create_tables()
         self.execute("UPDATE ringside_store SET format = 99")
         self.assertIn("format 99", self.check(self.store)["error"])
 
@@ -71,7 +74,7 @@ class Server(Checks, ServerTest):
         self.assertRegex(self.check(store)["error"], "(?i)create")
 
     def test_tables_in_a_later_schema_of_the_search_path_are_an_error(self):
-        self.check("--write", self.store)
+        self.create_tables()
         self.execute("CREATE SCHEMA b")
         self.assertIn("search_path", self.check(f"{self.store}&options=-csearch_path%3Db,public")["error"])
 
@@ -79,7 +82,7 @@ class Server(Checks, ServerTest):
         standby = self.enterContext(Postgres(fsync=False, standby_of=self.server))
         self.wait(lambda: self.select("SELECT sync_state FROM pg_stat_replication") == "async", "the standby follows")
         self.assertRegex(self.check(standby.store())["error"], "standby|read-only")
-        self.assertIn("synchronous", self.check(self.store)["warning"])
+        self.assertIn("asynchronous", self.check(self.store)["warning"])
 
     @needs_pgbouncer
     def test_a_server_behind_pgbouncer_is_fit(self):

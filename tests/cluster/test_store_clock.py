@@ -41,21 +41,20 @@ class Clocks(ServerTest):
         self.start(wrong)
         self.assertLessEqual(set(OFFSETS), {right.owner(key) for key in taken_over})
 
-        due = {}
+        due, short_lived = {}, {}
         for host in wrong:
-            later, soon, short_lived = keys_of(host, 3)
+            later, soon, short_lived[host] = keys_of(host, 3)
             self.post(host, later, LIFETIME)
             due[soon] = time.time() + 2
             self.post(host, soon, 2)
-            self.assertEqual(state(host, short_lived, "PUT", b"1", Ringside_State_TTL="1s").status, 204)
+            self.assertEqual(state(host, short_lived[host], "PUT", b"1", Ringside_State_TTL="1s").status, 204)
         self.wait(lambda: set(due) <= set(app.alarms), "the alarms that are due come")
         for key, at in due.items():
             self.assertGreater(app.alarms[key][0][0], at - 1)  # a member ignores a difference of up to a second
         for key in taken_over:
             self.assertEqual((state(right, key).body, self.post(right, key, LIFETIME)), (b"1", "replayed"))
         self.assertEqual(set(app.alarms), set(due))
-        for host in wrong:
-            self.wait(lambda host=host: state(host, keys_of(host, 3)[2]).status == 404, "a lifetime of a second ends")
+        self.wait(lambda: all(state(host, key).status == 404 for host, key in short_lived.items()), "the lifetimes of a second end")
 
         stored = self.select("""SELECT alarm FROM ringside_state WHERE alarm > 0 UNION ALL SELECT expires FROM ringside_answers
                                 UNION ALL SELECT expires FROM ringside_state WHERE alarm > 0""").split()

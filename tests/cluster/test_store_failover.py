@@ -7,7 +7,7 @@ import unittest
 
 import pytest
 
-from keyed import state
+from keyed import WAIT_SECONDS, state
 from store_case import FileTest, ServerTest, StoreTest, logged, needs_postgres
 from support import metric, route
 from postgres import Postgres
@@ -97,16 +97,20 @@ class Server(Restores, ServerTest):
         self.assertEqual(metric(host, "ringside_state_lost_total"), 0)
 
     def test_reads_are_refused_before_the_silent_statement_is_abandoned(self):
+        """A member abandons a statement after 3 s. From then on a refusal names that failure instead."""
+        def refusal(number):
+            time.sleep(number / 10)  # the later reads are queued behind the first
+            answer = host.get(route(f"new{number}"), method="POST", timeout=WAIT_SECONDS)
+            return answer["Ringside-Error"], answer.json()["detail"]
+
         host = self.start_alone()
         self.assertEqual(count(host, "known"), 1)
         self.server.pause()
         self.addCleanup(self.server.resume)
-        began = time.monotonic()
         with concurrent.futures.ThreadPoolExecutor(4) as clients:
-            results = list(clients.map(lambda number: time.sleep(number / 10) or count(host, f"new{number}"), range(4)))
-        print(f"the last request was refused after {time.monotonic() - began:.1f} s")
-        self.assertEqual(results, ["store_unreachable"] * 4)
-        self.assertEqual(logged(host, "store_failed", "3 s"), [])
+            for error, detail in clients.map(refusal, range(4)):
+                self.assertEqual(error, "store_unreachable")
+                self.assertIn("it has not answered for 1s", detail)
         self.server.resume()
         self.assertEqual(self.count_when_served(host, "new0"), 1)
 

@@ -50,7 +50,7 @@ class Load(ServerTest):
             return results
 
         most = 0
-        with self.transaction(self.server, "UPDATE ringside_state SET changed = 0"), concurrent.futures.ThreadPoolExecutor(10) as clients:
+        with self.server.transaction("UPDATE ringside_state SET changed = 0"), concurrent.futures.ThreadPoolExecutor(10) as clients:
             end = time.monotonic() + LOCK_SECONDS
             locked = [clients.submit(change, host, keys[host][:1]) for host in hosts]
             others = [clients.submit(change, host, keys[host][first::4]) for host in hosts for first in range(1, 5)]

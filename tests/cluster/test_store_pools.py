@@ -103,14 +103,14 @@ class WaitingWrites(ServerTest):
             self.assertEqual(self.count_when_served(host, key), 3 if result == "state_unconfirmed" else 2)
 
     def test_a_locked_table_does_not_use_up_the_connections(self):
-        self.check_bounded(self.transaction(self.server, "LOCK TABLE ringside_state IN SHARE MODE"), "wait_event_type = 'Lock'")
+        self.check_bounded(self.server.transaction("LOCK TABLE ringside_state IN SHARE MODE"), "wait_event_type = 'Lock'")
 
     def test_a_missing_synchronous_standby_confirms_nothing_and_does_not_use_up_the_connections(self):
         def require(names):
             self.execute(f"ALTER SYSTEM SET synchronous_standby_names = '{names}'")
             self.execute("SELECT pg_reload_conf()")
             self.wait(lambda: self.select("SHOW synchronous_standby_names") == names, "the server has the setting")
-            self.execute("CHECKPOINT")  # the checkpointer is the process that tells the others
+            self.execute("CHECKPOINT")  # commits follow the setting only once the checkpointer has read it
 
         @contextlib.contextmanager
         def missing_standby():

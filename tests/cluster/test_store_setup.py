@@ -63,7 +63,7 @@ class File(Tables, FileTest):
                 self.assertEqual(state(host, "document", "PUT", os.urandom(900_000)).status, 204)
             self.assertGreater(log.stat().st_size, 32 << 20)
             self.wait_logged(host, "warn", "store_warning", "state.db-wal")
-        self.wait(lambda: count(host, "k") and log.stat().st_size < 20 << 20, "the log shrinks")
+        self.wait(lambda: isinstance(count(host, "k"), int) and log.stat().st_size < 20 << 20, "a change is stored, and the log shrinks")
 
 
 class Server(Tables, ServerTest):
@@ -114,7 +114,7 @@ class FullServer(StoreTest):
         first = self.start_alone(server.store())
         late = self.add("late", server.store())
         keys = [f"k{number}" for number in range(20)]
-        with self.transaction(server, "SET application_name = 'report'"):
+        with server.transaction("SET application_name = 'report'"):  # takes one of the three free connections
             self.launch(late)
             self.wait_logged(late, "store_failed", "max_connections")
             self.wait(lambda: len(first.members()) == 2, "the late member has joined")

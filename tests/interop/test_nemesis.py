@@ -89,7 +89,7 @@ class Nemesis(FaultyCluster):
             keys[:] = [f"{name}:{when}:{number}" for when in ("always", self.round) for number in range(6)]
 
     def mark(self):
-        """The present, for `confirmed_since`."""
+        """The time and the lengths of the clients' records, for `confirmed_since` and `successes_since`."""
         return time.monotonic(), {kind: len(notes) for kind, notes in self.notes.items()}, len(self.history)
 
     def confirmed_since(self, mark):
@@ -105,7 +105,7 @@ class Nemesis(FaultyCluster):
         wait_until(lambda: min(self.successes_since(mark)) >= STEPS, WAIT_SECONDS, "each kind of client succeeds")
 
     def recover(self):
-        """Until each member has read and written a new key."""
+        """Waits until each member has read and written a new key."""
         self.store.settle()
         self.cluster.wait_agreed(WAIT_SECONDS)
         mark = self.mark()
@@ -149,7 +149,7 @@ class Nemesis(FaultyCluster):
             self.assertTrue(any(note["tries"] > 1 for note in self.notes[Repeater]), "no request was repeated after a failure")
 
     def last(self):
-        """The duration of a fault. Every fourth lasts until members give up."""
+        """Lets a fault last. One in four, by chance, lasts until members abandon their statements."""
         time.sleep(BEYOND_PATIENCE if self.dice.random() < 0.25 else self.dice.uniform(0.1, 1.3))
 
     @contextlib.contextmanager

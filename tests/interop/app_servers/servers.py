@@ -7,6 +7,8 @@ server closes idle connections after IDLE seconds, if that is configurable.
 from dataclasses import dataclass, field
 from signal import SIGHUP, SIGUSR1
 
+from checks import RENEWAL_CLIENTS
+
 IDLE = 2
 PHP = "/usr/lib/apache2/modules/libphp8.2.so"
 
@@ -82,11 +84,13 @@ keepalive_timeout = {IDLE * 1000}
 </server>
 """
 
+# A worker of Puma 5.6.5 whose threads are all busy polls its listener before a response on a kept connection. If the worker closes the
+# listener at that moment, because it stops, the response is a bare 500. So it has more threads than `renewal` has clients.
 PUMA = f"""
 bind 'tcp://127.0.0.1:{{port}}'
 rackup '{{apps}}/config.ru'
 workers 2
-threads 1, 5
+threads 1, {RENEWAL_CLIENTS + 2}
 persistent_timeout {IDLE}
 """
 

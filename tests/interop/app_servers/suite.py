@@ -103,7 +103,7 @@ WAYS = {"direct": directly, "HAProxy": haproxy, "ringside": ringside}
 
 
 def attempt(server, way, apps, binary, rounds):
-    """Runs all checks of one server in one way, several times: number of requests, and the failed ones."""
+    """Runs all checks of one server in one way, several times: number of requests, the failed ones, and the end of the server's log."""
     folder = pathlib.Path(tempfile.mkdtemp(prefix="server-", dir=apps.parent))
     folder.chmod(0o777)  # Apache's processes have a user of their own
     os.chdir(folder)  # where some servers leave files
@@ -119,7 +119,7 @@ def attempt(server, way, apps, binary, rounds):
             if trial is None:
                 return {"asked": 1, "failures": [("start", "", str(late))]}
             trial.failures.append((trial.check, "", str(late)))
-    return {"asked": trial.asked, "failures": trial.failures}
+        return {"asked": trial.asked, "failures": trial.failures, "log": process.tail(30)}
 
 
 def build_apps(servers, folder):
@@ -166,6 +166,8 @@ def explain(server, outcome, most=3):
             failures = [f"{request}: {came}" for of, request, came in result["failures"] if of == check]
             yield f"  {server}, {way}, {check}, {len(failures)} failed:"
             yield from (f"    {failure}" for failure in failures[:most])
+        if way == "ringside" and worse(outcome) and "log" in result:
+            yield result["log"]
 
 
 def main():
