@@ -413,7 +413,8 @@ class Postgres final : public SqlStore {
                  std::vector<Written>& results) {
     const auto statements = statements_for(keys.slices);
     const bool erases = std::ranges::any_of(writes, &keys::Write::erases);
-    const bool is_block = statements.size() > 1 || erases || session_.shards() != nullptr;
+    // Citus passes the limit for lock waits on to a worker only within a transaction block.
+    const bool is_block = statements.size() > 1 || erases || session_.has_citus();
     AnswerRows all;
     for (const keys::Write& write : writes)
       for (const auto& answer : write.answers) all.add(write.key, *answer);

@@ -135,11 +135,20 @@ Answer<void> check_all(PgConnection& connection, Findings& found) {
   if (!shards) return shards.error();
   found.push_back(privileges(connection, *has, *workers > 0 && !*shards));
   if (!has->has_citus) return {};
+  const bool has_slices = *shards && has->identity && has->identity->format == distributed_format;
+  if (*shards && !has_slices && std::ranges::count((*shards)->map, 0) < std::ssize((*shards)->map)) {
+    found.push_back(
+        {Level::warning,
+         "Citus keeps the tables at workers, but not by slices, as in a distributed schema. Members "
+         "use only the coordinator, and neither they nor this command check the workers; use an ordinary "
+         "schema"});
+    return {};
+  }
   found.push_back(
       {Level::ok, "workers of Citus: " + std::to_string(*workers) + "; " +
                       (*shards ? "the tables are distributed"
                                : "a member distributes the tables at its start if there are any")});
-  if (!*shards || !has->identity || has->identity->format != distributed_format) return {};
+  if (!has_slices) return {};
   for (keys::ServerId id = 0; id < keys::most_servers; ++id)
     if ((*shards)->workers[id])
       std::ranges::move(check_worker(connection, **shards, id, has->identity->id), std::back_inserter(found));

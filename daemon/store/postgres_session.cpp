@@ -179,8 +179,11 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
     if (prepares == Options::Prepares::nothing && !has->identity)
       return Failure{connection.database() + " has no tables of ringside; check the URL and the search_path",
                      true};
+    // A running member works without an index. Building one would stop all writes, and an operator may be doing so.
+    const bool lacks_parts =
+        identity().id.empty() ? !has->missing.empty() : !std::ranges::all_of(has->missing, creates_index);
     if (prepares != Options::Prepares::nothing &&
-        (!has->identity || !has->missing.empty() || is_unclaimed(*has, app))) {
+        (!has->identity || lacks_parts || is_unclaimed(*has, app))) {
       if (!complete_tables(connection, *has, app) && !retries()) return connection.failure();
       continue;
     }
@@ -190,19 +193,20 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
         if (!done && !retries()) return std::move(done).error();
         continue;
       }
-    const bool has_key_index = std::ranges::count(has->invalid_indexes, "ringside_answers_key") == 0;
+    const bool has_key_index = has->parts.contains("ringside_answers_key") &&
+                               std::ranges::count(has->invalid_indexes, "ringside_answers_key") == 0;
     return learn(std::move(*has->identity), has->has_citus, has_key_index);
   }
   return Failure{"the tables in " + connection.database() + " keep changing while ringside creates them"};
 }
 
 Answer<void> PgSession::learn(Identity identity, bool has_citus, bool has_key_index) {
-  // Tables that Citus manages in another way, as in a distributed schema, are used like those of a plain server.
+  // Tables that Citus manages in another way, as in a distributed schema, are used through the coordinator.
   auto shards = has_citus && identity.format == distributed_format
                     ? read_shards(direct_.connection, database_->known().shards)
                     : CitusShardsPtr();
   if (!shards) return std::move(shards).error();
-  known_ = {std::move(identity), std::move(*shards), has_key_index};
+  known_ = {std::move(identity), std::move(*shards), has_key_index, has_citus};
   database_->learn(known_);
   return {};
 }
@@ -245,6 +249,11 @@ Answer<Status> PgSession::status() {
   if (detour_)
     status.warning = "the worker " + worker_->address +
                      " is reached through the coordinator, which is slower: " + detour_cause_;
+  if (!worker_ && !has_key_index())
+    status.warning =
+        "the index ringside_answers_key is missing or invalid, so requests with an Idempotency-Key are "
+        "slower; "
+        "unless it is being built, see `ringside state check`";
   return status;
 }
 

@@ -22,6 +22,7 @@ class PgDatabase {
     Identity identity{};         // an empty id: no session has reached the store yet
     CitusShardsPtr shards{};     // null: the tables are not distributed
     bool has_key_index = false;  // ringside_answers has a valid index by key
+    bool has_citus = false;
   };
 
   PgDatabase(Options given, PgSettings settings)
@@ -67,8 +68,9 @@ class PgSession {
   [[nodiscard]] PgConnection& connection() { return (detour_ ? *detour_ : direct_).connection; }
   [[nodiscard]] const Identity& identity() const { return known_.identity; }
   [[nodiscard]] const CitusShards* shards() const { return known_.shards.get(); }  // null: not distributed
-  // Whether Citus passes statements on to other nodes. One that spans shards then needs a two-phase commit.
-  [[nodiscard]] bool is_indirect() const { return shards() != nullptr && (!worker_ || detour_); }
+  [[nodiscard]] bool has_citus() const { return known_.has_citus; }
+  // Whether Citus may pass statements on to other nodes. One that spans shards then needs a two-phase commit.
+  [[nodiscard]] bool is_indirect() const { return has_citus() && (!worker_ || detour_); }
   [[nodiscard]] bool has_key_index() const { return known_.has_key_index; }
 
   // Runs the statements that `send` sends, in one transaction and one round trip, on the primary and with

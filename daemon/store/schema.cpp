@@ -1,5 +1,7 @@
 #include "daemon/store/schema.hpp"
 
+#include <algorithm>
+
 namespace ringside::store {
 namespace {
 
@@ -89,11 +91,19 @@ Answer<std::vector<std::string>> missing_parts(const Contents& has, const Column
   return statements;
 }
 
+bool creates_index(const std::string& statement) {
+  return statement.starts_with("CREATE INDEX ");
+}
+
 Finding describe_tables(const Contents& has, const std::vector<std::string>& missing) {
   if (!has.identity) return {Finding::Level::ok, "there are no tables yet; the first member creates them"};
   const std::string store = "the store " + has.identity->id +
                             (has.identity->app.empty() ? "" : " of the app '" + has.identity->app + "'");
   if (missing.empty()) return {Finding::Level::ok, store + " has all its tables"};
+  if (std::ranges::all_of(missing, creates_index))
+    return {Finding::Level::warning,
+            store + " lacks an index, which the next member that starts builds while all writes wait: " +
+                missing.front()};
   return {Finding::Level::ok, store + " is of an earlier version; the first member converts it"};
 }
 

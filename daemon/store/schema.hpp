@@ -51,6 +51,9 @@ struct ColumnTypes {
                                                              const std::string& where, const std::string& app,
                                                              const std::string& known_id);
 
+// Whether this result of missing_parts() only adds an index.
+[[nodiscard]] bool creates_index(const std::string& statement);
+
 // Whether the store is to be given to `app`: it was created without one, as by `ringside state check --write`.
 [[nodiscard]] inline bool is_unclaimed(const Contents& has, const std::string& app) {
   return has.identity && has.identity->app.empty() && !app.empty();

@@ -44,6 +44,12 @@ class OnCitus(SeveralServers):
             repeat = self.post(key, "first")
             self.assertEqual((key, repeat.body, repeat["Ringside-Repeat"], self.post(key).body), (key, b"1", "replayed", b"2"))
 
+    def distributed_schema(self):
+        """Returns a value of state.store. Citus keeps all tables of this schema at one worker."""
+        self.database.sql("SET citus.enable_schema_based_sharding = on; CREATE SCHEMA shop")
+        self.addCleanup(self.database.sql, "DROP SCHEMA shop CASCADE")
+        return self.database.store() + "&options=-csearch_path%3Dshop"
+
     @staticmethod
     def connections(node):
         return int(node.sql("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'ringside'"))
@@ -104,16 +110,16 @@ class Distribution(OnCitus):
         self.assertEqual(code, 1)
         self.assertIn("name the coordinator", out)
 
-    def test_a_schema_that_citus_distributes_as_a_whole_is_used_like_a_plain_server(self):
-        self.database.sql("SET citus.enable_schema_based_sharding = on; CREATE SCHEMA shop")
-        self.addCleanup(self.database.sql, "DROP SCHEMA shop CASCADE")
-        store = self.database.store() + "&options=-csearch_path%3Dshop"
+    def test_a_schema_that_citus_distributes_as_a_whole_is_used_through_the_coordinator(self):
+        store = self.distributed_schema()
         self.start(store)
         self.fill()
         self.stop()
         self.start(store)
         self.assert_filled()
-        self.assertEqual(self.database.sql("SELECT citus_table_type FROM citus_tables WHERE table_name = 'shop.ringside_state'::regclass"), "schema")
+        code, out, _ = run("state", "check", store, timeout=WAIT_SECONDS)
+        self.assertEqual(code, 0)
+        self.assertRegex(out, "warning +Citus keeps the tables at workers, but not by slices")
 
     def test_a_store_is_copied_into_citus_and_out_of_it(self):
         def copy(*arguments):
@@ -302,6 +308,13 @@ class Faults(OnCitus):
         self.wait(lambda: self.post("locked").status == 200, "the key can be changed again")
         self.assertEqual(state(self.entry, "locked").body, b"2")
         self.assert_counts()
+
+    def test_a_locked_row_in_a_distributed_schema_stops_only_its_key(self):
+        self.start(self.distributed_schema())
+        self.assertEqual(self.post("locked").body, b"1")
+        with self.database.coordinator.transaction("UPDATE shop.ringside_state SET changed = 0"):
+            self.assertEqual(self.post("locked")["Ringside-Error"], "state_not_stored")
+            self.fill()
 
 
 class Growth(OnCitus):

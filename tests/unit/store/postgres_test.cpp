@@ -205,6 +205,28 @@ TEST_CASE("a conversion does not queue behind a long transaction, and works once
   CHECK(store::open({.where = schema.url()}).has_value());
 }
 
+TEST_CASE("a running member that connects again builds no index, but converts a restored store") {
+  if (test::is_without_postgres()) return;
+  PostgresSchema schema;
+  const store::Connector connect = store::connector({.where = schema.url()});
+  REQUIRE(connect(0).has_value());
+  const auto has_index = [&] {
+    return schema.ask("SELECT WHERE to_regclass('ringside_answers_key') IS NOT NULL").size() == 1;
+  };
+  schema.ask("DROP INDEX ringside_answers_key");
+  const auto again = connect(0);
+  REQUIRE(again.has_value());
+  CHECK_FALSE(has_index());
+  CHECK(test::outcomes((*again)->write(std::vector<Write>{{"k", row(1, "a"), {}}}, now)) == "s");
+  CHECK_FALSE((*again)->load(k)->front().responses.has_value());
+  CHECK_THAT((*again)->status()->warning, Catch::Contains("ringside_answers_key"));
+
+  schema.ask("ALTER TABLE ringside_answers DROP slice");
+  REQUIRE(connect(0).has_value());
+  CHECK(has_index());
+  CHECK((*again)->status()->warning.empty());
+}
+
 TEST_CASE("locked rows are named, and the others of their batch are stored") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
