@@ -124,8 +124,8 @@ bool ServerThreads::stops_within(Duration pause) {
 
 // --- reads
 
-// After a restart of the server the cached rows are read again. They are doubted only once this thread has tried
-// the new server. Until then an outdated failure would refuse their requests, although changes work again.
+// After a restart of the server the cached rows are read again. If this thread has failed, it tries the new server
+// before it doubts them. Otherwise the outdated failure would refuse their requests, although changes work again.
 void ServerThreads::serve_reads() {
   std::atomic<bool>& read_failed = service_.store.servers[id_].read_failed;
   for (Instant idle_until{};; idle_until = Clock::now() + limits::store_check) {

@@ -90,7 +90,7 @@ class ServerThreads {
   std::atomic<bool> stopping_ = false;
   std::atomic<bool> is_listing_ = false;  // a query of list_responses() is queued or running
   std::atomic<bool> has_restarted_ =
-      false;  // the server has a new incarnation, which the reader has not tried yet
+      false;  // the server has a new incarnation, which the reader has not handled yet
 
   // --- of the writers
   std::mutex next_writer_;  // is held by the writer that begins the next transaction, and guards the next two

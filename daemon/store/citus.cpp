@@ -95,8 +95,12 @@ bool distribute_tables(PgConnection& connection, const std::string& store_id, st
   std::string how = "colocate_with => 'none', shard_count => " + std::to_string(shards_per_worker * workers);
   for (const std::string table :
        {"ringside_state", "ringside_answers", "ringside_messages", "ringside_streams", "ringside_chunks"}) {
-    // Citus leaves a copy of the rows on the coordinator, which no erasure would reach.
-    if (!connection.ask("SELECT create_distributed_table('" + table + "', 'slice', " + how + ")") ||
+    // An operator may have undistributed only ringside_state. Citus leaves a copy of the rows on the coordinator,
+    // which no erasure would reach.
+    if (!connection.ask("SELECT undistribute_table(logicalrelid) FROM pg_dist_partition WHERE logicalrelid = "
+                        "to_regclass('" +
+                        table + "')") ||
+        !connection.ask("SELECT create_distributed_table('" + table + "', 'slice', " + how + ")") ||
         !connection.ask("SELECT truncate_local_data_after_distributing_table('" + table + "')"))
       return false;
     how = "colocate_with => 'ringside_state'";
@@ -157,24 +161,31 @@ Answer<std::int64_t> count_workers(PgConnection& connection) {
   return rows.number(0, 0);
 }
 
+// pg_dist_partition also lists the local tables that Citus manages. They have neither a method nor a colocation.
+Answer<bool> is_distributed(PgConnection& connection) {
+  const PgRows rows = connection.ask(
+      R"(SELECT 1 FROM pg_dist_partition
+         WHERE logicalrelid = to_regclass('ringside_state') AND (partmethod <> 'n' OR colocationid <> 0))");
+  if (!rows) return connection.failure();
+  return rows.size() > 0;
+}
+
 Answer<bool> distribute(PgConnection& connection, const std::string& store_id) {
-  const std::string is_distributed =
-      "SELECT 1 FROM pg_dist_partition WHERE logicalrelid = to_regclass('ringside_state')";
-  const PgRows before = connection.ask(is_distributed);
-  if (!before) return connection.failure();
+  const auto before = is_distributed(connection);
+  if (!before) return before.error();
   const auto workers = count_workers(connection);
   if (!workers) return workers.error();
-  if (before.size() > 0 || *workers == 0) return false;
+  if (*before || *workers == 0) return false;
 
   connection.send("BEGIN");
   connection.send(set_lock_wait(longest_lock_wait));
   connection.send("SET LOCAL idle_in_transaction_session_timeout = '10s'");
   const PgRows format =
       connection.ask("SELECT format FROM ringside_store FOR UPDATE");  // one member at a time
-  const PgRows meanwhile = format ? connection.ask(is_distributed) : PgRows();
+  const auto meanwhile = format ? is_distributed(connection) : connection.failure();
   const auto usual = connection.set_timeout(distribution_time);
   const bool is_done = meanwhile &&
-                       (format.size() == 0 || meanwhile.size() > 0 ||
+                       (format.size() == 0 || *meanwhile ||
                         distribute_tables(connection, store_id, format.number(0, 0), *workers)) &&
                        connection.ask("COMMIT");
   connection.set_timeout(usual);

@@ -31,6 +31,8 @@ using CitusShardsPtr = std::shared_ptr<const CitusShards>;
 [[nodiscard]] Answer<CitusShardsPtr> read_shards(PgConnection&, const CitusShardsPtr& known);
 // Returns the number of workers that accept shards.
 [[nodiscard]] Answer<std::int64_t> count_workers(PgConnection&);
+// Returns whether Citus keeps ringside_state at workers, by slices or in any other way.
+[[nodiscard]] Answer<bool> is_distributed(PgConnection&);
 // Distributes the tables with their rows, in one transaction. Returns false if there are no workers, or if the
 // tables were distributed before this call. A dump that is restored has the format, but is not distributed.
 [[nodiscard]] Answer<bool> distribute(PgConnection&, const std::string& store_id);

@@ -414,7 +414,7 @@ class Postgres final : public SqlStore {
     const auto statements = statements_for(keys.slices);
     const bool erases = std::ranges::any_of(writes, &keys::Write::erases);
     // Citus passes the limit for lock waits on to a worker only within a transaction block.
-    const bool is_block = statements.size() > 1 || erases || session_.has_citus();
+    const bool is_block = statements.size() > 1 || erases || session_.is_distributed();
     AnswerRows all;
     for (const keys::Write& write : writes)
       for (const auto& answer : write.answers) all.add(write.key, *answer);

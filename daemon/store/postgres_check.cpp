@@ -131,12 +131,16 @@ Answer<void> check_all(PgConnection& connection, Findings& found) {
 
   const auto workers = has->has_citus ? count_workers(connection) : Answer<std::int64_t>(0);
   if (!workers) return workers.error();
-  const auto shards = has->has_citus ? read_shards(connection, nullptr) : CitusShardsPtr();
-  if (!shards) return shards.error();
-  found.push_back(privileges(connection, *has, *workers > 0 && !*shards));
+  const auto distributed = has->has_citus ? is_distributed(connection) : Answer<bool>(false);
+  if (!distributed) return distributed.error();
+  found.push_back(privileges(connection, *has, *workers > 0 && !*distributed));
   if (!has->has_citus) return {};
-  const bool has_slices = *shards && has->identity && has->identity->format == distributed_format;
-  if (*shards && !has_slices && std::ranges::count((*shards)->map, 0) < std::ssize((*shards)->map)) {
+  found.push_back(
+      {Level::ok, "workers of Citus: " + std::to_string(*workers) + "; " +
+                      (*distributed ? "the tables are distributed"
+                                    : "a member distributes the tables at its start if there are any")});
+  if (!*distributed || !has->identity) return {};
+  if (has->identity->format != distributed_format) {
     found.push_back(
         {Level::warning,
          "Citus keeps the tables at workers, but not by slices, as in a distributed schema. Members "
@@ -144,12 +148,9 @@ Answer<void> check_all(PgConnection& connection, Findings& found) {
          "schema"});
     return {};
   }
-  found.push_back(
-      {Level::ok, "workers of Citus: " + std::to_string(*workers) + "; " +
-                      (*shards ? "the tables are distributed"
-                               : "a member distributes the tables at its start if there are any")});
-  if (!has_slices) return {};
-  for (keys::ServerId id = 0; id < keys::most_servers; ++id)
+  const auto shards = read_shards(connection, nullptr);
+  if (!shards) return shards.error();
+  for (keys::ServerId id = 0; *shards && id < keys::most_servers; ++id)
     if ((*shards)->workers[id])
       std::ranges::move(check_worker(connection, **shards, id, has->identity->id), std::back_inserter(found));
   return {};

@@ -179,6 +179,12 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
     if (prepares == Options::Prepares::nothing && !has->identity)
       return Failure{connection.database() + " has no tables of ringside; check the URL and the search_path",
                      true};
+    if (prepares == Options::Prepares::nothing &&
+        !(has->parts.contains("ringside_state.alarm") && has->parts.contains("ringside_answers")))
+      return Failure{
+          connection.database() +
+              " has a store of an early version; convert it with `ringside state check STORE --write`",
+          true};
     // A running member works without an index. Building one would stop all writes, and an operator may be doing so.
     const bool lacks_parts =
         identity().id.empty() ? !has->missing.empty() : !std::ranges::all_of(has->missing, creates_index);
@@ -206,7 +212,10 @@ Answer<void> PgSession::learn(Identity identity, bool has_citus, bool has_key_in
                     ? read_shards(direct_.connection, database_->known().shards)
                     : CitusShardsPtr();
   if (!shards) return std::move(shards).error();
-  known_ = {std::move(identity), std::move(*shards), has_key_index, has_citus};
+  const auto distributed =
+      has_citus && !*shards ? store::is_distributed(direct_.connection) : Answer<bool>(*shards != nullptr);
+  if (!distributed) return distributed.error();
+  known_ = {std::move(identity), std::move(*shards), has_key_index, *distributed};
   database_->learn(known_);
   return {};
 }

@@ -19,10 +19,10 @@ namespace ringside::store {
 class PgDatabase {
  public:
   struct Known {
-    Identity identity{};         // an empty id: no session has reached the store yet
-    CitusShardsPtr shards{};     // null: the tables are not distributed
-    bool has_key_index = false;  // ringside_answers has a valid index by key
-    bool has_citus = false;
+    Identity identity{};          // an empty id: no session has reached the store yet
+    CitusShardsPtr shards{};      // null: the tables are not distributed by slices
+    bool has_key_index = false;   // ringside_answers has a valid index by key
+    bool is_distributed = false;  // by slices, or in another way, as in a distributed schema
   };
 
   PgDatabase(Options given, PgSettings settings)
@@ -67,10 +67,10 @@ class PgSession {
 
   [[nodiscard]] PgConnection& connection() { return (detour_ ? *detour_ : direct_).connection; }
   [[nodiscard]] const Identity& identity() const { return known_.identity; }
-  [[nodiscard]] const CitusShards* shards() const { return known_.shards.get(); }  // null: not distributed
-  [[nodiscard]] bool has_citus() const { return known_.has_citus; }
-  // Whether Citus may pass statements on to other nodes. One that spans shards then needs a two-phase commit.
-  [[nodiscard]] bool is_indirect() const { return has_citus() && (!worker_ || detour_); }
+  [[nodiscard]] const CitusShards* shards() const { return known_.shards.get(); }  // see PgDatabase::Known
+  [[nodiscard]] bool is_distributed() const { return known_.is_distributed; }
+  // Whether Citus passes statements on to other nodes. One that spans shards then needs a two-phase commit.
+  [[nodiscard]] bool is_indirect() const { return is_distributed() && (!worker_ || detour_); }
   [[nodiscard]] bool has_key_index() const { return known_.has_key_index; }
 
   // Runs the statements that `send` sends, in one transaction and one round trip, on the primary and with

@@ -107,7 +107,7 @@ def run(name):
 def main():
     parser = argparse.ArgumentParser(prog="scripts/dev nightly", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter,
-                                     epilog="\n".join(f"  {name:<10}{part.what}" for name, part in PARTS.items()))
+                                     epilog="\n".join(f"  {name:<19}{part.what}" for name, part in PARTS.items()))
     parser.add_argument("parts", nargs="*", metavar="part", help="only these, in this order (all)")
     chosen = parser.parse_args().parts or list(PARTS)
     if unknown := [name for name in chosen if name not in PARTS]:

@@ -329,15 +329,24 @@ class Growth(OnCitus):
         self.end_load()
         self.assert_counts()
 
-    def test_tables_that_are_no_longer_distributed_are_distributed_again(self):
-        """As after the restore of a dump."""
+    def check_distribution_after(self, change):
         self.start(self.database.store())
         self.fill()
         self.stop()
-        self.database.sql("SELECT undistribute_table(logicalrelid) FROM pg_dist_partition")
+        self.database.sql(change)
         self.start(self.database.store())
         self.wait_servers(1 + len(self.database.workers))
         self.assertEqual({self.post(key, "first")["Ringside-Repeat"] for key in OTHERS}, {"replayed"})
+
+    def test_tables_that_are_no_longer_distributed_are_distributed_again(self):
+        """As after the restore of a dump."""
+        self.check_distribution_after("SELECT undistribute_table(logicalrelid) FROM pg_dist_partition")
+
+    def test_tables_are_distributed_again_if_only_the_values_are_not(self):
+        self.check_distribution_after("SELECT undistribute_table('ringside_state')")
+
+    def test_a_local_table_that_citus_manages_is_distributed(self):
+        self.check_distribution_after("SELECT undistribute_table('ringside_state'); SELECT citus_add_local_table_to_metadata('ringside_state')")
 
     def test_shards_move_to_a_third_worker_under_load_without_a_wrong_count(self):
         self.start(self.database.store())

@@ -21,10 +21,10 @@ using Mode = test::FakeDatabase::Server::Mode;
   return true;
 }
 
-std::string key_in_half(bool is_upper) {
+std::string key_in_half(bool is_upper, const std::string& prefix = "") {
   for (int i = 0;; ++i)
-    if (std::cmp_greater_equal(slice_of(std::to_string(i)), slice_count / 2) == is_upper)
-      return std::to_string(i);
+    if (std::cmp_greater_equal(slice_of(prefix + std::to_string(i)), slice_count / 2) == is_upper)
+      return prefix + std::to_string(i);
 }
 
 struct Member {
@@ -168,7 +168,7 @@ TEST_CASE_METHOD(Member, "a distant and busy server gets several transactions at
       if (i + 1 < count) REQUIRE(wait_until([&] { return std::cmp_greater(server(1).hanging_rows, i); }));
     }
     set(1, then);
-    if (then == Mode::fails) REQUIRE(wait_until([&] { return metrics.servers_failing.value() == 1; }));
+    if (then == Mode::fails) REQUIRE(wait_until([&] { return server(1).hanging_rows == 0; }));
     set(1, Mode::works);
     for (const AccessId id : ids) CHECK(is_stored(id));
   };
@@ -255,7 +255,7 @@ TEST_CASE_METHOD(Member, "after a restart, only a read that fails at the new ser
   REQUIRE(is_stored({1}));
   REQUIRE(wait_until([&] { return server(1).checks > 0; }));  // its first incarnation is known
   set_loads(Mode::fails);
-  REQUIRE_FALSE(run(lower).has_value());
+  REQUIRE_FALSE(run(key_in_half(false, "other")).has_value());
   set_loads(Mode::hangs);
   REQUIRE(wait_until([&] { return server(1).hanging_rows == 1; }));  // the reader's next attempt
 

@@ -227,6 +227,19 @@ TEST_CASE("a running member that connects again builds no index, but converts a 
   CHECK((*again)->status()->warning.empty());
 }
 
+TEST_CASE("a store that is too old to be read as it is, is refused with the command that converts it") {
+  if (test::is_without_postgres()) return;
+  PostgresSchema schema;
+  open(schema.url(), "");
+  const store::Options reading{.where = schema.url(), .prepares = store::Options::Prepares::nothing};
+  schema.ask("ALTER TABLE ringside_state DROP slice");
+  CHECK(store::open(reading).has_value());
+  schema.ask(GENERATE("ALTER TABLE ringside_state DROP alarm", "DROP TABLE ringside_answers"));
+  const auto opened = store::open(reading);
+  REQUIRE_FALSE(opened.has_value());
+  CHECK(has(opened.error(), "--write"));
+}
+
 TEST_CASE("locked rows are named, and the others of their batch are stored") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
