@@ -88,9 +88,8 @@ class ServerThreads {
   const ServerId id_;
   std::array<std::unique_ptr<store::Store>, roles.size()> stores_;  // each is used only by its role's thread
   std::atomic<bool> stopping_ = false;
-  std::atomic<bool> is_listing_ = false;  // a query of list_responses() is queued or running
-  std::atomic<bool> has_restarted_ =
-      false;  // the server has a new incarnation, which the reader has not handled yet
+  std::atomic<bool> is_listing_ = false;     // a query of list_responses() is queued or running
+  std::atomic<bool> has_restarted_ = false;  // the reader has yet to handle a new incarnation
 
   // --- of the writers
   std::mutex next_writer_;  // is held by the writer that begins the next transaction, and guards the next two

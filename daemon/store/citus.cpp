@@ -95,12 +95,13 @@ bool distribute_tables(PgConnection& connection, const std::string& store_id, st
   std::string how = "colocate_with => 'none', shard_count => " + std::to_string(shards_per_worker * workers);
   for (const std::string table :
        {"ringside_state", "ringside_answers", "ringside_messages", "ringside_streams", "ringside_chunks"}) {
-    // An operator may have undistributed only ringside_state. Citus leaves a copy of the rows on the coordinator,
-    // which no erasure would reach.
+    // An operator may have undistributed only ringside_state.
     if (!connection.ask("SELECT undistribute_table(logicalrelid) FROM pg_dist_partition WHERE logicalrelid = "
-                        "to_regclass('" +
-                        table + "')") ||
-        !connection.ask("SELECT create_distributed_table('" + table + "', 'slice', " + how + ")") ||
+                        "to_regclass($1)",
+                        PgParameters::of(table)))
+      return false;
+    // Citus leaves a copy of the rows on the coordinator, which no erasure would reach.
+    if (!connection.ask("SELECT create_distributed_table('" + table + "', 'slice', " + how + ")") ||
         !connection.ask("SELECT truncate_local_data_after_distributing_table('" + table + "')"))
       return false;
     how = "colocate_with => 'ringside_state'";

@@ -261,8 +261,7 @@ Answer<Status> PgSession::status() {
   if (!worker_ && !has_key_index())
     status.warning =
         "the index ringside_answers_key is missing or invalid, so requests with an Idempotency-Key are "
-        "slower; "
-        "unless it is being built, see `ringside state check`";
+        "slower; unless it is being built, see `ringside state check`";
   return status;
 }
 
