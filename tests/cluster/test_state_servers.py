@@ -16,7 +16,7 @@ pytestmark = pytest.mark.keyed
 SILENT, DOWN = Weather(cut=True), Weather(loss=1, loss_resets=True)
 CATALOG = """
     CREATE TABLE pg_dist_local_group AS SELECT 0 AS groupid;
-    CREATE TABLE pg_dist_partition (logicalrelid regclass);
+    CREATE TABLE pg_dist_partition (logicalrelid regclass, partmethod "char" DEFAULT 'h', colocationid int DEFAULT 1);
     CREATE TABLE pg_dist_shard (logicalrelid regclass, shardid bigint);
     CREATE TABLE pg_dist_placement (shardid bigint, groupid int);
     CREATE TABLE pg_dist_node (groupid serial, nodeport int, nodename text DEFAULT '127.0.0.1', noderole text DEFAULT 'primary',
@@ -25,6 +25,7 @@ CATALOG = """
         INSERT INTO pg_dist_partition VALUES (name);
         INSERT INTO pg_dist_shard SELECT name, generate_series(0, shard_count - 1);
         INSERT INTO pg_dist_placement SELECT shard, 1 + shard % 2 FROM generate_series(0, shard_count - 1) shard $$ LANGUAGE sql;
+    CREATE FUNCTION undistribute_table(regclass) RETURNS void AS '' LANGUAGE sql;
     CREATE FUNCTION truncate_local_data_after_distributing_table(regclass) RETURNS void AS '' LANGUAGE sql;
     CREATE FUNCTION get_shard_id_for_distribution_column(regclass, slice bigint) RETURNS bigint AS 'SELECT slice % 6' LANGUAGE sql"""
 
