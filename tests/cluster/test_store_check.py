@@ -39,6 +39,11 @@ class Checks:
             self.assertIn("ringside_answers", self.check(*flags, self.store)["error"])
         self.assertNotIn("ringside_answers", self.tables())
 
+    def test_a_missing_index_is_a_warning_that_names_its_statement(self):
+        self.create_tables()
+        self.execute("DROP INDEX ringside_answers_key")
+        self.assertRegex(self.check(self.store)["warning"], "lacks an index.*CREATE INDEX.*ringside_answers_key")
+
     def test_a_newer_format_is_an_error(self):
         self.create_tables()
         self.execute("UPDATE ringside_store SET format = 99")

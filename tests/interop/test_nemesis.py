@@ -35,7 +35,6 @@ import counts  # noqa: E402
 
 pytestmark = [pytest.mark.long, pytest.mark.early, pytest.mark.release_only]
 BEYOND_PATIENCE = 3.5  # seconds; a member abandons a statement after 3 s
-LONGEST_ALARM_PAUSE = 300  # seconds until a failed alarm is sent again, as the guide says; outages in a row lead to it
 STEPS = 10  # successes of each kind of client that show that it works
 QUIET_KEYS = 12  # changed before a loss and not asked for afterwards
 
@@ -282,8 +281,8 @@ class Nemesis(FaultyCluster):
     # --- checks
 
     def check(self):
-        wait_until(lambda: self.store.primary.sql("SELECT count(*) FROM ringside_state WHERE alarm > 0") == "0",
-                   LONGEST_ALARM_PAUSE + WAIT_SECONDS, "no alarm is left")
+        wait_until(lambda: self.store.primary.sql("SELECT count(*) FROM ringside_state WHERE alarm > 0") == "0", WAIT_SECONDS,
+                   "no alarm is left")
         stored = {key: value for key, (_, value) in self.store.rows().items() if key not in self.set_back}
         notes = {kind: [note for note in each if note["key"] not in self.set_back] for kind, each in self.notes.items()}
         for kind, name in ((Counter, "count"), (Repeater, "repeat")):
